@@ -22,7 +22,9 @@ use anyhow::{Context, ensure};
 use clap::{Args, Parser, Subcommand};
 use maestro::simulation::control::{self, ControlRequest, socket_path};
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::simulation::{Fault, FaultKind, NodeConfig, SimulatedCluster, config_of_word, configs_of_file, now_us};
+use maestro::simulation::{
+    Fault, FaultKind, NodeConfig, SimulatedCluster, config_from_argument, configs_from_file, now_us,
+};
 use tokio::net::UnixListener;
 
 /// Simulates a cluster of ldmsds.
@@ -160,7 +162,7 @@ fn execute(command: Command) -> anyhow::Result<()> {
     };
     print!("{}", control::send(&simulation.dir, &request)?);
     if matches!(request, ControlRequest::Down) {
-        control::wait_for_end(&simulation.dir)?;
+        control::wait_for_shutdown(&simulation.dir)?;
     }
     Ok(())
 }
@@ -169,10 +171,10 @@ fn execute(command: Command) -> anyhow::Result<()> {
 fn run(up: &Up) -> anyhow::Result<()> {
     let mut configs = Vec::new();
     if let Some(path) = &up.ldms_config {
-        configs.extend(configs_of_file(path, up.imitation)?);
+        configs.extend(configs_from_file(path, up.imitation)?);
     }
     for word in &up.daemon {
-        configs.push(config_of_word(word, up.imitation)?);
+        configs.push(config_from_argument(word, up.imitation)?);
     }
     let dir = &up.simulation.dir;
     std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;

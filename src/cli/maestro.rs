@@ -10,7 +10,7 @@ use crate::agent::AgentSettings;
 use crate::cli::commands::{LocalCluster, LocalSource};
 use crate::cli::time::TimeError;
 use crate::cli::{LogFormat, LogLevel, Logging};
-use crate::config::model::DEFAULT_MAX_REMOVED;
+use crate::config::model::DEFAULT_MAX_REMOVED_PERCENT;
 use crate::config_store::{EtcdStore, LocalCopies};
 use crate::ha::Coordinator;
 use crate::http::{ConfigSource, DEFAULT_ADDRESS, HttpServer, Notify, Overview};
@@ -78,7 +78,7 @@ struct Arguments {
 
     /// Hold back a new configuration that removes more than this percentage of the producers, daemons, plugins or
     /// storage policies, until you confirm it
-    #[arg(long, value_name = "PERCENT", default_value_t = DEFAULT_MAX_REMOVED)]
+    #[arg(long, value_name = "PERCENT", default_value_t = DEFAULT_MAX_REMOVED_PERCENT)]
     #[arg(value_parser = clap::value_parser!(u8).range(0..=100))]
     max_removed: u8,
 
@@ -251,7 +251,7 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
     let copies = cli::state_directory(arguments.state_dir);
     // maestro_ctrl gets this path from maestro, and runs in another directory.
     let copies = copies.map(std::path::absolute).transpose()?.map(LocalCopies::of_files);
-    let name = runtime::name_of_copy(&path);
+    let name = runtime::state_file_stem(&path);
     let copy = copies.as_ref().map(|copies| copies.path_of(&name));
     job.copy = copy.as_ref().map(|copy| copy.display().to_string());
 
@@ -425,7 +425,7 @@ fn shared_options(arguments: &Arguments) -> String {
     };
     let standby = if arguments.standby { " --standby" } else { "" };
     let max_removed = match arguments.max_removed {
-        DEFAULT_MAX_REMOVED => String::new(),
+        DEFAULT_MAX_REMOVED_PERCENT => String::new(),
         percent => format!(" --max-removed {percent}"),
     };
     balanced + standby + &max_removed

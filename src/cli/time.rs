@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use regex::{Captures, Regex};
 
 use crate::util::shell::expression;
-use crate::util::words::LATEST_MS;
+use crate::util::words::MAX_RFC3339_TIME_MS;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -110,7 +110,7 @@ fn time_left(text: &str, now: SystemTime) -> Result<Duration, TimeError> {
     if left.is_zero() {
         return Err(TimeError::NotInTheFuture);
     }
-    let latest = UNIX_EPOCH + Duration::from_millis(LATEST_MS);
+    let latest = UNIX_EPOCH + Duration::from_millis(MAX_RFC3339_TIME_MS);
     if left > latest.duration_since(now).unwrap_or_default() {
         return Err(TimeError::TooFar);
     }

@@ -141,7 +141,8 @@ impl ClusterKeys {
             relative.split(|byte| *byte == b'/').map(|segment| str::from_utf8(segment).unwrap_or_default());
         let (section, name) = (segments.next().unwrap_or_default(), segments.next().unwrap_or_default());
         let is_internal = || name == INSTANCES_SEGMENT || internal_segments().any(|word| word == name);
-        let is_configuration = self.prefix != INTERNAL_ROOT || (CONFIGURATION_SECTIONS.contains(&section) && !is_internal());
+        let is_configuration =
+            self.prefix != INTERNAL_ROOT || (CONFIGURATION_SECTIONS.contains(&section) && !is_internal());
         is_configuration.then_some(relative)
     }
 
@@ -282,12 +283,15 @@ mod tests {
     #[test]
     fn cluster_named_maestro_excludes_internal_keys() {
         let keys = ClusterKeys::new("maestro").unwrap();
-        let relative = |key: &str| keys.relative_key(key.as_bytes()).map(|rest| String::from_utf8_lossy(rest).into_owned());
+        let relative =
+            |key: &str| keys.relative_key(key.as_bytes()).map(|rest| String::from_utf8_lossy(rest).into_owned());
         assert_eq!(relative("/maestro/daemons/node-1/host").as_deref(), Some("daemons/node-1/host"));
         for cluster in ["orion", "daemons", "plugins", "maestro"] {
             let keys = ClusterKeys::new(cluster).unwrap();
             let daemon = StateKey { kind: StateKind::Daemons, name: "node-1".into(), part: None };
-            for key in [keys.save_lock_key(), keys.yaml_parts_root(7), keys.live_keys_root(), keys.state_etcd_key(&daemon)] {
+            for key in
+                [keys.save_lock_key(), keys.yaml_parts_root(7), keys.live_keys_root(), keys.state_etcd_key(&daemon)]
+            {
                 assert_eq!(relative(&key), None, "{key}");
             }
         }

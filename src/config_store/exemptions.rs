@@ -10,7 +10,7 @@ use super::etcd::{State, StateChanges};
 use super::etcd_keys::{StateKey, StateKind};
 use crate::config::model::Exemption;
 use crate::util::Name;
-use crate::util::words::LATEST_MS;
+use crate::util::words::MAX_RFC3339_TIME_MS;
 
 /// The new exemption (drain or pause) of each daemon. `None` removes the exemption.
 pub(crate) type ExemptionChanges = BTreeMap<Name, Option<Exemption>>;
@@ -43,7 +43,7 @@ pub(super) fn parse_file_exemption(value: Value) -> Exemption {
 
 /// Clamps the times to the printable range. Earlier releases stored any end time that `--for` specified.
 fn clamp_times(exemption: Exemption) -> Exemption {
-    let bound = |time_ms: Option<u64>| time_ms.map(|time_ms| time_ms.min(LATEST_MS));
+    let bound = |time_ms: Option<u64>| time_ms.map(|time_ms| time_ms.min(MAX_RFC3339_TIME_MS));
     Exemption { since_ms: bound(exemption.since_ms), until_ms: bound(exemption.until_ms), ..exemption }
 }
 

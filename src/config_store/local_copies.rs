@@ -51,8 +51,10 @@ impl LocalCopies {
         let before = std::mem::replace(&mut *self.etcd(), addresses.to_vec());
         let mut directory = self.directory.clone();
         while let Ok(files) = fs::read_dir(&directory) {
-            for path in
-                files.flatten().map(|file| file.path()).filter(|path| path.extension().is_some_and(|e| e == ENDPOINTS_EXTENSION))
+            for path in files
+                .flatten()
+                .map(|file| file.path())
+                .filter(|path| path.extension().is_some_and(|e| e == ENDPOINTS_EXTENSION))
             {
                 if read_etcd_endpoints(&path).iter().any(|address| before.contains(address)) {
                     // If the directory is not writable, the next write of a copy reports the error.

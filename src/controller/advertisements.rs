@@ -12,7 +12,7 @@ use super::view::DaemonViews;
 use crate::util::{Name, NameSet};
 
 /// Returns the daemons that have advertised themselves to an aggregator, and to which it has no connection now.
-pub(super) fn disconnected_from(state: &ClusterState, aggregator: &Name) -> NameSet {
+pub(super) fn disconnected_advertisers_of(state: &ClusterState, aggregator: &Name) -> NameSet {
     match (state.planner_of(aggregator), state.daemons.up(aggregator)) {
         (Some(planner), Some(view)) => planner.disconnected_advertisers(view),
         _ => NameSet::default(),

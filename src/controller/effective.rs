@@ -81,7 +81,7 @@ pub(super) fn removed_advertisers(state: &ClusterState, previous: &IndexedCluste
     let is_removed = |daemon: &Name| !state.site.cluster.daemons.contains_key(daemon);
     let mut removed = Vec::new();
     for (group, planner) in &state.planners {
-        if previous.relations.advertising_to(group).any(is_removed) {
+        if previous.relations.daemons_advertising_to(group).any(is_removed) {
             let advertisers = planner.advertisers(previous, group, &state.daemons).into_iter();
             let producers = advertisers.filter(|(daemon, _)| is_removed(daemon)).map(|(_, producer)| producer.clone());
             removed.push((group.clone(), producers.collect()));

@@ -18,7 +18,7 @@ use crate::util::{Name, NameSet, WallTime};
 /// Returns the shard (set of daemons) on which this maestro instance acts. A pause of all daemons suspends the
 /// instance.
 pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
-    let is_paused = state.drains.commanded().pause_of_all().is_some();
+    let is_paused = state.drains.commanded().cluster_wide_pause().is_some();
     Shard { daemons: assigned.daemons.clone(), is_suspended: assigned.is_suspended || is_paused }
 }
 
@@ -80,8 +80,8 @@ pub(super) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime)
         events.push(DaemonPauseEnded { daemons: pauses.ended }.into());
     }
 
-    if current.pause_of_all() != previous.pause_of_all() {
-        let event: ClusterEvent = match current.pause_of_all() {
+    if current.cluster_wide_pause() != previous.cluster_wide_pause() {
+        let event: ClusterEvent = match current.cluster_wide_pause() {
             Some(terms) => ClusterPauseStarted { terms: describe("Paused", terms) }.into(),
             None => ClusterPauseEnded {}.into(),
         };

@@ -273,7 +273,7 @@ impl FailureDetector {
 
     /// Returns since when an aggregator has been unresponsive, if it has timed out and has neither a [`ProofOfLife`]
     /// nor been declared failed.
-    pub(super) fn unproven_since(&self, aggregator: &Name) -> Option<MonoTime> {
+    pub(super) fn timed_out_without_proof_since(&self, aggregator: &Name) -> Option<MonoTime> {
         match self.suspects.get(aggregator)? {
             Suspect { phase: Phase::TimedOut { .. }, proof: None, since, .. } => Some(*since),
             _ => None,

@@ -89,7 +89,8 @@ impl GroupAudit {
 
         // A decomposition may add the producer name, and only the aggregator can read its file.
         for policy in group.stores.values().filter(|policy| policy.decomposition.is_none()) {
-            let samplers = state.site.cluster.unidentified_samplers(&state.site.relations, &name, policy);
+            let samplers =
+                state.site.cluster.samplers_with_ambiguous_component_id(&state.site.relations, &name, policy);
             if !samplers.is_empty() {
                 let finding = Finding::new(|all| RowsUnidentified { groups: all.places, samplers: all.objects });
                 findings.push(finding.with_objects(samplers));

@@ -116,7 +116,7 @@ pub(super) struct PlanOutcome {
     /// The producers whose sets now reach their aggregator, or the downstream levels, by a new path.
     pub(super) moved: Vec<(MovePhase, Moving)>,
     /// Events for operators.
-    pub(super) recorder: Vec<ClusterEvent>,
+    pub(super) events: Vec<ClusterEvent>,
     pub(super) taken_over: Vec<CompletedTakeover>,
     /// The aggregators from which the downstream level must disconnect while they give up producers.
     pub(super) to_disconnect: BTreeSet<Name>,

@@ -211,7 +211,7 @@ mod tests {
     /// Returns the producers after a search for heavy samplers, if `s-1` has this many sets and the others have one.
     fn producers_with(sets_of_first: usize) -> Vec<Name> {
         let mut state = collecting();
-        state.settings.rebalance = Rebalance::SchemasBySet;
+        state.settings.rebalance = Rebalance::Sets;
         for (sampler, count) in [("s-1", sets_of_first), ("s-2", 1), ("s-3", 1), ("s-4", 1)] {
             let weight = Weight::of(1_000, 1_000_000);
             let each: BTreeMap<_, _> = (0..count).map(|set| (format!("set-{set}"), (String::new(), weight))).collect();

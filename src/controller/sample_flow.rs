@@ -31,7 +31,7 @@ const MAX_PRODUCERS_PER_PROBE: usize = 250;
 /// therefore asked for fewer sets the more producers it has.
 const MAX_SCANNED_PER_PROBE: usize = 100_000;
 
-/// The maximum number of schemas from which [`witness_sets`] chooses sets.
+/// The maximum number of schemas from which [`evidence_sets`] chooses sets.
 const MAX_EVIDENCE_SCHEMAS: usize = 32;
 
 /// How often a metric set is sampled, and how often it reaches a given group.
@@ -120,7 +120,7 @@ pub(super) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec
 /// producer works, a set needs a new sample, which the watched sets may not get in time. So once they have been fetched
 /// without hanging, the first and the last set of each schema are added. They are not probed from the start, because
 /// they would look freshly updated and delay the verdict on a hung producer.
-pub(super) fn witness_sets(state: &ClusterState, connection: &Connection, since: MonoTime) -> Vec<String> {
+pub(super) fn evidence_sets(state: &ClusterState, connection: &Connection, since: MonoTime) -> Vec<String> {
     let Connection { aggregator, producer } = connection;
     let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
     let mut sets = daemon.watched_sets(producer);

@@ -37,7 +37,7 @@ pub(super) fn has_subscribers(state: &ClusterState, source: &Name) -> bool {
 
 /// Returns how many commands subscriptions may have added to the counter of a daemon. Only aggregators that are
 /// connecting to the daemon, or have just connected, count.
-pub(super) fn pending_commands(state: &ClusterState, source: &Name) -> u64 {
+pub(super) fn pending_subscription_commands(state: &ClusterState, source: &Name) -> u64 {
     let just_connected = state.daemons.get(source).is_some_and(|daemon| daemon.is_counter_read_pending());
     let mut commands = 0;
     for (group, producer) in state.site.relations.collected_by(source) {

@@ -39,7 +39,7 @@ impl IndexedCluster {
         let per_node = PerNodeOptions::of(&cluster);
         let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         let aggregators =
-            cluster.groups.values().filter(|group| !group.only_bridges()).flat_map(|group| &group.aggregators);
+            cluster.groups.values().filter(|group| !group.has_only_bridges()).flat_map(|group| &group.aggregators);
         for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
             aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
         }

@@ -56,7 +56,7 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
 
 /// Returns the items that were removed from a daemon's configuration but stay active until the daemon restarts:
 /// environment variables, listening addresses, settings and subscriptions.
-pub(crate) fn needing_restart(
+pub(crate) fn removed_items_needing_restart(
     config: &DaemonConfig,
     last_applied: &LastApplied,
     numbering: Numbering,

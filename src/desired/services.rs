@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::change::{AppliedEntry, Change, Step, Subject, with_keys};
 use super::config::{DaemonConfig, ListenWanted};
 use super::last_applied::LastApplied;
-use crate::config::model::{Endpoint, Service};
+use crate::config::model::{Endpoint, MessagingService};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
 /// EEXIST: the object already exists, which counts as success.
@@ -57,7 +57,7 @@ pub(super) fn changes(
             send_once(subject, None, Step { withheld: STAYS_DISABLED, ..enable_command(*service).into() });
         }
     }
-    for service in config.disabled_services.iter().filter(|service| !is_v44 || **service == Service::Streams) {
+    for service in config.disabled_services.iter().filter(|service| !is_v44 || **service == MessagingService::Streams) {
         send_once(Subject::Service(*service), None, disable_command(*service).into());
     }
     for domain in config.auth_domains.values() {
@@ -87,7 +87,7 @@ pub(super) fn changes(
             _ => String::new(),
         };
         let subject = Subject::Listener(address(endpoint) + &host);
-        let has_failed = last_applied.knows(&subject) && !last_applied.contradicts(&failed_to_listen(&subject));
+        let has_failed = last_applied.knows(&subject) && !last_applied.contradicts(&failed_to_listen_entry(&subject));
         let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
         let withheld = if !has_failed && last_applied.contradicts(&entry) { LISTEN_NEEDS_RESTART } else { "" };
         let listen = Step::accepting(command, if has_failed { &[] } else { EXISTS });
@@ -95,22 +95,22 @@ pub(super) fn changes(
     }
 }
 
-fn enable_command(service: Service) -> Command {
+fn enable_command(service: MessagingService) -> Command {
     Command::new(match service {
-        Service::Streams => Verb::StreamEnable,
-        Service::Messages => Verb::MsgEnable,
+        MessagingService::Streams => Verb::StreamEnable,
+        MessagingService::Messages => Verb::MsgEnable,
     })
 }
 
-fn disable_command(service: Service) -> Command {
+fn disable_command(service: MessagingService) -> Command {
     Command::new(match service {
-        Service::Streams => Verb::StreamDisable,
-        Service::Messages => Verb::MsgDisable,
+        MessagingService::Streams => Verb::StreamDisable,
+        MessagingService::Messages => Verb::MsgDisable,
     })
 }
 
 /// Returns whether the last command that the daemon's process received for a service has enabled it.
-pub fn is_enabled(service: Service, last_applied: &LastApplied) -> bool {
+pub fn is_enabled(service: MessagingService, last_applied: &LastApplied) -> bool {
     last_applied
         .remembers(&AppliedEntry::new(Subject::Service(service).to_string(), &enable_command(service).to_string()))
 }
@@ -163,7 +163,7 @@ pub(super) fn logs(config: &DaemonConfig, last_applied: &LastApplied, numbering:
         let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
         (subject, command, entry)
     });
-    let file = if last_applied.holds(&no_log_file()) { None } else { log_file(config) };
+    let file = if last_applied.holds(&no_log_file_entry()) { None } else { log_file(config) };
     let file = file.map(|entry| (Subject::LogFile, Command::new(Verb::Logrotate), entry));
     for (subject, command, entry) in levels.chain(file).filter(|(_, _, entry)| !last_applied.holds(entry)) {
         changes.push(Change { subject, steps: vec![command.into()], remember: Some(entry) });
@@ -176,7 +176,7 @@ pub(super) fn log_file(config: &DaemonConfig) -> Option<AppliedEntry> {
 }
 
 /// Returns the [`LastApplied`] entry that records that a daemon writes no log file.
-pub(crate) fn no_log_file() -> AppliedEntry {
+pub(crate) fn no_log_file_entry() -> AppliedEntry {
     AppliedEntry::new(Subject::LogFile.to_string(), "none")
 }
 
@@ -188,7 +188,7 @@ pub(crate) fn has_per_log_levels(config: &DaemonConfig) -> bool {
 /// Returns the [`LastApplied`] entry that records that a daemon failed to listen on an address. The daemon keeps the
 /// address anyway, and refuses a retry because the address exists. Nothing listens there until the daemon restarts
 /// ([`crate::ldmsd::operations::settings`]).
-pub(crate) fn failed_to_listen(listener: &Subject) -> AppliedEntry {
+pub(crate) fn failed_to_listen_entry(listener: &Subject) -> AppliedEntry {
     AppliedEntry::new(listener.to_string(), "failed")
 }
 

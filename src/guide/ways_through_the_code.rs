@@ -29,7 +29,7 @@
 //! 5. [`Watch::follow`] receives the changed keys. When `last_updated` changes, it passes on all keys of the cluster,
 //!    together with the changed `sections` (the first path components of the changed keys).
 //! 6. [`Follower::hear`] builds a `Cluster` from the keys, and holds it back if it removes too much. The `sections` are
-//!    an optimization: [`Reader::read`] reuses the existing daemons and producers if their sections have not changed.
+//!    an optimization: [`IncrementalReader::read`] reuses the existing daemons and producers if their sections have not changed.
 //! 7. The loop passes the `Cluster` to [`Controller::on_configured`]. [`Controller::apply_config`] queues all groups
 //!    and daemons, and requests a connection to each new daemon. **⇒** If the group has been planned before, step 9
 //!    follows in the same call. Otherwise the controller waits for the aggregators to respond.
@@ -160,7 +160,7 @@
 //! [`Producer`]: crate::config::model::Producer
 //! [`Reader::add_producers`]: ../../config/parse/aggregators/struct.Reader.html#method.add_producers
 //! [`Reader::read_entry`]: ../../config/parse/aggregators/struct.Reader.html#method.read_entry
-//! [`Reader::read`]: crate::config_store::layout::Reader::read
+//! [`IncrementalReader::read`]: crate::config_store::layout::IncrementalReader::read
 //! [`Reconciler::assign`]: ../../controller/daemon/struct.Reconciler.html#method.assign
 //! [`Reconciler::reconcile`]: ../../controller/daemon/struct.Reconciler.html#method.reconcile
 //! [`Reconciler::record_observation`]: ../../controller/daemon/struct.Reconciler.html#method.record_observation

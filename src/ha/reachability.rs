@@ -42,7 +42,9 @@ impl Reachability {
             Report::Down { .. } | Report::Silence(Silence::Overdue(_)) => {
                 self.unreachable.insert(daemon.clone());
                 let is_lost = |daemon: &Name| self.unreachable.contains(daemon);
-                if !self.is_isolated() && self.indicators.len() >= MIN_ISOLATION_INDICATORS && self.indicators.iter().all(is_lost)
+                if !self.is_isolated()
+                    && self.indicators.len() >= MIN_ISOLATION_INDICATORS
+                    && self.indicators.iter().all(is_lost)
                 {
                     self.lost = self.indicators.clone();
                 }

@@ -267,7 +267,8 @@ impl Sources {
 async fn placement(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
     let overview = sources.control_loop.overview().await?;
     let own = sources.control_loop.placement().await?;
-    let groups = if query.as_deref() == Some(OWN_DATA_QUERY) { Ok(own) } else { merged_placement_inputs(&overview, own).await };
+    let groups =
+        if query.as_deref() == Some(OWN_DATA_QUERY) { Ok(own) } else { merged_placement_inputs(&overview, own).await };
     json_or_error(&overview, groups, StatusCode::SERVICE_UNAVAILABLE).await
 }
 

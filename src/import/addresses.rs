@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::DEFAULT_PORT;
 use super::parsed::{ParsedDaemon, ParsedProducer, to_hostlist_name};
 use super::remark::Remarks;
-use crate::config::model::{AuthDomain, Daemon, Endpoint, Producer, Service};
+use crate::config::model::{AuthDomain, Daemon, Endpoint, MessagingService, Producer};
 use crate::util::{Name, address, hostlist};
 
 /// The daemons of the cluster, each with its parsed configuration.
@@ -86,8 +86,8 @@ impl Addresses {
             if let Some(parsed) = &node.parsed {
                 daemon.environment.clone_from(&parsed.environment);
                 let is_on = |service| parsed.services.get(&service).copied();
-                daemon.stream_enable = is_on(Service::Streams);
-                daemon.msg_enable = is_on(Service::Messages);
+                daemon.stream_enable = is_on(MessagingService::Streams);
+                daemon.msg_enable = is_on(MessagingService::Messages);
                 daemon.options.clone_from(&parsed.options);
             }
             (node.name.clone(), daemon)

@@ -8,16 +8,16 @@ use crate::util::Name;
 /// Returns the holder (aggregator) of each item (producer). Holders get contiguous blocks in the order given, and
 /// earlier holders get the remainder (8 over 3 → {1,2,3} {4,5,6} {7,8}). Without holders, nothing is placed.
 pub fn blocks(items: &[Name], holders: &[Name]) -> BTreeMap<Name, Name> {
-    blocks_by(items, holders, |_| Aggregator::of(100, true))
+    blocks_by_capacity(items, holders, |_| Aggregator::of(100, true))
 }
 
 /// Like [`blocks`], but only the holders in `usable` get items. The blocks of the others are spread evenly.
 pub(crate) fn blocks_among(items: &[Name], holders: &[Name], usable: &BTreeSet<Name>) -> BTreeMap<Name, Name> {
-    blocks_by(items, holders, |holder| Aggregator::of(100, usable.contains(holder)))
+    blocks_by_capacity(items, holders, |holder| Aggregator::of(100, usable.contains(holder)))
 }
 
 /// Like [`blocks`], but `aggregator` returns the capacity of each holder and whether it is usable.
-pub(crate) fn blocks_by(
+pub(crate) fn blocks_by_capacity(
     items: &[Name],
     holders: &[Name],
     aggregator: impl Fn(&Name) -> Aggregator,

@@ -24,7 +24,8 @@ impl<S: Subscriber> Layer<S> for EventLogLayer {
         if event.metadata().target() == LOG_ONLY {
             return;
         }
-        let mut fields = EventFieldVisitor(LoggedEvent::from_text(*event.metadata().level() <= Level::WARN, String::new()));
+        let mut fields =
+            EventFieldVisitor(LoggedEvent::from_text(*event.metadata().level() <= Level::WARN, String::new()));
         event.record(&mut fields);
         self.0.record(fields.0);
     }

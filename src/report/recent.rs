@@ -199,7 +199,12 @@ fn similarity_key(event: &LoggedEvent) -> SimilarityKey {
         None => event.text.clone(),
     };
     let words = text.split_whitespace().filter(|word| !word.contains(|character: char| character.is_ascii_digit()));
-    SimilarityKey { code: event.code.clone(), is_warning: event.is_warning, group: event.group.clone(), text: words.collect() }
+    SimilarityKey {
+        code: event.code.clone(),
+        is_warning: event.is_warning,
+        group: event.group.clone(),
+        text: words.collect(),
+    }
 }
 
 #[cfg(test)]

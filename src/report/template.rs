@@ -6,7 +6,7 @@ use humantime::format_rfc3339_seconds;
 use serde::{Deserialize, Serialize};
 
 use crate::util::NameSet;
-use crate::util::words::{LATEST_MS, are, pluralize};
+use crate::util::words::{MAX_RFC3339_TIME_MS, are, pluralize};
 
 /// If a condition began for several daemons within this time, it is reported with a single start time.
 pub const TOGETHER_MS: u64 = 5_000;
@@ -70,7 +70,7 @@ impl MessageTemplate {
 
 /// Formats a time as `2026-03-01T19:54:07Z`. A time after the year 9999 is shown as the end of that year.
 pub(crate) fn utc(ms: u64) -> String {
-    format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.min(LATEST_MS))).to_string()
+    format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.min(MAX_RFC3339_TIME_MS))).to_string()
 }
 
 /// Formats a UTC time as `19:54`, or as `2026-03-01 19:54` if it is not today.

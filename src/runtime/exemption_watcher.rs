@@ -207,7 +207,7 @@ impl ExemptionWatcher {
     /// If names move between addresses, it is unknown whether a drain was meant for the name or for the machine.
     fn warn_of_renumbering(&self, previous: &Cluster, cluster: &Cluster) {
         let Exemptions { drained, paused } = self.current();
-        let renumbered = cluster.renumbered_since(previous, drained.keys().chain(paused.keys()));
+        let renumbered = cluster.daemons_with_reassigned_address(previous, drained.keys().chain(paused.keys()));
         if !renumbered.is_empty() {
             self.recorder.emit(DrainAddressChanged { daemons: renumbered });
         }

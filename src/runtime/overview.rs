@@ -58,7 +58,8 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
 /// Returns the name of an instance without peers, which is its `host`, and the instances to list in its status.
 fn instances_without_peers(host: &Name, single: Option<&SingleMaestro>) -> (Name, Vec<Maestro>) {
     let standing = single.map_or(ClaimState::Managing, |single| single.claim.state());
-    let occupied = if standing == ClaimState::Waiting { single.and_then(SingleMaestro::describe_other_instance) } else { None };
+    let occupied =
+        if standing == ClaimState::Waiting { single.and_then(SingleMaestro::describe_other_instance) } else { None };
     let maestro = |name: Name, leads: bool, suspended: Option<String>| Maestro {
         name,
         is_alive: true,

@@ -168,7 +168,7 @@ impl SimulatedCluster {
 }
 
 /// Reads the daemons of an LDMS YAML file, with all their endpoints that use the `sock` transport.
-pub fn configs_of_file(path: &Path, imitation: LdmsVersion) -> anyhow::Result<Vec<NodeConfig>> {
+pub fn configs_from_file(path: &Path, imitation: LdmsVersion) -> anyhow::Result<Vec<NodeConfig>> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let (cluster, diagnostics) = read_cluster(&path.display().to_string(), &text);
     for diagnostic in &diagnostics {
@@ -199,7 +199,7 @@ pub fn configs_of_file(path: &Path, imitation: LdmsVersion) -> anyhow::Result<Ve
 }
 
 /// Parses `NAME=HOST:PORT` into the configuration of a daemon without authentication.
-pub fn config_of_word(word: &str, imitation: LdmsVersion) -> anyhow::Result<NodeConfig> {
+pub fn config_from_argument(word: &str, imitation: LdmsVersion) -> anyhow::Result<NodeConfig> {
     let read = || {
         let (name, address) = word.split_once('=')?;
         let (host, port) = address.rsplit_once(':')?;

@@ -87,7 +87,7 @@ pub fn send(dir: &Path, request: &ControlRequest) -> anyhow::Result<String> {
     }
 }
 
-pub fn wait_for_end(dir: &Path) -> anyhow::Result<()> {
+pub fn wait_for_shutdown(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + Duration::from_secs(10);
     while socket_path(dir).exists() {
         ensure!(Instant::now() < deadline, "the simulation does not end");

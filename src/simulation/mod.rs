@@ -18,6 +18,6 @@ pub mod site;
 mod virtual_cluster;
 
 pub use agent::{Reports, VirtualAgent};
-pub use cluster::{SimulatedCluster, config_of_word, configs_of_file};
+pub use cluster::{SimulatedCluster, config_from_argument, configs_from_file};
 pub use net::{Fault, FaultKind, NodeConfig, now_us};
 pub use virtual_cluster::{Sample, VirtualCluster};

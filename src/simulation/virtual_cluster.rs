@@ -132,7 +132,7 @@ impl VirtualCluster {
     }
 
     /// Sends a command from a client other than maestro. The checks for crashes that maestro must avoid do not apply.
-    pub fn request_by_another(&mut self, name: &str, command: &Command) -> Option<Reply> {
+    pub fn request_from_other_client(&mut self, name: &str, command: &Command) -> Option<Reply> {
         self.execute_request(name, command, false)
     }
 
@@ -324,14 +324,17 @@ impl VirtualCluster {
     /// operations still point to the set.
     fn has_store_in_progress(&self, collector: &str, producer: &str, instance: &str) -> bool {
         let key = (collector.to_owned(), producer.to_owned(), instance.to_owned());
-        let is_fetched = self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_DURATION_US);
+        let is_fetched =
+            self.fetched_us.get(&key).is_some_and(|fetched_us| self.now_us < fetched_us + FETCH_DURATION_US);
         self.imitation == LdmsVersion::Main
             && self.daemons.get(collector).is_some_and(Daemon::stores)
             && (is_fetched || self.has_just_resumed(collector))
     }
 
     fn has_just_resumed(&self, name: &str) -> bool {
-        self.resumed_at_us.get(name).is_some_and(|resumed_at_us| self.now_us < resumed_at_us + CRASH_WINDOW_AFTER_RESUME_US)
+        self.resumed_at_us
+            .get(name)
+            .is_some_and(|resumed_at_us| self.now_us < resumed_at_us + CRASH_WINDOW_AFTER_RESUME_US)
     }
 
     fn run_actions(&mut self, name: &str) {

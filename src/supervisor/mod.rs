@@ -26,7 +26,7 @@ mod this_host;
 
 pub(crate) use aggregators::supervise_aggregators;
 pub(crate) use launch::{Launch, find_ldmsd, find_program, withheld_variables};
-pub(crate) use private_file::replace_private;
+pub(crate) use private_file::replace_private_file;
 pub(crate) use restarts::{LocalDaemon, supervise};
 pub(crate) use store_disks::{aggregators_with_unwritable_disks, watch_disks};
 

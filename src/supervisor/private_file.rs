@@ -55,7 +55,7 @@ fn check_owned(metadata: &Metadata) -> io::Result<()> {
 ///
 /// # Errors
 /// Fails if the file cannot be written.
-pub(crate) fn replace_private(path: &Path, text: &str) -> io::Result<bool> {
+pub(crate) fn replace_private_file(path: &Path, text: &str) -> io::Result<bool> {
     if open(path, OpenOptions::new().read(true)).and_then(|file| has_content(&file, text)).unwrap_or(false) {
         return Ok(false);
     }
@@ -95,11 +95,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.conf");
         fs::write(&path, "old").unwrap();
-        assert!(replace_private(&path, "new").unwrap());
+        assert!(replace_private_file(&path, "new").unwrap());
         assert_eq!((fs::read_to_string(&path).unwrap().as_str(), mode(&path)), ("new", 0o600));
         let inode = fs::metadata(&path).unwrap().ino();
         fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
-        assert!(!replace_private(&path, "new").unwrap());
+        assert!(!replace_private_file(&path, "new").unwrap());
         assert_eq!((fs::metadata(&path).unwrap().ino(), mode(&path)), (inode, 0o600));
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
@@ -109,7 +109,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.conf");
         fs::create_dir(&path).unwrap();
-        replace_private(&path, "new").unwrap_err();
+        replace_private_file(&path, "new").unwrap_err();
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 
@@ -119,7 +119,7 @@ mod tests {
         let [path, target] = ["a.conf", "target"].map(|name| directory.path().join(name));
         fs::write(&target, "new").unwrap();
         symlink(&target, &path).unwrap();
-        assert!(replace_private(&path, "new").unwrap(), "whoever owns the link could change it later");
+        assert!(replace_private_file(&path, "new").unwrap(), "whoever owns the link could change it later");
         assert!(fs::symlink_metadata(&path).unwrap().is_file());
         assert_eq!(fs::read_to_string(&target).unwrap(), "new");
     }

@@ -15,7 +15,7 @@ use super::Launch;
 use super::failures::Failures;
 use super::files::{DaemonPaths, last_lines, rotate_log};
 use super::pid_file::PidFile;
-use super::private_file::{self, replace_private};
+use super::private_file::{self, replace_private_file};
 use super::process::{Process, raise_open_file_limit};
 use crate::config::model::Daemon;
 use crate::desired::startup::default_memory_variable;
@@ -212,7 +212,7 @@ impl Supervisor<'_> {
         let cannot = |what: &str, path: &Path, error| anyhow!("cannot {what} {}: {error}", path.display());
         if let Some(conf) = conf {
             // The file is written just before the start, so that it always matches what the process has read.
-            replace_private(&paths.conf, conf).map_err(|error| cannot("write", &paths.conf, error))?;
+            replace_private_file(&paths.conf, conf).map_err(|error| cannot("write", &paths.conf, error))?;
         }
         let log = private_file::open(&paths.log, OpenOptions::new().append(true).create(true));
         let log = log.map_err(|error| cannot("write", &paths.log, error))?;

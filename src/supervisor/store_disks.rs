@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::full_disk::{DiskState, DiskFault, DiskReading};
+use super::full_disk::{DiskFault, DiskReading, DiskState};
 use super::{ThisHost, local_hosts};
 use crate::config::model::{Cluster, StoreProperty};
 use crate::report::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};

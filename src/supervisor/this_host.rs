@@ -265,14 +265,18 @@ mod tests {
         let lookups = Arc::new(AtomicUsize::new(0));
         let counter = lookups.clone();
         let hosts = hostlist::expand(hosts).unwrap();
-        let local =
-            local_hosts_with_resolver(hosts.iter().map(String::as_str).collect(), machine, LOOKUP_TIMEOUT, move |host| {
+        let local = local_hosts_with_resolver(
+            hosts.iter().map(String::as_str).collect(),
+            machine,
+            LOOKUP_TIMEOUT,
+            move |host| {
                 counter.fetch_add(1, Ordering::Relaxed);
                 async move {
                     let last = if known.contains(&host.as_str()) { 17 } else { 18 };
                     vec![IpAddr::from([10, 0, 0, last])]
                 }
-            });
+            },
+        );
         (local.await.into_iter().collect(), lookups.load(Ordering::Relaxed))
     }
 

@@ -8,7 +8,7 @@ use super::{Name, NameSet, hostlist};
 pub(crate) const NAMES_WIDTH: usize = 60;
 
 /// The end of the year 9999 in milliseconds since the epoch: the latest time that RFC 3339 can express.
-pub(crate) const LATEST_MS: u64 = 253_402_300_799_999;
+pub(crate) const MAX_RFC3339_TIME_MS: u64 = 253_402_300_799_999;
 
 /// Formats an elapsed time: `8 s`, `12 min`, `3 h`, `5 days`.
 pub(crate) fn format_elapsed(ms: u64) -> String {

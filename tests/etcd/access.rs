@@ -247,7 +247,7 @@ async fn low_space_is_detected_without_status() {
     front.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
     let store = as_maestro(front.endpoint());
     for is_full in [true, false] {
-        etcd.run_out_of_space(is_full).await;
+        etcd.set_out_of_space(is_full).await;
         assert_eq!(store.is_out_of_space().await, is_full);
     }
 }

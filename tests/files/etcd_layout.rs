@@ -183,7 +183,7 @@ proptest! {
         edits in prop::collection::vec(prop::collection::vec(any::<(prop::sample::Index, Option<prop::sample::Index>)>(), 0..4), 1..4),
     ) {
         let mut tree = tree.get(&trees()).clone();
-        let mut reader = layout::Reader::default();
+        let mut reader = layout::IncrementalReader::default();
         let mut changed = None;
         for edits in edits {
             prop_assert_eq!(reader.read(&tree, changed.as_ref()).map(Arc::unwrap_or_clone), layout::read(&tree));

@@ -51,9 +51,9 @@ async fn full_etcd_is_reported_before_maestro_has_to_write() {
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--prefix", "cluster"]].concat());
     maestro.until_well().await;
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
-    etcd.run_out_of_space(true).await;
+    etcd.set_out_of_space(true).await;
     maestro.until_condition("ETCD_FULL").await;
-    etcd.run_out_of_space(false).await;
+    etcd.set_out_of_space(false).await;
     maestro.until_cleared("ETCD_FULL").await;
 }
 

@@ -71,10 +71,10 @@ async fn maestro_runs_and_reports_why_it_cannot_write_to_etcd() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
-    etcd.run_out_of_space(true).await;
+    etcd.set_out_of_space(true).await;
     let maestro = site.maestro(&WITH_ETCD);
     maestro.until_event("ETCD_FULL").await;
     site.until_placed(HOME).await;
-    etcd.run_out_of_space(false).await;
+    etcd.set_out_of_space(false).await;
     maestro.until_resolved("INSTANCE_NOT_REGISTERED").await;
 }

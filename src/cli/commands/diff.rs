@@ -12,7 +12,7 @@ use super::printing::{Bar, json, print};
 use super::target::{self, EtcdTarget, FileTarget, Target};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED, Removal};
+use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config_store::{Difference, Tree, layout};
 use crate::dry_run::impact::{Change, Loss, predict_changes};
 use crate::placement::PlacementInput;
@@ -121,7 +121,7 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     let KeyCounts { changed, added, removed } = report.keys;
     errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
     if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
-        errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED, advice));
+        errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED_PERCENT, advice));
     }
     Ok(if report.has_changes && options.exit_code { ExitCode::from(EXIT_WOULD_CHANGE) } else { ExitCode::SUCCESS })
 }
@@ -159,7 +159,8 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
     match (layout::read(&active.tree), layout::read(&new)) {
         (Ok(before), Ok(after)) => {
             let removal = Removal::between(&before, cluster);
-            report.large_removal = (active.advice.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED)).then_some(removal);
+            report.large_removal =
+                (active.advice.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED_PERCENT)).then_some(removal);
             report.changes = Some(predict_changes(before, after, active.running.as_ref()));
         }
         (Err(error), _) | (_, Err(error)) => {

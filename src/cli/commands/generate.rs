@@ -17,7 +17,7 @@ use crate::cli::output::{errln, outln};
 use crate::config::model::Cluster;
 use crate::config::yaml::diagnostic::nearest;
 use crate::desired::startup::{MARK, StartupError, StartupFiles, default_memory_variable};
-use crate::supervisor::replace_private;
+use crate::supervisor::replace_private_file;
 use crate::util::Name;
 use crate::util::words::pluralize;
 
@@ -57,7 +57,7 @@ pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&s
     in_parallel(&names, |name| {
         let path = directory.join(file_name(name));
         let file = files.file(name)?;
-        if replace_private(&path, &file).with_context(|| format!("cannot write {}", path.display()))? {
+        if replace_private_file(&path, &file).with_context(|| format!("cannot write {}", path.display()))? {
             written.fetch_add(1, Ordering::Relaxed);
         }
         anyhow::Ok(())

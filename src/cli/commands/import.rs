@@ -20,7 +20,7 @@ use crate::import;
 use crate::import::{ConfigurationFile, Limit, MAX_DAEMONS, Remark, RemarkKind, render_running_daemon};
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions, Observation};
-use crate::supervisor::replace_private;
+use crate::supervisor::replace_private_file;
 use crate::util::address::host_and_port;
 use crate::util::input::{self, SizeLimit};
 use crate::util::{hostlist, printable, words};
@@ -95,7 +95,9 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
         Some(path) if path.exists() && !arguments.force => {
             bail!("{} already exists. Add --force to overwrite the file, or choose another name", path.display())
         }
-        Some(path) => _ = replace_private(path, &yaml).with_context(|| format!("cannot write {}", path.display()))?,
+        Some(path) => {
+            _ = replace_private_file(path, &yaml).with_context(|| format!("cannot write {}", path.display()))?
+        }
     }
     remarks.iter().for_each(|remark| errln!("{remark}"));
     if !arguments.live.is_empty() {

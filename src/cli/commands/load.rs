@@ -7,7 +7,7 @@ use super::printing::Bar;
 use super::target::{self, EtcdTarget};
 use crate::cli;
 use crate::cli::output::{errln, outln};
-use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED, Removal};
+use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config_store::{EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
 use crate::report::now_ms;
 use crate::util::words::pluralize;
@@ -25,7 +25,7 @@ pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Res
     let ldms_config = selection.yaml()?;
     let (cluster, yaml) = cli::read_cluster_and_yaml(ldms_config)?;
     let tree = layout::write(&cluster);
-    let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED);
+    let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
     let objection = |before: &Cluster| {
         let removal = Removal::between(before, &cluster);
         removal.exceeds(limit).then(|| large_removal_message(&removal, limit, LARGE_REMOVAL_ADVICE))

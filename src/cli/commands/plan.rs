@@ -272,9 +272,9 @@ mod tests {
         let known = ["a-1", "a-2", "a-3", "top"].map(Name::from);
         let named =
             |text: &str| expand_aggregator_names(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
-        assert_eq!(expand_aggregator_names("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
-        let errors = ["sampler", "a-[3-4]"].map(|text| expand_aggregator_names(text).unwrap_err() + "\n");
+        assert_eq!(named("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
+        let errors = ["sampler", "a-[3-4]"].map(|text| named(text).unwrap_err() + "\n");
         golden::compare("ctrl/plan-unknown-names.txt", &errors.concat());
-        assert!(expand_aggregator_names("a-[1").unwrap_err().starts_with("`a-[1`"));
+        assert!(named("a-[1").unwrap_err().starts_with("`a-[1`"));
     }
 }

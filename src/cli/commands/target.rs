@@ -15,7 +15,7 @@ use crate::cli;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
 use crate::http::QueryError;
-use crate::runtime::{ExemptionStore, cluster_name, name_of_copy, read_from_etcd};
+use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};
 use crate::util::printable::shell_quoted;
 
 pub(super) enum Target {
@@ -133,7 +133,7 @@ pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<Exemp
             Target::File(file) => {
                 let stem = file.copy.file_stem().unwrap_or_default().to_string_lossy().into_owned();
                 let is_yaml_of_maestro =
-                    selection.ldms_config.as_deref().is_some_and(|yaml| name_of_copy(yaml) == stem);
+                    selection.ldms_config.as_deref().is_some_and(|yaml| state_file_stem(yaml) == stem);
                 let copies = LocalCopies::in_directory(file.copy.parent().unwrap_or(&file.copy).to_owned());
                 let store = ExemptionStore::Files { copies, cluster: stem };
                 let cluster = layout::read(&file.tree)?;

@@ -29,7 +29,11 @@ impl Cluster {
 
     /// Returns the daemons among `names` that are in both clusters, but whose previous address belongs to another
     /// daemon in this cluster.
-    pub(crate) fn renumbered_since<'n>(&self, previous: &Cluster, names: impl Iterator<Item = &'n Name>) -> NameSet {
+    pub(crate) fn daemons_with_reassigned_address<'n>(
+        &self,
+        previous: &Cluster,
+        names: impl Iterator<Item = &'n Name>,
+    ) -> NameSet {
         let owners = LazyCell::new(|| {
             let all = self.daemons.values().flat_map(|daemon| addresses(daemon).map(|address| (address, &daemon.name)));
             all.collect::<HashMap<_, _>>()

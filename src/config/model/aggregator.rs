@@ -30,7 +30,7 @@ pub struct AggregatorGroup {
 impl AggregatorGroup {
     /// Returns whether the group's members only open bridges ([`ProducerKind::Bridge`]) and collect nothing. Such
     /// members are samplers in every other respect.
-    pub(crate) fn only_bridges(&self) -> bool {
+    pub(crate) fn has_only_bridges(&self) -> bool {
         !self.producers.is_empty() && self.collected_producers().next().is_none() && self.listeners.is_empty()
     }
 

@@ -62,16 +62,16 @@ impl Daemon {
     }
 
     /// Returns whether the configuration enables the stream or message service, or `None` if it does not specify that.
-    pub(crate) fn service_setting(&self, service: Service) -> Option<bool> {
+    pub(crate) fn service_setting(&self, service: MessagingService) -> Option<bool> {
         match service {
-            Service::Streams => self.stream_enable,
-            Service::Messages => self.msg_enable,
+            MessagingService::Streams => self.stream_enable,
+            MessagingService::Messages => self.msg_enable,
         }
     }
 
     /// Returns the messaging services that the configuration explicitly disables.
-    pub(crate) fn disabled_services(&self) -> impl Iterator<Item = Service> {
-        Service::ALL.into_iter().filter(|service| self.service_setting(*service) == Some(false))
+    pub(crate) fn disabled_services(&self) -> impl Iterator<Item = MessagingService> {
+        MessagingService::ALL.into_iter().filter(|service| self.service_setting(*service) == Some(false))
     }
 
     /// Returns whether ldmsd runs a sampler policy, which changes the intervals of plugins while a job runs.
@@ -86,33 +86,33 @@ impl Daemon {
 
 /// The stream service or the message service of an ldmsd, which carries published data once it is enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Service {
+pub enum MessagingService {
     Streams,
     Messages,
 }
 
-impl Service {
-    pub const ALL: [Service; 2] = [Service::Streams, Service::Messages];
+impl MessagingService {
+    pub const ALL: [MessagingService; 2] = [MessagingService::Streams, MessagingService::Messages];
 
     /// Returns the keyword that enables the service in ldmsd, in the YAML and in etcd.
     pub fn word(self) -> &'static str {
         match self {
-            Service::Streams => "stream_enable",
-            Service::Messages => "msg_enable",
+            MessagingService::Streams => "stream_enable",
+            MessagingService::Messages => "msg_enable",
         }
     }
 
     /// Returns whether a subscription needs this service.
     pub fn carries(self, subscription: &Subscription) -> bool {
-        (self == Service::Streams) == subscription.stream.is_some()
+        (self == MessagingService::Streams) == subscription.stream.is_some()
     }
 }
 
-impl fmt::Display for Service {
+impl fmt::Display for MessagingService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Service::Streams => "stream service",
-            Service::Messages => "message service",
+            MessagingService::Streams => "stream service",
+            MessagingService::Messages => "message service",
         })
     }
 }

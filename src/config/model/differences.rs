@@ -140,7 +140,7 @@ fn plugins_by_daemon(cluster: &Cluster) -> BTreeMap<&Name, Vec<&Name>> {
 
 /// The default limit on how many of the producers, daemons, plugins or storage policies a configuration change may
 /// remove, in percent.
-pub(crate) const DEFAULT_MAX_REMOVED: u8 = 25;
+pub(crate) const DEFAULT_MAX_REMOVED_PERCENT: u8 = 25;
 
 /// The kinds of objects that are counted, in the order of [`ObjectCounts`].
 const KINDS: [&str; 4] = ["producers", "daemons", "plugins", "storage policies"];
@@ -275,7 +275,7 @@ fn group_daemon_pairs(cluster: &Cluster) -> HashSet<(&Name, &Name)> {
 impl Cluster {
     /// Returns the daemons with a plugin instance whose interval, offset or options have changed since `before`.
     /// Returns `None` if anything else has changed.
-    pub(crate) fn rescheduled_since(&self, before: &Cluster) -> Option<BTreeSet<&Name>> {
+    pub(crate) fn daemons_with_only_plugin_changes(&self, before: &Cluster) -> Option<BTreeSet<&Name>> {
         let has_same_identity = |key: &Name, plugin: &Plugin| {
             let was = before.plugins.get(key);
             was.is_some_and(|was| was.instance == plugin.instance && was.plugin == plugin.plugin)
@@ -411,7 +411,7 @@ plugins:
     fn affected(from: &str, to: &str) -> Option<Vec<String>> {
         assert!(SMALL.contains(from), "{from}");
         let (before, after) = (parse::parse_valid(SMALL), parse::parse_valid(&SMALL.replacen(from, to, 1)));
-        let names = after.rescheduled_since(&before)?;
+        let names = after.daemons_with_only_plugin_changes(&before)?;
         Some(names.into_iter().map(Name::to_string).collect())
     }
 

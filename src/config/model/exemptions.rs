@@ -79,11 +79,11 @@ impl Exemptions {
 
     /// Returns the pause that applies to a daemon, which may be that of the whole cluster.
     pub(crate) fn pause_of(&self, daemon: &Name) -> Option<&Exemption> {
-        self.paused.get(daemon).or_else(|| self.pause_of_all())
+        self.paused.get(daemon).or_else(|| self.cluster_wide_pause())
     }
 
     /// Returns the pause of the whole cluster, if any.
-    pub(crate) fn pause_of_all(&self) -> Option<&Exemption> {
+    pub(crate) fn cluster_wide_pause(&self) -> Option<&Exemption> {
         self.paused.get(&Name::from(EVERY_DAEMON))
     }
 }

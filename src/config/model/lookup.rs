@@ -67,7 +67,8 @@ pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) ->
     let first = unknown.iter().map(|name| Name::from(name.as_str())).min();
     let first = first.map(|name| excerpt(&name)).unwrap_or_default();
     let names = if others > 0 { format!("{first} (and {})", pluralize(others, "more unknown name")) } else { first };
-    let range = unknown.iter().find_map(|name| intended_hostlist(name)).map(|range| format!("; write a range as `{range}`"));
+    let range =
+        unknown.iter().find_map(|name| intended_hostlist(name)).map(|range| format!("; write a range as `{range}`"));
     let near = || {
         let names = cluster.daemons.values().flat_map(|daemon| [daemon.name.as_str(), &daemon.host]);
         nearest(unknown.first()?, names).map(|near| format!("; did you mean `{near}`?"))
@@ -104,7 +105,8 @@ fn matching_daemons<'c>(
 /// Returns whether two names may denote the same host: they are equal except for case, or for a domain that one lacks.
 fn is_same_host(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other)
-        || (without_domain(one) == one) != (without_domain(other) == other) && without_domain(one).eq_ignore_ascii_case(without_domain(other))
+        || (without_domain(one) == one) != (without_domain(other) == other)
+            && without_domain(one).eq_ignore_ascii_case(without_domain(other))
 }
 
 /// Returns the hostlist that is probably intended by `n09-n12` or `n09-12`.

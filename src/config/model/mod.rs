@@ -26,7 +26,7 @@ mod variables;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use daemon::{AuthDomain, Daemon, Endpoint, Service, Workload};
+pub use daemon::{AuthDomain, Daemon, Endpoint, MessagingService, Workload};
 pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};
 pub(crate) use exemptions::{ExemptionMap, UNTIL_UP_LIMIT};
 pub use lookup::{UnknownNames, find_daemons};
@@ -43,7 +43,7 @@ pub use aggregator::{
     AggregatorGroup, MatchField, Producer, ProducerKind, SetMatch, Share, StoragePolicy, Updater, parse_share_name,
 };
 pub(crate) use aggregator::{ProducerListener, Subscription, share_name};
-pub(crate) use differences::DEFAULT_MAX_REMOVED;
+pub(crate) use differences::DEFAULT_MAX_REMOVED_PERCENT;
 pub use differences::{Removal, changes};
 pub use relations::{Relations, levels};
 

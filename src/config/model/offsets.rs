@@ -115,13 +115,15 @@ impl OffsetPass {
         let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
         for (name, group) in groups {
             let daemons = group.producers.values().map(|producer| &producer.daemon);
-            let daemons = daemons.chain(relations.advertising_to(name));
+            let daemons = daemons.chain(relations.daemons_advertising_to(name));
             let samplers: BTreeSet<&Name> = daemons.flat_map(|daemon| relations.sampler_groups_of(daemon)).collect();
             let samplers = samplers.into_iter().filter_map(|group| cluster.samplers.get(group));
             let mut below = plugin_ticks(cluster, samplers.flat_map(|group| &group.plugins));
             below.extend(relations.groups_below(name).filter_map(|group| ticks.get(group)).flatten());
             let mut own = plugin_ticks(cluster, &group.plugins);
-            own.extend(group.updaters.iter().flat_map(|updater| pass.schedule_updater(name, updater, &below, levels.into())));
+            own.extend(
+                group.updaters.iter().flat_map(|updater| pass.schedule_updater(name, updater, &below, levels.into())),
+            );
             ticks.insert(name, own);
         }
         pass
@@ -129,7 +131,13 @@ impl OffsetPass {
 
     /// Returns the schedules on which an updater of `group` receives new samples from sources with the schedules
     /// `below`. Records the chosen offset or a collision.
-    fn schedule_updater(&mut self, group: &Name, updater: &Updater, below: &BTreeSet<Ticks>, levels: u64) -> BTreeSet<Ticks> {
+    fn schedule_updater(
+        &mut self,
+        group: &Name,
+        updater: &Updater,
+        below: &BTreeSet<Ticks>,
+        levels: u64,
+    ) -> BTreeSet<Ticks> {
         let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
         match updater.mode {
             UpdaterMode::Push | UpdaterMode::OnChange => return below.clone(),

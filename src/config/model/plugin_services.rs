@@ -1,16 +1,16 @@
 //! The plugins of LDMS 4.5 that subscribe to streams or messages. They receive nothing until their service is enabled.
 
-use super::{Plugin, Service};
+use super::{MessagingService, Plugin};
 
 /// The options by which a plugin names the streams or messages that it subscribes to.
 const SOURCE_OPTIONS: [&str; 3] = ["stream", "message_tag", "message_channel"];
 
 impl Plugin {
     /// Returns the messaging services (streams, messages) from which the plugin receives its data.
-    pub fn services(&self) -> &'static [Service] {
+    pub fn services(&self) -> &'static [MessagingService] {
         match self.plugin.as_str() {
             "app_sampler" | "blob_msg_writer" | "hello_ldms_msg" | "linux_proc_sampler" | "papi_sampler"
-            | "slurm_sampler" | "slurm_sampler2" | "syspapi_sampler" => &[Service::Messages],
+            | "slurm_sampler" | "slurm_sampler2" | "syspapi_sampler" => &[MessagingService::Messages],
             "blob_stream_writer"
             | "darshan_stream_store"
             | "hello_sampler"
@@ -20,8 +20,8 @@ impl Plugin {
             | "linux_proc_sampler_argv_store"
             | "linux_proc_sampler_env_store"
             | "linux_proc_sampler_files_store"
-            | "stream_csv_store" => &[Service::Streams],
-            "stream_dump" => &Service::ALL,
+            | "stream_csv_store" => &[MessagingService::Streams],
+            "stream_dump" => &MessagingService::ALL,
             _ => &[],
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Advertiser, Cluster, Plugin, ProducerKind, Service, Subscription};
+use super::{Advertiser, Cluster, MessagingService, Plugin, ProducerKind, Subscription};
 use crate::util::Name;
 use crate::util::shared::ShrinkToFit;
 
@@ -48,7 +48,8 @@ impl Relations {
         }
         let mut below: BTreeMap<Name, BTreeSet<Name>> =
             cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
-        for (aggregator, group) in relations.group_of.iter().filter(|(_, group)| !cluster.groups[*group].only_bridges())
+        for (aggregator, group) in
+            relations.group_of.iter().filter(|(_, group)| !cluster.groups[*group].has_only_bridges())
         {
             for above in relations.groups_above(aggregator) {
                 below.entry(above.clone()).or_default().insert(group.clone());
@@ -116,7 +117,7 @@ impl Relations {
         collecting.chain(self.advertises_to(daemon))
     }
 
-    pub(crate) fn advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn daemons_advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {
         self.advertises_to.iter().filter(move |(_, groups)| groups.contains(group)).map(|(daemon, _)| daemon)
     }
 
@@ -126,16 +127,17 @@ impl Relations {
 
     /// Returns the messaging services (streams, messages) to enable on a daemon. Unless the configuration enables or
     /// disables a service explicitly, the service is enabled if a subscription, a plugin or a sampler policy needs it.
-    pub(crate) fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<Service> {
+    pub(crate) fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<MessagingService> {
         let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
-        let is_needed = |service: Service| {
+        let is_needed = |service: MessagingService| {
             subscriptions.iter().any(|one| service.carries(one))
                 || self.plugins_of(cluster, name).any(|plugin| plugin.services().contains(&service))
-                || (service == Service::Messages && daemon.has_sampler_policy())
+                || (service == MessagingService::Messages && daemon.has_sampler_policy())
         };
-        let is_enabled = |service: &Service| daemon.service_setting(*service).unwrap_or_else(|| is_needed(*service));
-        Service::ALL.into_iter().filter(is_enabled).collect()
+        let is_enabled =
+            |service: &MessagingService| daemon.service_setting(*service).unwrap_or_else(|| is_needed(*service));
+        MessagingService::ALL.into_iter().filter(is_enabled).collect()
     }
 
     /// Returns the plugins of a daemon, except those of its storage policies.

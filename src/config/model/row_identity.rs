@@ -14,7 +14,12 @@ pub(crate) const DEFAULT_COMPONENT_ID: &str = "${LDMS_COMPONENT_ID}";
 
 impl Cluster {
     /// Returns the samplers whose rows in a policy of `group` have the same `component_id` as those of another host.
-    pub(crate) fn unidentified_samplers(&self, relations: &Relations, group: &Name, policy: &StoragePolicy) -> NameSet {
+    pub(crate) fn samplers_with_ambiguous_component_id(
+        &self,
+        relations: &Relations,
+        group: &Name,
+        policy: &StoragePolicy,
+    ) -> NameSet {
         let omits_name =
             policy.decomposition.is_some() || self.store_library_of(policy).has(StoreProperty::OmitsProducerName);
         if !omits_name || !policy.producers.is_empty() {

@@ -57,7 +57,12 @@ pub(super) fn read(
     Some(Advertisement { advertiser, endpoints })
 }
 
-fn advertising_daemons_and_endpoints(names: &Names, members: &[Name], daemons: &Daemons, report: &Report) -> Option<(Vec<Name>, Vec<Name>)> {
+fn advertising_daemons_and_endpoints(
+    names: &Names,
+    members: &[Name],
+    daemons: &Daemons,
+    report: &Report,
+) -> Option<(Vec<Name>, Vec<Name>)> {
     let listed = names.list.clone();
     let owners: Option<Vec<Name>> =
         listed.iter().map(|name| daemons.endpoint(name).map(|(daemon, _)| daemon.name.clone())).collect();

@@ -27,7 +27,12 @@ pub fn decode(file_name: &str, bytes: Vec<u8>) -> Result<String, Box<Diagnostic>
     }
     if let Some(zero) = bytes.iter().position(|byte| *byte == 0) {
         let message = "the file is binary, not text";
-        return Err(error_after_valid_bytes(file_name, &bytes[..zero], message, "check that the path names the YAML file"));
+        return Err(error_after_valid_bytes(
+            file_name,
+            &bytes[..zero],
+            message,
+            "check that the path names the YAML file",
+        ));
     }
     String::from_utf8(bytes).map_err(|error| {
         let valid = error.utf8_error().valid_up_to();

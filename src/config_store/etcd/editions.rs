@@ -109,7 +109,8 @@ pub(super) async fn prepare(
 
     let created: Vec<Edition> = created.into_iter().map(|(edition, _)| edition).collect();
     let oldest = oldest_number_to_keep(created.iter().rev().chain(&earlier));
-    let too_old = [(keys.edition_key(0), keys.edition_key(oldest)), (keys.yaml_parts_root(0), keys.yaml_parts_root(oldest))];
+    let too_old =
+        [(keys.edition_key(0), keys.edition_key(oldest)), (keys.yaml_parts_root(0), keys.yaml_parts_root(oldest))];
     let too_old = too_old.map(|(start, end)| delete_range(start, end));
     Ok(created.iter().map(|edition| put(keys, edition)).chain(too_old).collect())
 }
@@ -119,7 +120,9 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
     let keys = writer.keys;
     if let Some((first, _)) = editions.first() {
         // An unfinished save may have left parts of its YAML file in etcd.
-        writer.write(vec![delete_range(keys.yaml_parts_root(first.number), prefix_end(&keys.yaml_files_root()))]).await?;
+        writer
+            .write(vec![delete_range(keys.yaml_parts_root(first.number), prefix_end(&keys.yaml_files_root()))])
+            .await?;
     }
     let parts = editions.iter().flat_map(|(edition, yaml)| {
         let parts = yaml.as_bytes().chunks(MAX_YAML_PART_BYTES).enumerate();

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::certificates::Certificates;
 use super::connection::Connection;
-use super::errors::{Cause, ErrorClass, Tls, tls_settings_advice, classify, reason, root_cause, server_expiry_message};
+use super::errors::{Cause, ErrorClass, Tls, classify, reason, root_cause, server_expiry_message, tls_settings_advice};
 use super::{EtcdOptions, Login};
 use crate::config_store::StoreError;
 

@@ -64,13 +64,25 @@ impl Mirror {
     /// Creates an in-memory copy of the last configuration that the watch delivered.
     pub(super) fn of_snapshot(snapshot: &Snapshot) -> Mirror {
         let tree = Arc::clone(&snapshot.tree);
-        Mirror { tree, packed: None, revision: snapshot.revision, written_sections: Some(BTreeSet::new()), is_saved: true }
+        Mirror {
+            tree,
+            packed: None,
+            revision: snapshot.revision,
+            written_sections: Some(BTreeSet::new()),
+            is_saved: true,
+        }
     }
 
     /// Creates a mirror of `contents`, at the revision of the read.
     pub(super) fn of_contents(contents: Contents) -> Mirror {
         let is_saved = contents.last_updated.is_some();
-        Mirror { tree: Arc::new(contents.tree), packed: None, revision: contents.revision, written_sections: None, is_saved }
+        Mirror {
+            tree: Arc::new(contents.tree),
+            packed: None,
+            revision: contents.revision,
+            written_sections: None,
+            is_saved,
+        }
     }
 
     /// Packs the tree to save memory until the next event, unless a save is in progress.
@@ -128,7 +140,9 @@ impl Mirror {
             let relative = str::from_utf8(relative).map_err(|_| NotText)?;
             self.is_saved = saved == Some(revision);
             let section = relative.split('/').next().unwrap_or(relative);
-            if let Some(written_sections) = self.written_sections.as_mut().filter(|written_sections| !written_sections.contains(section)) {
+            if let Some(written_sections) =
+                self.written_sections.as_mut().filter(|written_sections| !written_sections.contains(section))
+            {
                 written_sections.insert(section.to_owned());
             }
             let tree = Arc::make_mut(&mut self.tree);
@@ -250,7 +264,8 @@ mod tests {
         let mut mirror = Mirror::of_snapshot(&start);
         let written_sections: &[(i64, &[u8])] =
             &[(2, b"/orion/plugins/a"), (3, b"/orion/last_updated"), (4, b"/orion/daemons/b/c")];
-        let events = written_sections.iter().map(|(revision, key)| KeyEvent { revision: *revision, key, text: Some(b"1") });
+        let events =
+            written_sections.iter().map(|(revision, key)| KeyEvent { revision: *revision, key, text: Some(b"1") });
         let update = mirror.apply(&keys(), events).unwrap().unwrap();
         assert_eq!(update.sections, Some(["plugins".to_owned()].into()));
         let saved = KeyEvent { revision: 5, key: b"/orion/last_updated", text: Some(b"2") };

@@ -169,7 +169,11 @@ pub(super) async fn read_current(
 }
 
 /// Counts the keys at `revision`, where 0 means the current one. Returns `None` if etcd has compacted the revision.
-pub(super) async fn count_keys(session: &Session, keys: &ClusterKeys, revision: i64) -> Result<Option<i64>, StoreError> {
+pub(super) async fn count_keys(
+    session: &Session,
+    keys: &ClusterKeys,
+    revision: i64,
+) -> Result<Option<i64>, StoreError> {
     let Some((first, end)) = keys.configuration_range() else {
         let contents = read_at(session, keys, revision, None, |_| {}).await?;
         return Ok(contents.map(|contents| contents.tree.len().try_into().unwrap_or(i64::MAX)));

@@ -157,11 +157,14 @@ impl Session {
             let mut link = links[member].lock().await;
             let connection = match link.clone() {
                 Some(connection) => connection,
-                None => Arc::new(await_member_response(self.timeouts.connect, members, member, members.connect(member)).await?),
+                None => Arc::new(
+                    await_member_response(self.timeouts.connect, members, member, members.connect(member)).await?,
+                ),
             };
             *link = Some(Arc::clone(&connection));
             drop(link);
-            let response = await_member_response(self.timeouts.request, members, member, connection.send(request)).await;
+            let response =
+                await_member_response(self.timeouts.request, members, member, connection.send(request)).await;
             if let Err(Fault::Unresponsive(_)) = response {
                 // Another request may have reconnected already.
                 links[member].lock().await.take_if(|link| Arc::ptr_eq(link, &connection));

@@ -147,7 +147,8 @@ impl StateStore {
         mut revision: i64,
         whole_kind: Option<StateKind>,
     ) -> Result<bool, StoreError> {
-        let changes: Vec<_> = changes.iter().map(|(key, text)| (self.keys.state_etcd_key(key), text.as_deref())).collect();
+        let changes: Vec<_> =
+            changes.iter().map(|(key, text)| (self.keys.state_etcd_key(key), text.as_deref())).collect();
         let mut keys = changes.iter().map(|(key, _)| key.as_str());
         for batch in batches(changes.clone(), None) {
             let unchanged = |key: &str| Compare::mod_revision(key, CompareOp::Less, revision + 1);

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::EtcdStore;
 use super::changes::KeyWatch;
 use super::mirror::{ConfigUpdate, KeyEvent, Lost, Mirror, NotText};
-use super::read::{SaveRevisions, read_save_revisions, load, read_current};
+use super::read::{SaveRevisions, load, read_current, read_save_revisions};
 use super::session::Session;
 use crate::config_store::etcd_keys::ClusterKeys;
 use crate::config_store::{Snapshot, StoreError};

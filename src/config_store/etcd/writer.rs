@@ -8,7 +8,7 @@ use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp};
 use super::EtcdStore;
 use super::lock::SaveLock;
 use super::pages::entries_by_operation;
-use super::read::{read_save_revisions, read_current};
+use super::read::{read_current, read_save_revisions};
 use super::session::Session;
 use crate::config_store::StoreError;
 use crate::config_store::etcd_keys::ClusterKeys;

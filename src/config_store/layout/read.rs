@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::LayoutError;
 use super::cursor::Cursor;
-use super::{advertising_daemons, infer_daemon_groups, daemon_names_by_endpoint, updater_matching_copy};
+use super::{advertising_daemons, daemon_names_by_endpoint, infer_daemon_groups, updater_matching_copy};
 use crate::config::model::{
     Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, Daemon, Endpoint, Plugin, Producer, ProducerListener,
     SamplerGroup, StoragePolicy, Subscription, Updater,
@@ -306,7 +306,8 @@ fn read_advertising_aggregators(
         if samplers.contains_key(&name) {
             continue;
         }
-        let mut advertising: Vec<Name> = read_strings(&cursor.at("ad_list"), "name").into_iter().map(Name::from).collect();
+        let mut advertising: Vec<Name> =
+            read_strings(&cursor.at("ad_list"), "name").into_iter().map(Name::from).collect();
         advertising.sort();
         let advertiser = read_advertiser(&cursor, cursor.required("names")?, advertising)?;
         let daemons = group.aggregators.clone();

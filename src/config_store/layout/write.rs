@@ -1,8 +1,8 @@
 //! Converts a [`Cluster`] to keys and values in the layout of the Python maestro.
 
 use super::{
-    advertising_daemons, can_omit_zero_offset, infer_daemon_groups, is_all_in_advertisers, expand_group_name,
-    daemon_names_by_endpoint, updater_matching_copy,
+    advertising_daemons, can_omit_zero_offset, daemon_names_by_endpoint, expand_group_name, infer_daemon_groups,
+    is_all_in_advertisers, updater_matching_copy,
 };
 use crate::config::model::{
     Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, Daemon, Plugin, Producer, ProducerListener, SamplerGroup,

@@ -8,7 +8,7 @@ use crate::controller::data_health::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule,
-    has_per_log_levels, is_shared, needing_restart, review,
+    has_per_log_levels, is_shared, removed_items_needing_restart, review,
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
@@ -38,8 +38,8 @@ impl Reconciler {
         review(&config, &self.observed, &mut self.last_applied, self.numbering);
         config.stale_addresses = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());
-        let kept = needing_restart(&config, &self.last_applied, self.numbering);
-        outcome.recorder.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));
+        let kept = removed_items_needing_restart(&config, &self.last_applied, self.numbering);
+        outcome.events.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));
         config
     }
 
@@ -91,7 +91,7 @@ impl Reconciler {
     /// Avoids what the daemon's LDMS version cannot do, and warns of each deviation from the configuration.
     fn adapt_to_version(&mut self, config: &mut DaemonConfig, outcome: &mut ReconcileOutcome) {
         let mut warn = |setting: Unsupported| {
-            outcome.recorder.extend(self.warnings.report_deviation(&self.target.daemon, setting));
+            outcome.events.extend(self.warnings.report_deviation(&self.target.daemon, setting));
         };
         if self.observed.is_development_branch {
             for wanted in &mut config.updaters {

@@ -41,7 +41,7 @@ pub(in crate::controller) struct ObserveOutcome {
     /// Set if the daemon has come up or gone down.
     pub(in crate::controller) health_change: Option<HealthChange>,
     /// Other events for operators.
-    pub(in crate::controller) recorder: Vec<ClusterEvent>,
+    pub(in crate::controller) events: Vec<ClusterEvent>,
 }
 
 /// A change of a daemon's health that operators may need to know ([`crate::controller::health_events`]).
@@ -61,7 +61,7 @@ pub(in crate::controller) struct ReconcileOutcome {
     /// The changes or the query to send.
     pub(in crate::controller) order: Option<ApplyRequest>,
     /// Events for operators.
-    pub(in crate::controller) recorder: Vec<ClusterEvent>,
+    pub(in crate::controller) events: Vec<ClusterEvent>,
     /// When to reconcile again even if nothing changes.
     pub(in crate::controller) requeue_at: Option<MonoTime>,
     /// The group must be planned again, because the daemon's view has changed.

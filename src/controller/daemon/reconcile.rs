@@ -83,7 +83,7 @@ impl Reconciler {
             // The daemon also counts subscriptions as commands, which is no news. A conflict has been reported already.
             let is_subscribed_to = site.relations.subscriptions(&site.cluster, name).next().is_some();
             if !is_subscribed_to && !self.conflicts.is_active() {
-                outcome.recorder.push(ExternalChangeDetected { daemon: name.clone() }.into());
+                outcome.events.push(ExternalChangeDetected { daemon: name.clone() }.into());
             }
         }
         outcome.requeue_by(self.resync.next_deadline());
@@ -92,7 +92,7 @@ impl Reconciler {
     /// Reports the end of a conflict with another writer.
     fn expire_conflict(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
         if self.conflicts.expire(now.mono) {
-            outcome.recorder.push(WriterConflictEnded { daemon: self.name().clone() }.into());
+            outcome.events.push(WriterConflictEnded { daemon: self.name().clone() }.into());
         }
         outcome.requeue_by(self.conflicts.next_deadline());
     }
@@ -153,7 +153,7 @@ impl Reconciler {
                 && !self.last_applied.has_updaters()
                 && let Some(updater) = removed_updater(change)
             {
-                outcome.recorder.push(UnknownUpdaterRemoved { aggregator: self.name().clone(), updater }.into());
+                outcome.events.push(UnknownUpdaterRemoved { aggregator: self.name().clone(), updater }.into());
             }
         }
     }

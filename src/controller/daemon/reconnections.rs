@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::config::model::Service;
+use crate::config::model::MessagingService;
 use crate::desired::{Assignment, LastApplied, is_enabled};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
@@ -111,9 +111,13 @@ impl Reconnections {
 
 /// Returns whether a wanted stream or message service may still be disabled. Either the daemon is unconfigured, or its
 /// process was never sent a service that was added to the configuration while no maestro was running.
-pub(super) fn lacks_services(observed: &Observation, last_applied: &LastApplied, wanted: &BTreeSet<Service>) -> bool {
+pub(super) fn lacks_services(
+    observed: &Observation,
+    last_applied: &LastApplied,
+    wanted: &BTreeSet<MessagingService>,
+) -> bool {
     let is_unconfigured = observed.plugins.is_empty() && observed.producers.is_empty() && observed.updaters.is_empty();
-    let was_never_sent = |service: &Service| !is_enabled(*service, last_applied);
+    let was_never_sent = |service: &MessagingService| !is_enabled(*service, last_applied);
     is_unconfigured || (!last_applied.is_empty() && wanted.iter().any(was_never_sent))
 }
 

@@ -8,7 +8,7 @@ use litemap::LiteMap;
 
 use super::drift::stops_something;
 use crate::agent::Outcome;
-use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen, no_log_file, undeletable};
+use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen_entry, no_log_file_entry, undeletable};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::report::catalog::events::daemons::{CommandAccepted, LogRotationIneffective};
 use crate::report::status::Refusal;
@@ -149,9 +149,9 @@ impl RefusedChange<'_> {
                 last_applied.enter(undeletable(producer));
             }
             Subject::Listener(_) if self.command.is_some() && !self.is_existing_listener() => {
-                last_applied.enter(failed_to_listen(self.subject));
+                last_applied.enter(failed_to_listen_entry(self.subject));
             }
-            Subject::LogFile if self.lacks_log_file() => last_applied.enter(no_log_file()),
+            Subject::LogFile if self.lacks_log_file() => last_applied.enter(no_log_file_entry()),
             _ => {}
         }
     }

@@ -37,8 +37,9 @@ impl Reconciler {
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
-        let policies =
-            self.running_policies_with_property(StoreProperty::ReportsSentRows).filter(|_| self.observed.is_development_branch);
+        let policies = self
+            .running_policies_with_property(StoreProperty::ReportsSentRows)
+            .filter(|_| self.observed.is_development_branch);
         let prefix = self.identity.name_prefix().unwrap_or_default();
         policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
     }
@@ -100,7 +101,8 @@ impl Reconciler {
         let steps = self.stores.unanswered.iter().flat_map(|changes| changes.iter()).flat_map(|change| &change.steps);
         let stops = steps.filter(|step| step.command.verb == Verb::StrgpStop);
         let stopped: Vec<&str> = stops.filter_map(|step| step.command.get(Attribute::Name)).collect();
-        self.running_policies_with_property(StoreProperty::StopWaitsForQueue).any(|policy| stopped.contains(&policy.name.as_str()))
+        self.running_policies_with_property(StoreProperty::StopWaitsForQueue)
+            .any(|policy| stopped.contains(&policy.name.as_str()))
     }
 
     fn running_policies_with_property(&self, property: StoreProperty) -> impl Iterator<Item = &ObservedPolicy> {

@@ -49,8 +49,8 @@ pub(super) fn mismatched_sets<'c>(
     policy: &StoragePolicy,
     arrived: &BTreeMap<Arc<str>, Arrived>,
 ) -> Vec<(&'c Arc<str>, &'c SetCopy)> {
-    let recorded =
-        fixed_column_table(level, aggregator, policy).and_then(|table| level.columns.get(aggregator)?.get(&table).copied());
+    let recorded = fixed_column_table(level, aggregator, policy)
+        .and_then(|table| level.columns.get(aggregator)?.get(&table).copied());
     let Some(recorded) = recorded else { return Vec::new() };
     let sets = row_digests(level, copies, policy, arrived).into_iter();
     sets.filter(|(_, _, digest)| *digest != recorded).map(|(set, copy, _)| (set, copy)).collect()

@@ -183,7 +183,8 @@ impl SamplingTracker {
         }
         if !was_running {
             plugin.run_state = RunState::Stopped;
-            plugin.failed_sample_at = plugin.first_sample.take().map(|first| first.sampled_at).or(plugin.failed_sample_at);
+            plugin.failed_sample_at =
+                plugin.first_sample.take().map(|first| first.sampled_at).or(plugin.failed_sample_at);
             if let Some(sample) = self.unfinished.get_mut(name) {
                 sample.has_failed = true;
             }

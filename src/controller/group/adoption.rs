@@ -6,7 +6,7 @@ use super::standbys;
 use super::state::{GroupState, is_split};
 use crate::config::model::ProducerKind;
 use crate::controller::plan::PlanContext;
-use crate::placement::{Aggregator, blocks_by};
+use crate::placement::{Aggregator, blocks_by_capacity};
 use crate::util::Name;
 
 /// An aggregator on which a producer is started.
@@ -73,7 +73,7 @@ fn infer_homes(owners: &BTreeMap<Name, Name>, context: PlanContext<'_>) -> BTree
     let fair_load = |aggregator: &Name| producers.len() as u64 * u64::from(weight(aggregator)) / total_weight.max(1);
     let has_fair_load = |aggregator: &Name| loads.get(aggregator).is_some_and(|load| *load >= fair_load(aggregator));
 
-    let mut homes = blocks_by(&producers, aggregators, |aggregator| Aggregator::of(weight(aggregator), true));
+    let mut homes = blocks_by_capacity(&producers, aggregators, |aggregator| Aggregator::of(weight(aggregator), true));
     for (producer, home) in &mut homes {
         if let Some(owner) = owners.get(producer)
             && has_fair_load(home)

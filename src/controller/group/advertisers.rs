@@ -50,7 +50,7 @@ impl GroupPlanner {
         group: &Name,
         views: &dyn DaemonViews,
     ) -> BTreeMap<&'a Name, &'a Name> {
-        let expected: BTreeSet<&Name> = site.relations.advertising_to(group).collect();
+        let expected: BTreeSet<&Name> = site.relations.daemons_advertising_to(group).collect();
         let aliases = Aliases::of(expected.iter().filter_map(|name| site.cluster.daemons.get(*name)));
         let remembered: BTreeMap<&Name, &Name> =
             self.state.advertisers.iter().map(|(daemon, producer)| (producer, daemon)).collect();

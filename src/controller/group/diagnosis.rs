@@ -95,7 +95,7 @@ impl<'a> Diagnosis<'a> {
             let since = self.planner.takeovers.failed_at(name).unwrap_or(self.group_since());
             return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
-        if let Some(since) = self.failure_detector.unproven_since(owner) {
+        if let Some(since) = self.failure_detector.timed_out_without_proof_since(owner) {
             return Some(Problem { why: UncollectedReason::AggregatorSilent, aggregator: Some(owner), since });
         }
         self.problem_on_owner(name, owner)
@@ -216,7 +216,8 @@ impl<'a> Diagnosis<'a> {
         }
         let identified: BTreeSet<&Name> = self.daemon_by_producer.values().copied().collect();
         let is_absent = |daemon: &&Name| !identified.contains(*daemon) && self.producers_of(daemon).next().is_none();
-        let absent: Vec<&Name> = context.site.relations.advertising_to(context.name).filter(is_absent).collect();
+        let absent: Vec<&Name> =
+            context.site.relations.daemons_advertising_to(context.name).filter(is_absent).collect();
         let advertised = self.planner.state.advertised.keys();
         let unidentified: Vec<&Name> = advertised.filter(|name| !self.daemon_by_producer.contains_key(name)).collect();
         let abandoned: BTreeSet<&Name> = unidentified.iter().copied().filter(|name| self.is_abandoned(name)).collect();
@@ -342,7 +343,8 @@ impl<'a> Diagnosis<'a> {
 
 /// Returns the producers that deliver new samples to an aggregator which is known to be working.
 fn collected_producers<'a>(context: PlanContext<'a>, failure_detector: &FailureDetector) -> HashSet<&'a Name> {
-    let working = context.up().filter(|(aggregator, _)| failure_detector.unproven_since(aggregator).is_none());
+    let working =
+        context.up().filter(|(aggregator, _)| failure_detector.timed_out_without_proof_since(aggregator).is_none());
     let delivers = |view: &ProducerView| {
         matches!(view.state(), CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false })
     };

@@ -50,7 +50,7 @@ impl DrainEvents {
                 Some(drain) => self.on_drained(state, context, aggregator, drain, has_spare),
                 None => self.on_not_drained(state, context, aggregator),
             };
-            outcome.recorder.extend(event);
+            outcome.events.extend(event);
         }
     }
 

@@ -18,10 +18,10 @@ pub(super) fn report(
 ) {
     for failure in failures {
         if context.up().next().is_none() {
-            outcome.recorder.push(group_down_event(state, context, failure));
+            outcome.events.push(group_down_event(state, context, failure));
         } else {
             state.returned.remove(&failure.aggregator);
-            outcome.recorder.push(failover_event(state, context, failure, failovers));
+            outcome.events.push(failover_event(state, context, failure, failovers));
         }
     }
 }

@@ -116,7 +116,7 @@ pub(super) fn change_owners(
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
     for moving in handovers.into_grouped() {
-        outcome.recorder.push(started_event(state, context, &moving));
+        outcome.events.push(started_event(state, context, &moving));
         if is_boosted {
             unboost_if_too_large(state, context, &moving);
             outcome.moved.push((MovePhase::Starting, moving));

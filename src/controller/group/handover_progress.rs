@@ -91,7 +91,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
         }
     }
     for moving in to_report.into_grouped() {
-        outcome.recorder.push(HandoverComplete { group: context.name.clone(), moving }.into());
+        outcome.events.push(HandoverComplete { group: context.name.clone(), moving }.into());
     }
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
 }
@@ -110,7 +110,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
             timeout: HANDOVER_TIMEOUT,
             retry_after: PIN_DURATION,
         };
-        outcome.recorder.push(event.into());
+        outcome.events.push(event.into());
     }
     let pinned_until = context.now.mono + PIN_DURATION;
     state.pinned.insert(producer.clone(), pinned_until);

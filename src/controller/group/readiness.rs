@@ -71,7 +71,7 @@ impl Readiness {
         let Delivery { not_connected, without_sets, .. } = delivery;
         let event =
             GroupBalanced { group: context.name.clone(), loads: loads(state, context), not_connected, without_sets };
-        outcome.recorder.push(event.into());
+        outcome.events.push(event.into());
     }
 
     /// Records the number of pending producers, and returns when it last reached a new low.

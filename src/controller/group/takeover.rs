@@ -146,7 +146,7 @@ impl Takeover {
             outcome.requeue_by(self.failed_at + TAKEOVER_TIMEOUT);
         } else {
             self.is_overdue = true;
-            outcome.recorder.push(self.overdue_event(state, context, missing, elapsed));
+            outcome.events.push(self.overdue_event(state, context, missing, elapsed));
         }
         Progress::Ongoing
     }

@@ -148,7 +148,7 @@ impl Attempts {
         // The failed aggregator's last report names the sets that need a boost.
         outcome.moved.push((MovePhase::Lost, Moving { from: self.failed.clone(), ..moving.clone() }));
         let uses_munge = moving.producers.iter().any(|producer| context.source_uses_munge(producer));
-        outcome.recorder.push(FailoverRetried { group: context.name.clone(), moving, stall, uses_munge }.into());
+        outcome.events.push(FailoverRetried { group: context.name.clone(), moving, stall, uses_munge }.into());
     }
 }
 

@@ -86,8 +86,8 @@ fn exempt(state: &mut ClusterState, drained: &[&str], paused: &[&str]) {
 
 /// Returns the details of the first event of type `T`.
 fn event<T: Clone + 'static>(outcome: &PlanOutcome) -> T {
-    let found = outcome.recorder.iter().find_map(|event| event.details.get());
-    found.cloned().unwrap_or_else(|| panic!("no such event in {:?}", outcome.recorder))
+    let found = outcome.events.iter().find_map(|event| event.details.get());
+    found.cloned().unwrap_or_else(|| panic!("no such event in {:?}", outcome.events))
 }
 
 /// Returns the state at second 26, when `a-2` has begun to hand the producers of the restarted `a-1` back.
@@ -188,12 +188,12 @@ fn producer_for_a_replaced_aggregator_is_stopped_once_its_fetch_is_confirmed_stu
 #[test]
 fn return_of_an_aggregator_resolves_the_code_of_its_failure() {
     let mut state = collecting();
-    let [down] = crash(&mut state, 20).recorder.try_into().unwrap();
+    let [down] = crash(&mut state, 20).events.try_into().unwrap();
     assert_eq!((down.code, down.is_warning, down.is_resolved), (AggregatorDown::CODE, true, false));
     assert_eq!(down.group, Some(name(GROUP)));
 
     bring_up(&mut state, "a-1", &[], 21);
-    let [up] = plan(&mut state, GROUP, 21).recorder.try_into().unwrap();
+    let [up] = plan(&mut state, GROUP, 21).events.try_into().unwrap();
     assert_eq!((up.code, up.is_warning, up.is_resolved), (AggregatorDown::CODE, false, true));
 }
 
@@ -256,7 +256,7 @@ fn handover_does_not_complete_while_the_previous_owner_is_paused() {
     bring_up(&mut state, "a-1", &FIRST_HALF, 40);
     let stop_at = plan(&mut state, GROUP, 40).requeue_at.unwrap();
     let outcome = plan_with(&mut state, GROUP, stop_at, &[]);
-    assert!(outcome.recorder.iter().all(|event| event.details.get::<HandoverComplete>().is_none()));
+    assert!(outcome.events.iter().all(|event| event.details.get::<HandoverComplete>().is_none()));
     assert!(outcome.moved.is_empty(), "nothing is stopped or boosted during the pause");
 }
 

@@ -43,7 +43,9 @@ pub(super) fn find(
         let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
         let Some(mismatch) = mismatch else { continue };
         let unstored_sets = match (mismatch.field, mismatch.suggestion.as_deref()) {
-            (MatchedField::Schema, Some(schema)) if !group.stores.values().any(|other| schema_matcher(other)(schema)) => {
+            (MatchedField::Schema, Some(schema))
+                if !group.stores.values().any(|other| schema_matcher(other)(schema)) =>
+            {
                 sets().filter(|set| *set.schema == *schema).count()
             }
             _ => 0,

@@ -82,7 +82,7 @@ impl Controller {
     pub(super) fn on_accepting_advertisements(&mut self, aggregator: &Name, now: Now) {
         let site = &self.state.site;
         let Some(group) = site.relations.group_of(aggregator) else { return };
-        for daemon in site.relations.advertising_to(group) {
+        for daemon in site.relations.daemons_advertising_to(group) {
             if let Some(reconciler) = self.state.daemons.get_mut(daemon)
                 && reconciler.on_aggregator_listening(site, aggregator, now)
             {

@@ -68,7 +68,7 @@ impl Controller {
     /// Queries a downstream aggregator about a producer that has been unresponsive since `since`.
     fn probe_downstream_aggregator(&mut self, connection: Connection, since: MonoTime) {
         let Some(reconciler) = self.state.daemons.get(&connection.aggregator) else { return };
-        let sets = sample_flow::witness_sets(&self.state, &connection, since);
+        let sets = sample_flow::evidence_sets(&self.state, &connection, since);
         if !sets.is_empty() {
             let message = Message::QuerySets { session: reconciler.session(), sets, is_urgent: true };
             self.actions.push(Action::Send { daemon: connection.aggregator, message });

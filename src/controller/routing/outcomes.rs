@@ -14,7 +14,7 @@ impl Controller {
         if !outcome.is_unchanged {
             self.scheduler.reconcile_by(daemon, now.mono, "its state has changed");
         }
-        self.emit_about(daemon, health_events::to_report(&self.state, daemon, outcome.health_change, outcome.recorder));
+        self.emit_about(daemon, health_events::to_report(&self.state, daemon, outcome.health_change, outcome.events));
         self.expect_subscriptions(daemon, &outcome.connected, now);
         if let Some(started) = &outcome.started_before_services {
             self.on_services_enabled(daemon, started, now);

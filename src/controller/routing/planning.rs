@@ -80,7 +80,7 @@ impl Controller {
     /// Tells the aggregators of a group whether the plan waits for metric sets, and which advertisers they have lost.
     fn update_member_reconcilers(&mut self, group: &Name, awaits_sets: bool, now: Now) {
         for aggregator in self.state.members(group).to_vec() {
-            let disconnected = advertisements::disconnected_from(&self.state, &aggregator);
+            let disconnected = advertisements::disconnected_advertisers_of(&self.state, &aggregator);
             let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
             if reconciler.set_awaits_sets(awaits_sets) {
                 self.scheduler.reconcile_by(&aggregator, now.mono, (group, "is waiting for metric sets"));
@@ -93,7 +93,7 @@ impl Controller {
     }
 
     fn apply_plan(&mut self, group: &Name, outcome: PlanOutcome, now: Now) {
-        self.emit(outcome.recorder);
+        self.emit(outcome.events);
         for takeover in outcome.taken_over {
             let outage = self.gap_tracker.take_outage(&takeover.aggregator);
             self.takeover_arrivals.add(&self.state, group, takeover, outage, now.mono);

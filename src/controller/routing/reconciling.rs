@@ -52,7 +52,7 @@ impl Controller {
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {
-        self.emit_about(daemon, outcome.recorder);
+        self.emit_about(daemon, outcome.events);
         if let Some(order) = outcome.order
             && let Some(reconciler) = self.state.daemons.get_mut(daemon)
         {

@@ -19,7 +19,7 @@ impl Controller {
                 self.on_up(daemon, AgentSession { id: session, pid, numbering }, addresses, *observed, now);
             }
             Report::Observed { session, observed } => {
-                let subscriptions = subscriptions::pending_commands(&self.state, daemon);
+                let subscriptions = subscriptions::pending_subscription_commands(&self.state, daemon);
                 let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
                 let outcome = reconciler.on_observed(session, *observed, subscriptions, now);
                 self.apply_observation(daemon, outcome, now);

@@ -32,9 +32,9 @@ use super::{
     Advertising, Assignment, Change, DaemonConfig, IndexedCluster, LastApplied, Roles, advertising, plugins, policies,
     producers, services, updaters,
 };
-use crate::config::model::{Cluster, Daemon, PluginConfig, Service};
+use crate::config::model::{Cluster, Daemon, MessagingService, PluginConfig};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
-use crate::placement::{Aggregator, blocks_by};
+use crate::placement::{Aggregator, blocks_by_capacity};
 use crate::util::Name;
 
 /// The protocol numbering of LDMS 4.5 and later, whose commands the files use.
@@ -93,7 +93,7 @@ impl StartupFiles {
             let has_others = group.aggregators.iter().any(|aggregator| !cluster.is_drained(aggregator));
             let is_usable = |aggregator: &Name| !has_others || !cluster.is_drained(aggregator);
             let aggregator = |name: &Name| Aggregator::of(cluster.workload_of(name).weight.percent(), is_usable(name));
-            for (producer, home) in blocks_by(&producers, &group.aggregators, aggregator) {
+            for (producer, home) in blocks_by_capacity(&producers, &group.aggregators, aggregator) {
                 started.entry(home).or_default().insert(producer);
             }
             let usable = started.iter().filter(|(aggregator, _)| is_usable(aggregator));
@@ -167,7 +167,7 @@ impl StartupFiles {
         // The settings are written with the options.
         config.settings.clear();
         // The message service is disabled at startup anyway, and 4.4 exits if its file has `msg_disable`.
-        config.disabled_services.remove(&Service::Messages);
+        config.disabled_services.remove(&MessagingService::Messages);
         // The control endpoint comes first, because an advertised producer is named after the first port on which its
         // daemon listens.
         let mut listens = Vec::new();

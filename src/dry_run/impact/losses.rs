@@ -80,7 +80,7 @@ pub(super) fn of_new_connection(site: &IndexedCluster, daemon: &Name) -> Loss {
 /// Returns the loss when aggregators of a group take over producers that another aggregator has just stopped.
 pub(super) fn of_takeover(site: &IndexedCluster, group: &Name) -> Loss {
     let producers = site.cluster.groups[group].producers.values();
-    let mut daemons = producers.map(|producer| &producer.daemon).chain(site.relations.advertising_to(group));
+    let mut daemons = producers.map(|producer| &producer.daemon).chain(site.relations.daemons_advertising_to(group));
     daemons.next().map_or(Loss::Nothing, |daemon| of_new_connection(site, daemon))
 }
 

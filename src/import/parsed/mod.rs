@@ -21,7 +21,9 @@ use super::limits::{Limit, LimitExceeded};
 use super::lines::Line;
 use super::remark::Remarks;
 use super::sources::Source;
-use crate::config::model::{AuthDomain, Endpoint, ProducerListener, Service, StoragePolicy, Subscription, Updater};
+use crate::config::model::{
+    AuthDomain, Endpoint, MessagingService, ProducerListener, StoragePolicy, Subscription, Updater,
+};
 use crate::config::yaml::diagnostic::{Position, Report};
 use crate::config::yaml::record::{Key, Record};
 use crate::config::yaml::tree::{Entry, Node, Value};
@@ -43,7 +45,7 @@ pub(super) struct ParsedDaemon {
     pub(super) environment: BTreeMap<String, String>,
     pub(super) options: BTreeMap<String, String>,
     /// Whether streams and messages are enabled, for each of the two that a command switches on or off.
-    pub(super) services: BTreeMap<Service, bool>,
+    pub(super) services: BTreeMap<MessagingService, bool>,
     /// The authentication domain of commands that specify none.
     pub(super) default_auth: AuthDomain,
     pub(super) domains: BTreeMap<String, AuthDomain>,
@@ -209,8 +211,10 @@ impl DaemonParser<'_> {
 
     fn read_command(&mut self, command: &TrackedCommand<'_>) {
         let switch = match command.verb {
-            Verb::StreamEnable | Verb::StreamDisable => Some((Service::Streams, command.verb == Verb::StreamEnable)),
-            Verb::MsgEnable | Verb::MsgDisable => Some((Service::Messages, command.verb == Verb::MsgEnable)),
+            Verb::StreamEnable | Verb::StreamDisable => {
+                Some((MessagingService::Streams, command.verb == Verb::StreamEnable))
+            }
+            Verb::MsgEnable | Verb::MsgDisable => Some((MessagingService::Messages, command.verb == Verb::MsgEnable)),
             _ => None,
         };
         if let Some((service, is_enabled)) = switch {

@@ -50,7 +50,7 @@ pub enum FaultKind {
         /// The instance name of the set.
         instance: String,
     },
-    /// Behave again.
+    /// Remove the injected faults.
     Off,
 }
 

@@ -132,7 +132,7 @@ impl Etcd {
     }
 
     /// Raises or clears the NOSPACE alarm, which makes the cluster behave as if it were full.
-    pub async fn run_out_of_space(&self, is_full: bool) {
+    pub async fn set_out_of_space(&self, is_full: bool) {
         let action = if is_full { AlarmAction::Activate } else { AlarmAction::Deactivate };
         self.client().await.alarm(action, AlarmType::Nospace, None).await.unwrap();
     }

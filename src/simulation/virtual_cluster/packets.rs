@@ -192,7 +192,8 @@ impl VirtualCluster {
         let has_copy = |link: &Link| {
             self.daemons.get(&link.collector).is_some_and(|daemon| daemon.has_copy(&link.producer, instance))
         };
-        let looked_up: Vec<u64> = self.links_from_source(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
+        let looked_up: Vec<u64> =
+            self.links_from_source(name).into_iter().filter(|id| has_copy(&self.links[id])).collect();
         if looked_up.len() <= 1 || self.imitation != LdmsVersion::Main {
             return false;
         }

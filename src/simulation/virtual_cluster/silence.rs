@@ -80,14 +80,14 @@ impl VirtualCluster {
 
     /// Reconnects a host to the network. Each connection resumes at its next TCP retransmission.
     pub fn rejoin(&mut self, name: &str) {
-        if !self.is_powerless(name) {
+        if !self.is_powered_off(name) {
             self.outages.hosts.remove(name);
         }
     }
 
     /// Powers on a host that was powered off, and starts an unconfigured daemon.
     pub fn power_on(&mut self, name: &str) {
-        if self.is_powerless(name) {
+        if self.is_powered_off(name) {
             self.outages.hosts.remove(name);
             self.start(name);
         }
@@ -98,7 +98,7 @@ impl VirtualCluster {
         self.outages.hosts.contains_key(name)
     }
 
-    pub fn is_powerless(&self, name: &str) -> bool {
+    pub fn is_powered_off(&self, name: &str) -> bool {
         self.outages.hosts.get(name).is_some_and(|outage| !outage.has_power)
     }
 

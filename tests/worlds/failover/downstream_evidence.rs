@@ -15,7 +15,7 @@ use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the number of lost samples that maestro has reported.
 fn reported_loss(world: &World) -> u64 {
-    world.history.recorder.iter().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum()
+    world.history.events.iter().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum()
 }
 
 #[test]

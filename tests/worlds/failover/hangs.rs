@@ -340,8 +340,8 @@ fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
         world.slow.insert(name("l1-agg-1"), slow_us);
         let begin_us = world.now_us();
         world.run_for(60 * SECOND_US);
-        let recorder = world.history.recorder.iter().map(|(_, fact)| fact);
-        let failovers: Vec<_> = recorder.filter(|fact| fact.measured == Some(MetricUpdate::Moves("loss"))).collect();
+        let events = world.history.events.iter().map(|(_, event)| event);
+        let failovers: Vec<_> = events.filter(|event| event.measured == Some(MetricUpdate::Moves("loss"))).collect();
         assert!(failovers.is_empty(), "slow by {slow_us} us after {after_s} s: {failovers:?}");
         world.slow.clear();
         world.run_for(20 * SECOND_US);

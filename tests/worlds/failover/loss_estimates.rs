@@ -20,8 +20,8 @@ fn samples_lost_with_a_failed_aggregator_are_counted() {
             world.run_for(20 * SECOND_US);
             world.recovers(&aggregator, ailment);
             world.run_for(40 * SECOND_US);
-            let recorder = world.history.recorder.iter().filter(|(at_us, _)| *at_us > begin_us);
-            let gaps: Vec<_> = recorder.filter_map(|(_, fact)| fact.gap.clone()).collect();
+            let events = world.history.events.iter().filter(|(at_us, _)| *at_us > begin_us);
+            let gaps: Vec<_> = events.filter_map(|(_, event)| event.gap.clone()).collect();
             let counted: u64 = gaps.iter().map(|gap| gap.samples).sum();
             let (lost, count) = world.count_missing(begin_us - SECOND_US);
             let told = format!("{ailment:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
@@ -42,8 +42,8 @@ fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
         world.run_for(15 * SECOND_US);
         world.restart(&name("l2-agg"));
         world.run_for(30 * SECOND_US);
-        let recorder = world.history.recorder.iter().filter(|(at_us, _)| *at_us > begin_us);
-        let gaps: Vec<_> = recorder.filter_map(|(_, fact)| fact.gap.clone()).collect();
+        let events = world.history.events.iter().filter(|(at_us, _)| *at_us > begin_us);
+        let gaps: Vec<_> = events.filter_map(|(_, event)| event.gap.clone()).collect();
         let samplers = gaps.iter().map(|gap| gap.samplers.len()).max();
         assert_eq!(samplers, Some(8), "world {seed}: {gaps:?}");
         world.assert_converges();

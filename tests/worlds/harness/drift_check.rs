@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::config::model::{MatchField, Service, UpdaterMode};
+use maestro::config::model::{MatchField, MessagingService, UpdaterMode};
 use maestro::desired::{DaemonConfig, Run};
 use maestro::ldmsd::{Attribute, Command, Numbering, Verb};
 use maestro::simulation::daemon::MetricSet;
@@ -351,8 +351,8 @@ fn check_services(config: &DaemonConfig, producers: &Entries, at: &Looked<'_>, f
         }
     }
     let switches = [
-        (Service::Streams, Verb::StreamEnable, Verb::StreamDisable),
-        (Service::Messages, Verb::MsgEnable, Verb::MsgDisable),
+        (MessagingService::Streams, Verb::StreamEnable, Verb::StreamDisable),
+        (MessagingService::Messages, Verb::MsgEnable, Verb::MsgDisable),
     ];
     for (service, on, off) in switches {
         let is_wanted = config.services.contains(&service);

@@ -109,7 +109,7 @@ impl World {
         let size = self.controller_size();
         self.run_for(us);
         let mut failed = self.sent_since(begin_us);
-        let told = self.history.recorder.iter().filter(|(at_us, _)| *at_us >= begin_us);
+        let told = self.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
         failed.extend(told.map(|(_, fact)| fact.line()));
         let grown = self.controller_size();
         if grown > size + size / 10 {

@@ -20,7 +20,7 @@ pub(crate) struct History {
     /// The commands that reached a daemon, excluding queries.
     pub(crate) commands: Vec<Sent>,
     /// The events that were reported, including the start of each condition.
-    pub(crate) recorder: Vec<(u64, ClusterEvent)>,
+    pub(crate) events: Vec<(u64, ClusterEvent)>,
     /// When a fault or an operator action last started or ended on each daemon.
     pub(crate) disturbed_us: BTreeMap<Name, u64>,
     pub(crate) maestro_started_us: u64,
@@ -85,7 +85,7 @@ impl Default for History {
         History {
             trace,
             commands: Vec::new(),
-            recorder: Vec::new(),
+            events: Vec::new(),
             disturbed_us: BTreeMap::new(),
             maestro_started_us: 0,
             configured_us: 0,
@@ -166,7 +166,7 @@ impl History {
     /// Returns the events that were built from the catalog entry `T`, with their times and details. If `T` is a
     /// condition, this includes the events for its end.
     pub(crate) fn events_of<T: Any>(&self) -> impl Iterator<Item = (u64, &ClusterEvent, &T)> {
-        self.recorder.iter().filter_map(|(at_us, event)| Some((*at_us, event, event.details.get::<T>()?)))
+        self.events.iter().filter_map(|(at_us, event)| Some((*at_us, event, event.details.get::<T>()?)))
     }
 
     /// Returns the details of [`History::events_of`].
@@ -181,7 +181,7 @@ impl History {
 
     /// Returns the lines of all warnings and alarms that were reported, whatever their wording.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        self.recorder.iter().filter(|(_, event)| event.is_warning).map(|(_, event)| event.line()).collect()
+        self.events.iter().filter(|(_, event)| event.is_warning).map(|(_, event)| event.line()).collect()
     }
 
     /// Removes the violations for the findings with this code so far, because the test has caused them on purpose.
@@ -193,6 +193,6 @@ impl History {
     /// Returns the time of the last command or reported event.
     pub(crate) fn last_act_us(&self) -> u64 {
         let command = self.commands.last().map_or(0, |sent| sent.at_us);
-        command.max(self.recorder.last().map_or(0, |(at_us, _)| *at_us))
+        command.max(self.events.last().map_or(0, |(at_us, _)| *at_us))
     }
 }

@@ -56,7 +56,7 @@ pub(crate) struct World {
     /// How often each daemon has been started. The count serves as its process ID.
     processes: BTreeMap<Name, u32>,
     pub(crate) settings: Settings,
-    /// The current instance. `controller`, `recorder` and `agents` belong to it; the other instances are kept in `away`.
+    /// The current instance. `controller`, `conditions` and `agents` belong to it; the other instances are kept in `away`.
     pub(crate) instance: usize,
     pub(crate) away: BTreeMap<usize, Instance>,
     /// The fake etcd, if the world has several instances.
@@ -64,7 +64,7 @@ pub(crate) struct World {
     controller: Option<Controller>,
     /// The checkpoint, which survives a restart of maestro.
     pub(crate) entries: CheckpointEntries,
-    recorder: BTreeMap<ConditionId, Condition>,
+    conditions: BTreeMap<ConditionId, Condition>,
     /// The objects that daemons may still have from previous configurations, as far as the running maestro can know.
     former: BTreeMap<Name, Inventory>,
     /// The commands that each daemon's current process has executed successfully, from any client.
@@ -131,7 +131,7 @@ pub(crate) enum Happening {
 #[derive(Debug, Default)]
 pub(crate) struct Instance {
     controller: Option<Controller>,
-    recorder: BTreeMap<ConditionId, Condition>,
+    conditions: BTreeMap<ConditionId, Condition>,
     agents: BTreeMap<Name, Agent>,
 }
 
@@ -178,7 +178,7 @@ impl World {
             away: BTreeMap::new(),
             board: None,
             controller: None,
-            recorder: BTreeMap::new(),
+            conditions: BTreeMap::new(),
             entries: CheckpointEntries::default(),
             former: BTreeMap::new(),
             carried_out: BTreeMap::new(),
@@ -252,7 +252,7 @@ impl World {
     pub(crate) fn status(&self) -> Status {
         let now = self.now();
         let status = self.controller.as_ref().map(|controller| controller.status(now)).unwrap_or_default();
-        Status { findings: self.recorder.values().cloned().collect(), ..status }
+        Status { findings: self.conditions.values().cloned().collect(), ..status }
     }
 
     /// Returns the controller of the current instance.
@@ -298,8 +298,8 @@ impl World {
             let there = self.away.remove(&instance).unwrap_or_default();
             let controller = std::mem::replace(&mut self.controller, there.controller);
             let agents = std::mem::replace(&mut self.agents, there.agents);
-            let recorder = std::mem::replace(&mut self.recorder, there.recorder);
-            self.away.insert(self.instance, Instance { controller, recorder, agents });
+            let conditions = std::mem::replace(&mut self.conditions, there.conditions);
+            self.away.insert(self.instance, Instance { controller, conditions, agents });
             self.instance = instance;
         }
     }

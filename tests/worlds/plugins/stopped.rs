@@ -34,7 +34,7 @@ pub(crate) fn problems(world: &World) -> Vec<Problem> {
 /// Returns the events which report that a plugin is sampling again.
 pub(crate) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
     let codes = [PluginBlocked::CODE, PluginHung::CODE, PluginIdle::CODE, PluginNoSamples::CODE, PluginStopped::CODE];
-    let events = world.history.recorder.iter().map(|(_, event)| event);
+    let events = world.history.events.iter().map(|(_, event)| event);
     events.filter(|event| event.is_resolved && codes.contains(&event.code)).collect()
 }
 

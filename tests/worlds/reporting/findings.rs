@@ -25,7 +25,7 @@ fn found(world: &mut World) -> Vec<Code> {
     for code in &FINDINGS {
         world.history.excuse_findings(code);
     }
-    let started = world.history.recorder.iter().filter(|(_, event)| !event.is_resolved);
+    let started = world.history.events.iter().filter(|(_, event)| !event.is_resolved);
     started.map(|(_, event)| event.code.clone()).filter(|code| FINDINGS.contains(code)).collect()
 }
 

@@ -37,8 +37,8 @@ fn cluster(edits: &[(&str, &str)]) -> Cluster {
 }
 
 /// What was told, as the operator reads it: the severity, the code, the text and the names.
-fn line(fact: &ClusterEvent) -> String {
-    let event = LoggedEvent::from(fact);
+fn line(event: &ClusterEvent) -> String {
+    let event = LoggedEvent::from(event);
     let moves = event.moves.iter().map(|one| format!("{} -> {}: {}", one.from, one.to, one.producers.folded()));
     let names = [event.daemons.folded()].into_iter().chain(moves).chain([event.uncollected.folded()]);
     let names: Vec<String> = names.filter(|names| !names.is_empty()).collect();
@@ -70,7 +70,7 @@ impl Scene {
         let mut scene = Scene::new(LdmsVersion::Main, cluster);
         scene.world.start_maestro();
         scene.world.run_for(30 * SECOND_US);
-        scene.written = scene.world.history.recorder.len();
+        scene.written = scene.world.history.events.len();
         scene
     }
 
@@ -80,10 +80,10 @@ impl Scene {
         writeln!(self.seen, "\n=== {} s: {what}", second(self.world.now_us())).unwrap();
         happen(&mut self.world);
         self.world.run_for(seconds * SECOND_US);
-        for (at_us, fact) in &self.world.history.recorder[self.written..] {
-            writeln!(self.seen, "{:4} s  {}", second(*at_us), line(fact)).unwrap();
+        for (at_us, event) in &self.world.history.events[self.written..] {
+            writeln!(self.seen, "{:4} s  {}", second(*at_us), line(event)).unwrap();
         }
-        self.written = self.world.history.recorder.len();
+        self.written = self.world.history.events.len();
     }
 
     /// The status that the only maestro of the cluster tells.

@@ -22,7 +22,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
 /// Warns of a group in which more than one aggregator has no producer. A single idle aggregator is a useful spare.
 fn warn_about_idle_aggregators(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (name, group) in &cluster.groups {
-        let has_advertisers = !group.listeners.is_empty() || relations.advertising_to(name).next().is_some();
+        let has_advertisers = !group.listeners.is_empty() || relations.daemons_advertising_to(name).next().is_some();
         let producers = group.collected_producers().count();
         let aggregators = group.aggregators.iter().filter(|aggregator| !cluster.is_drained(aggregator)).count();
         if has_advertisers || producers == 0 || aggregators <= producers + 1 {

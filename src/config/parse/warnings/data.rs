@@ -52,8 +52,11 @@ impl SampledData {
         if PLUGINS_WITH_LISTS.contains(&plugin.plugin.as_str()) {
             self.with_lists.extend(produced.iter().cloned());
         }
-        let chosen =
-            plugin.config.iter().flat_map(PluginConfig::others).filter(|(key, _)| METRIC_SELECTION_OPTIONS.contains(key));
+        let chosen = plugin
+            .config
+            .iter()
+            .flat_map(PluginConfig::others)
+            .filter(|(key, _)| METRIC_SELECTION_OPTIONS.contains(key));
         let chosen: Vec<String> = chosen.map(|(key, value)| format!("`{key}: {value}`")).collect();
         self.metrics.entry(produced[0].clone()).or_default().insert(chosen);
         if plugin.makes_sets() {

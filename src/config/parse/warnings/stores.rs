@@ -67,7 +67,8 @@ impl PolicyCheck<'_> {
     /// Warns if `producers` selects no producer of the group.
     fn check_producers(&self) {
         let PolicyCheck { relations, group, policy, .. } = *self;
-        let has_advertisers = !group.listeners.is_empty() || relations.advertising_to(self.group_name).next().is_some();
+        let has_advertisers =
+            !group.listeners.is_empty() || relations.daemons_advertising_to(self.group_name).next().is_some();
         let names = || group.producers.values().flat_map(|producer| [&producer.name, &producer.daemon]);
         if policy.producers.is_empty()
             || has_advertisers
@@ -161,7 +162,7 @@ impl PolicyCheck<'_> {
     }
 
     fn check_row_identity(&self) {
-        let samplers = self.cluster.unidentified_samplers(self.relations, self.group_name, self.policy);
+        let samplers = self.cluster.samplers_with_ambiguous_component_id(self.relations, self.group_name, self.policy);
         if samplers.is_empty() {
             return;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::model::{Cluster, Plugin, Relations, Service};
+use crate::config::model::{Cluster, MessagingService, Plugin, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::regex::matches_any;
@@ -36,7 +36,7 @@ fn warn_about_missing_subscription(
         usable.any(|each| each.sources().any(|pattern| pattern == source || matches_any(pattern, [source])))
     };
     let Some(group) = first_unsubscribed_group(relations, storing, &subscribes) else { return };
-    let key = if plugin.services() == [Service::Messages] { "message_tag" } else { "stream" };
+    let key = if plugin.services() == [MessagingService::Messages] { "message_tag" } else { "stream" };
     let consequence = match relations.all_upstream_groups(group).into_iter().find(|upstream| subscribes(upstream)) {
         Some(upstream) => format!("it ends at `{upstream}`"),
         None => "nothing from the samplers arrives".to_owned(),
@@ -53,18 +53,23 @@ fn warn_about_missing_subscription(
 
 /// Follows the subscriptions upstream from `group`, and returns a group that breaks the path to the samplers because it
 /// does not subscribe. One complete path is enough, because only some samplers may publish.
-fn first_unsubscribed_group<'a>(relations: &'a Relations, group: &'a Name, subscribes: &dyn Fn(&Name) -> bool) -> Option<&'a Name> {
+fn first_unsubscribed_group<'a>(
+    relations: &'a Relations,
+    group: &'a Name,
+    subscribes: &dyn Fn(&Name) -> bool,
+) -> Option<&'a Name> {
     if !subscribes(group) {
         return Some(group);
     }
     // The comparison of levels ends the search in groups that collect from each other.
     let upstream = relations.groups_below(group).filter(|below| relations.level_of(below) < relations.level_of(group));
-    let gaps: Option<Vec<&Name>> = upstream.map(|below| first_unsubscribed_group(relations, below, subscribes)).collect();
+    let gaps: Option<Vec<&Name>> =
+        upstream.map(|below| first_unsubscribed_group(relations, below, subscribes)).collect();
     gaps?.first().copied()
 }
 
 fn warn_about_disabled_services(cluster: &Cluster, relations: &Relations, report: &Report) {
-    let mut affected: BTreeMap<(&Name, Service, &Name), Vec<&Name>> = BTreeMap::new();
+    let mut affected: BTreeMap<(&Name, MessagingService, &Name), Vec<&Name>> = BTreeMap::new();
     for daemon in cluster.daemons.values() {
         for service in daemon.disabled_services() {
             for plugin in relations.plugins_of(cluster, &daemon.name).filter(|plugin| plugin.services() == [service]) {

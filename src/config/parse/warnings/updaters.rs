@@ -13,7 +13,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
     for (name, group) in &cluster.groups {
         // The file does not always list the daemons that advertise themselves. Their producers are named after their
         // hosts.
-        if !group.listeners.is_empty() || relations.advertising_to(name).next().is_some() {
+        if !group.listeners.is_empty() || relations.daemons_advertising_to(name).next().is_some() {
             continue;
         }
         for updater in &group.updaters {

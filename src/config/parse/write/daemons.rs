@@ -96,8 +96,9 @@ fn write_entry(group: &Name, mut daemons: Vec<&Daemon>) -> Value {
 fn write_endpoints(daemons: &[&Daemon]) -> Vec<Value> {
     let endpoints_per_daemon: Vec<Vec<&Endpoint>> = daemons.iter().map(|daemon| ordered_endpoints(daemon)).collect();
     let count = endpoints_per_daemon.first().map_or(0, Vec::len);
-    let mut entries: Vec<Vec<&Endpoint>> =
-        (0..count).map(|at| endpoints_per_daemon.iter().filter_map(|endpoints| endpoints.get(at).copied()).collect()).collect();
+    let mut entries: Vec<Vec<&Endpoint>> = (0..count)
+        .map(|at| endpoints_per_daemon.iter().filter_map(|endpoints| endpoints.get(at).copied()).collect())
+        .collect();
     entries.sort_by_key(|endpoints| endpoints.first().map(|endpoint| &endpoint.name));
     entries.iter().filter_map(|endpoints| write_endpoint(endpoints)).collect()
 }

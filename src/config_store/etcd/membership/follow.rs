@@ -33,7 +33,14 @@ impl Follower {
         membership_changed: Arc<Notify>,
         publications: mpsc::Sender<Publication>,
     ) -> Follower {
-        Follower { session, own, membership_changed, publications, published_by_key: BTreeMap::new(), unreported_keys: BTreeSet::new() }
+        Follower {
+            session,
+            own,
+            membership_changed,
+            publications,
+            published_by_key: BTreeMap::new(),
+            unreported_keys: BTreeSet::new(),
+        }
     }
 
     pub(super) async fn run(mut self) {

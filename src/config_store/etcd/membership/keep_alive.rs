@@ -265,7 +265,8 @@ impl LiveKey {
         let hedge_delay = lease / HEDGE_DELAY_DIVISOR;
         let etcd =
             Arc::new(Session::new(etcd, Timeouts { connect, request: lease, hedge_delay, recovery: Duration::ZERO }));
-        let keeper = KeepAlive { own, etcd, lease, presence: sender, live_lease, membership_changed, granted_lease_id: None };
+        let keeper =
+            KeepAlive { own, etcd, lease, presence: sender, live_lease, membership_changed, granted_lease_id: None };
         let keeper = [keeper.run(Arc::clone(&release))].into_iter().collect();
         (LiveKey { key, presence, release, keeper }, live_leases)
     }

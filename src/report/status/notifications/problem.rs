@@ -124,7 +124,8 @@ impl Problem {
             }
             let is_confirmed = snapshot.confirms_recovery(&id, self.aggregator.as_ref(), name);
             if !is_confirmed || case.awaited_until_ms.is_none() {
-                case.awaited_until_ms = Some(if is_found_by_periodic_check(key) { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
+                case.awaited_until_ms =
+                    Some(if is_found_by_periodic_check(key) { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
             }
             if is_confirmed && case.awaited_until_ms <= Some(now_ms) {
                 return case.record_recovery(now_ms);
@@ -266,7 +267,11 @@ impl Problem {
             since: new_since_ms.or(began_ms).map(utc),
             names: names.folded(),
             count: names.len(),
-            over: if event == Transition::Changes { without_unnamed_case(&changes.recovered).folded() } else { String::new() },
+            over: if event == Transition::Changes {
+                without_unnamed_case(&changes.recovered).folded()
+            } else {
+                String::new()
+            },
             group: self.group.clone(),
             key: key.to_owned(),
         }

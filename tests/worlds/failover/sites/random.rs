@@ -194,7 +194,7 @@ fn reconnection_allowances(world: &World, since_us: u64) -> Vec<Allowance> {
 /// Describes the reported loss if it is off by more than one sample for each sampler and failure.
 fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<u64>) -> Option<String> {
     let lost: usize = shape.lost(world, during_us).values().map(Vec::len).sum();
-    let reported: u64 = world.history.recorder.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
+    let reported: u64 = world.history.events.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
     let tolerance = shape.nodes * episodes.iter().filter(|episode| episode.is_failure()).count();
     // The losses of handovers at short intervals are not reported.
     let is_wrong = shape.interval_us >= SECOND_US && lost.abs_diff(reported as usize) > tolerance;

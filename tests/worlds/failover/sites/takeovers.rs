@@ -88,7 +88,7 @@ fn fault_downstream_moves_no_producer_and_delays_the_end_of_the_failover() {
     world.run_for(15 * SECOND_US);
     assert_eq!(world.history.count::<FailoverComplete>(), 1);
     let lost: usize = FAST.lost(&world, failed_us..world.now_us() - 2 * SECOND_US).values().map(Vec::len).sum();
-    let reported: u64 = world.history.recorder.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
+    let reported: u64 = world.history.events.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
     assert!(lost.abs_diff(reported as usize) <= 2, "{lost} samples were lost, and {reported} reported");
     world.skip_convergence_check();
 }

@@ -18,7 +18,7 @@ impl World {
         self.stop_maestro();
         self.history.trouble_ends(self.network.now_us, None, Wrong::Otherwise);
         self.controller = Some(Controller::new(self.settings.clone()));
-        self.recorder = BTreeMap::new();
+        self.conditions = BTreeMap::new();
         self.recall_former();
         self.history.maestro_started(self.network.now_us);
         self.introduce_to_peers();
@@ -121,7 +121,7 @@ impl World {
             Action::WriteCheckpoint(write) => self.note(write),
             Action::Emit(event) => self.record_event(event),
             Action::SetConditions(all) => {
-                let before = std::mem::replace(&mut self.recorder, all.clone());
+                let before = std::mem::replace(&mut self.conditions, all.clone());
                 for condition in all.values().filter(|condition| !before.contains_key(&condition.id())) {
                     self.check_condition(condition);
                     self.record_event(condition.started());
@@ -153,6 +153,6 @@ impl World {
         if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
             self.history.repetitions.forgive(self.network.now_us);
         }
-        self.history.recorder.push((self.network.now_us, event));
+        self.history.events.push((self.network.now_us, event));
     }
 }

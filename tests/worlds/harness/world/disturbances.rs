@@ -52,7 +52,7 @@ impl World {
 
     /// Starts a daemon that is down. The new process is unconfigured.
     pub(crate) fn restart(&mut self, daemon: &Name) {
-        if self.is_up(daemon) || self.network.is_powerless(self.host(daemon)) {
+        if self.is_up(daemon) || self.network.is_powered_off(self.host(daemon)) {
             return;
         }
         self.disturb(daemon, "is started");
@@ -113,7 +113,7 @@ impl World {
     /// Reconnects a daemon's host to the network.
     pub(crate) fn rejoin(&mut self, daemon: &Name) {
         let host = self.host(daemon);
-        if self.network.is_silent(host) && !self.network.is_powerless(host) {
+        if self.network.is_silent(host) && !self.network.is_powered_off(host) {
             self.disturb(daemon, "has its network again");
             self.network.rejoin(&self.hosts[daemon]);
             self.may_be_well(daemon);
@@ -122,7 +122,7 @@ impl World {
 
     /// Powers a host off. Its daemon loses all state, and its peers are not notified.
     pub(crate) fn power_off(&mut self, daemon: &Name) {
-        if !self.network.is_powerless(self.host(daemon)) {
+        if !self.network.is_powered_off(self.host(daemon)) {
             self.expect_replacement(daemon);
             self.fails(daemon, "has no power");
             self.network.power_off(&self.hosts[daemon]);
@@ -133,7 +133,7 @@ impl World {
 
     /// Powers a host on, with an unconfigured daemon.
     pub(crate) fn power_on(&mut self, daemon: &Name) {
-        if self.network.is_powerless(self.host(daemon)) {
+        if self.network.is_powered_off(self.host(daemon)) {
             self.disturb(daemon, "has power again");
             *self.processes.entry(daemon.clone()).or_default() += 1;
             self.network.power_on(&self.hosts[daemon]);
@@ -203,7 +203,7 @@ impl World {
         if self.is_up(daemon) && !self.is_hung(daemon) {
             self.disturb(daemon, &format!("is given `{command}` by somebody"));
             self.history.trouble_passes(self.network.now_us, Some(daemon));
-            if let Some(reply) = self.network.request_by_another(&self.hosts[daemon], command) {
+            if let Some(reply) = self.network.request_from_other_client(&self.hosts[daemon], command) {
                 self.note_carried_out(daemon, command, &reply);
             }
         }
