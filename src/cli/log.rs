@@ -69,8 +69,8 @@ pub(crate) fn log_to_stderr(level: LogLevel) {
     install(Logging { level, format: LogFormat::Text }, io::stderr, None);
 }
 
-/// Installs a non-blocking logger for standard error. Messages of level INFO and above are also recorded in `recorder`, if
-/// given, regardless of the log level.
+/// Installs a non-blocking logger for standard error. Messages of level INFO and above are also recorded in `recorder`,
+/// if given, regardless of the log level.
 ///
 /// # Errors
 /// The writer thread cannot be started.

@@ -1,4 +1,6 @@
-//! Code that `maestro` and `maestro_ctrl` share: argument parsing with clap, input files, logging and the manual.
+//! The two programs: their options, input files, logging and manual pages.
+//!
+//! [`maestro()`] starts the [`crate::runtime`]. [`maestro_ctrl()`] dispatches to one of the [`commands`].
 
 pub mod commands;
 mod daemon_main;

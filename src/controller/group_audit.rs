@@ -1,8 +1,8 @@
 //! Checks a group once its metric sets have been arriving for a while: whether its storage policies and updaters match
 //! any of them, and whether its updaters lose samples by ticking at the wrong moment.
 //!
-//! `config::parse::warnings` reports such errors in a file by its own rules. It has to guess which metric sets will exist, and
-//! is silent where it cannot. Here the sets are known, each with its producer.
+//! `config::parse::warnings` reports such errors in a file by its own rules. It has to guess which metric sets will
+//! exist, and is silent where it cannot. Here the sets are known, each with its producer.
 
 mod unmatched;
 

@@ -1,8 +1,8 @@
 //! Computes the desired state of each ldmsd, and the commands that bring the daemon to that state.
 //!
-//! [`IndexedCluster::daemon_config`] derives the desired state from the cluster configuration. [`changes`] turns the difference
-//! between that state and an [`Observation`] into commands. Both functions are pure. A daemon in its desired state
-//! yields no change, so reconciliation is idempotent.
+//! [`IndexedCluster::daemon_config`] derives the desired state from the cluster configuration. [`changes`] turns the
+//! difference between that state and an [`Observation`] into commands. Both functions are pure. A daemon in its desired
+//! state yields no change, so reconciliation is idempotent.
 //!
 //! Some configuration is *write-only*: ldmsd accepts it but never reports it. [`LastApplied`] records what was sent.
 //!

@@ -40,8 +40,8 @@ impl IndexedCluster {
         others.len() == producers.len()
     }
 
-    /// Returns whether a producer has advertised itself, and belongs to a daemon that the aggregator's group lists under
-    /// `peers`. The daemon is identified by the names of its metric sets.
+    /// Returns whether a producer has advertised itself, and belongs to a daemon that the aggregator's group lists
+    /// under `peers`. The daemon is identified by the names of its metric sets.
     pub(crate) fn is_former_advertiser(&self, aggregator: &Name, producer: &ObservedProducer) -> bool {
         if !producer.is_advertised() {
             return false;

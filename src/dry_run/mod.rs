@@ -193,7 +193,7 @@ impl Scenario {
         for candidate in then.candidates.iter_mut().filter(|candidate| self.lost.contains(&candidate.name)) {
             candidate.is_up = false;
         }
-        then.take(&then.place());
+        then.apply(&then.place());
         let loads = loads(&then);
         for (candidate, load) in then.candidates.iter_mut().zip(loads) {
             candidate.is_schedulable = true;
@@ -203,7 +203,7 @@ impl Scenario {
                 candidate.capacity_percent = 0;
             }
         }
-        then.take(&then.place());
+        then.apply(&then.place());
         then
     }
 }

@@ -29,7 +29,8 @@
 //! 5. [`Watch::follow`] receives the changed keys. When `last_updated` changes, it passes on all keys of the cluster,
 //!    together with the changed `sections` (the first path components of the changed keys).
 //! 6. [`Follower::hear`] builds a `Cluster` from the keys, and holds it back if it removes too much. The `sections` are
-//!    an optimization: [`IncrementalReader::read`] reuses the existing daemons and producers if their sections have not changed.
+//!    an optimization: [`IncrementalReader::read`] reuses the existing daemons and producers if their sections have not
+//!    changed.
 //! 7. The loop passes the `Cluster` to [`Controller::on_configured`]. [`Controller::apply_config`] queues all groups
 //!    and daemons, and requests a connection to each new daemon. **⇒** If the group has been planned before, step 9
 //!    follows in the same call. Otherwise the controller waits for the aggregators to respond.

@@ -3,9 +3,9 @@
 //! Every hazard was measured on real daemons: see [`crate::ldmsd::operations::deadly`],
 //! [`crate::ldmsd::operations::updaters`], [`crate::ldmsd::operations::stores`] and [`crate::ldmsd::protocol::traps`].
 //!
-//! A rule depends on the command and on the state of the daemon. [`HazardContext`] holds that state, and updates it from the
-//! daemon's responses. If a rule depends on state that has not been queried yet, the command is refused, and the error
-//! says what is unknown.
+//! A rule depends on the command and on the state of the daemon. [`HazardContext`] holds that state, and updates it
+//! from the daemon's responses. If a rule depends on state that has not been queried yet, the command is refused, and
+//! the error says what is unknown.
 //!
 //! | command | harm | affected versions |
 //! |---|---|---|

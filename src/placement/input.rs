@@ -139,7 +139,7 @@ impl PlacementInput {
     }
 
     /// Applies a placement to the preferred and the collecting aggregators of the producers.
-    pub fn take(&mut self, placement: &Placement) {
+    pub fn apply(&mut self, placement: &Placement) {
         let owners = self.place_advertised(placement);
         for (advertised, owner) in self.advertised.values_mut().zip(owners) {
             advertised.owner = owner.or(advertised.owner);

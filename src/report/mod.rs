@@ -3,6 +3,7 @@
 //! A [`Condition`] is a current problem or state, such as an aggregator that is down. A [`ClusterEvent`] happens once,
 //! such as the start or the end of a condition. Both have a stable [`Code`], and both are declared in the [`catalog`],
 //! which holds their texts. The log, status, web UI, metrics and notifications are views of these two.
+//! [`status`] holds the status of a cluster, and derives conditions and notifications from it.
 
 pub mod catalog;
 mod code;

@@ -77,8 +77,8 @@ impl ExemptionStore {
     /// entries in between. After a conflict, `decide` is called again with the newer entries.
     ///
     /// # Errors
-    /// The error of `decide`, [`UnreadableFile`](crate::config_store::UnreadableFile), or etcd or the state directory rejects
-    /// the write.
+    /// The error of `decide`, [`UnreadableFile`](crate::config_store::UnreadableFile), or etcd or the state directory
+    /// rejects the write.
     pub(crate) async fn update(
         &self,
         kind: StateKind,

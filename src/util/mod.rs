@@ -1,8 +1,8 @@
-//! Parses and formats the small notations of LDMS configurations: names, hostlists, intervals, permissions, weights,
-//! regular expressions, addresses and updater modes.
+//! Basic types that do not depend on the rest of maestro.
 //!
-//! These modules do not depend on the rest of maestro. Some are general utilities: `secrets` identifies options that
-//! must not be printed, `time` has the types for points in time, and `backoff` computes retry delays.
+//! Most parse and format one kind of value in an LDMS configuration: names, hostlists, intervals, permissions, weights,
+//! regular expressions, addresses and updater modes. `secrets` identifies options that must not be printed, `time` has
+//! the types for points in time, and `backoff` computes retry delays.
 
 pub mod address;
 pub(crate) mod alternation;

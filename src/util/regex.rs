@@ -138,7 +138,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn takes_what_regcomp_takes() {
+    fn expressions_that_regcomp_accepts_pass() {
         let all = " .* a) []a] [^]a] [[:alpha:]] a** a| |a () (a|b)+ [a\\] \\( a+*? [(*] [[a] node-[0-9]+ ^node-(1|2)$ a\\\\ (${X )*";
         for text in all.split(' ') {
             assert_eq!(check(text), Ok(()), "{text}");

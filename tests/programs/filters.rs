@@ -73,8 +73,8 @@ async fn nodes_and_status_show_drained_paused_and_down_samplers() {
         let text = status("");
         // The second paragraph describes the daemon. Its events, which have codes too, come after that.
         assert!(text.split("\n\n").nth(1).unwrap().contains(&format!(" [{code}]")), "{text}");
-        let stories = parse::<Value>(&status("--json"));
-        assert!(stories[0]["conditions"].as_array().unwrap().iter().any(|one| one["code"] == code), "{stories:?}");
+        let details = parse::<Value>(&status("--json"));
+        assert!(details[0]["conditions"].as_array().unwrap().iter().any(|one| one["code"] == code), "{details:?}");
     }
 }
 

@@ -44,8 +44,8 @@ pub struct EventsArguments {
     #[arg(long)]
     warnings: bool,
 
-    /// Show only events with this code, such as `AGGREGATOR_DOWN`. For several codes, repeat the option or separate them
-    /// with commas
+    /// Show only events with this code, such as `AGGREGATOR_DOWN`. For several codes, repeat the option or separate
+    /// them with commas
     #[arg(long = "code", value_name = "CODE", value_delimiter = ',', value_parser = Code::lookup)]
     codes: Vec<Code>,
 

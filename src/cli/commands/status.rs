@@ -150,28 +150,28 @@ async fn query_and_format(
     }
     // Send the remaining queries directly to the instance that has responded.
     let maestro = &maestro.at(address);
-    let mut stories: Vec<DaemonDetail> = query_by_names(maestro, "/story?", &arguments.names).await?;
-    stories.sort_by(|one, other| one.daemon.cmp(&other.daemon));
-    stories.dedup_by(|one, other| one.daemon == other.daemon);
+    let mut daemons: Vec<DaemonDetail> = query_by_names(maestro, "/story?", &arguments.names).await?;
+    daemons.sort_by(|one, other| one.daemon.cmp(&other.daemon));
+    daemons.dedup_by(|one, other| one.daemon == other.daemon);
     // Earlier releases report conditions and pauses only in the status.
-    for story in stories.iter_mut().filter(|story| story.conditions.is_empty()) {
-        story.conditions = conditions_of(&story.daemon, &status);
-        story.paused = status.pause_of(&story.daemon).cloned();
+    for detail in daemons.iter_mut().filter(|detail| detail.conditions.is_empty()) {
+        detail.conditions = conditions_of(&detail.daemon, &status);
+        detail.paused = status.pause_of(&detail.daemon).cloned();
     }
-    let verdict = verdict_for_daemons(&stories, &status);
+    let verdict = verdict_for_daemons(&daemons, &status);
     if arguments.json {
-        return Ok((json(&stories)?, verdict));
+        return Ok((json(&daemons)?, verdict));
     }
     // The events are optional, so a timeout here must not fail the command.
     let events =
         timeout_at(deadline, format_recent_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
-    Ok((format_daemon_details(&stories, &status) + &events + &etcd_error, verdict))
+    Ok((format_daemon_details(&daemons, &status) + &events + &etcd_error, verdict))
 }
 
 /// Formats the status of individual daemons, without their events. The first line gives the overall verdict.
-pub fn format_daemon_details(stories: &[DaemonDetail], status: &Status) -> String {
-    let details: String = stories.iter().map(|story| format!("\n{}", format_daemon(story, status))).collect();
-    format!("{}\n{details}", headline(stories, status))
+pub fn format_daemon_details(daemons: &[DaemonDetail], status: &Status) -> String {
+    let details: String = daemons.iter().map(|detail| format!("\n{}", format_daemon(detail, status))).collect();
+    format!("{}\n{details}", headline(daemons, status))
 }
 
 /// Formats the most recent events about `names`. Returns an empty string if the query fails.
@@ -186,24 +186,24 @@ async fn format_recent_events(maestro: &Finder, names: &[String], now_ms: u64) -
 
 /// Returns whether a daemon is drained, or its samples are collected at every level. A top-level aggregator only has to
 /// be up, because nothing collects from it.
-pub(super) fn is_healthy(story: &DaemonDetail, status: &Status) -> bool {
+pub(super) fn is_healthy(detail: &DaemonDetail, status: &Status) -> bool {
     fn is_collected(way: &DataPath) -> bool {
         way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
     }
-    match &story.state {
-        _ if story.out_of_service.is_some() => true,
+    match &detail.state {
+        _ if detail.out_of_service.is_some() => true,
         DaemonState::Down { .. } => false,
-        _ if findings_for(&story.daemon, status).iter().any(|fact| fact.lost.is_some()) => false,
-        state if story.ways.is_empty() => *state == DaemonState::Up && status.aggregator(&story.daemon).is_some(),
-        _ => story.ways.iter().all(is_collected),
+        _ if findings_for(&detail.daemon, status).iter().any(|fact| fact.lost.is_some()) => false,
+        state if detail.ways.is_empty() => *state == DaemonState::Up && status.aggregator(&detail.daemon).is_some(),
+        _ => detail.ways.iter().all(is_collected),
     }
 }
 
-fn verdict_for_daemons(stories: &[DaemonDetail], status: &Status) -> Verdict {
-    let is_misdated = |story: &DaemonDetail| findings_for(&story.daemon, status).iter().any(|fact| fact.is_misdated);
-    if !stories.iter().all(|story| is_healthy(story, status)) {
+fn verdict_for_daemons(daemons: &[DaemonDetail], status: &Status) -> Verdict {
+    let is_misdated = |detail: &DaemonDetail| findings_for(&detail.daemon, status).iter().any(|fact| fact.is_misdated);
+    if !daemons.iter().all(|detail| is_healthy(detail, status)) {
         Verdict::Critical
-    } else if stories.iter().any(is_misdated) {
+    } else if daemons.iter().any(is_misdated) {
         Verdict::Warning
     } else {
         Verdict::Ok
@@ -211,9 +211,9 @@ fn verdict_for_daemons(stories: &[DaemonDetail], status: &Status) -> Verdict {
 }
 
 /// Returns the first line of the output, with the verdict on all of these daemons.
-pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
-    let bad: Vec<&DaemonDetail> = stories.iter().filter(|story| !is_healthy(story, status)).collect();
-    let is_down = |story: &DaemonDetail| matches!(story.state, DaemonState::Down { .. });
+pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
+    let bad: Vec<&DaemonDetail> = daemons.iter().filter(|detail| !is_healthy(detail, status)).collect();
+    let is_down = |detail: &DaemonDetail| matches!(detail.state, DaemonState::Down { .. });
     match bad.as_slice() {
         [] => {}
         [one] if is_down(one) => return format!("CRITICAL: {} is down", one.daemon),
@@ -222,21 +222,21 @@ pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
         }
         [one] => return format!("CRITICAL: {} is not collected", one.daemon),
         _ => {
-            let names: Vec<&str> = bad.iter().map(|story| story.daemon.as_str()).collect();
-            let (count, all) = (bad.len(), stories.len());
+            let names: Vec<&str> = bad.iter().map(|detail| detail.daemon.as_str()).collect();
+            let (count, all) = (bad.len(), daemons.len());
             return format!("CRITICAL: {count} of {all} daemons are down or not collected: {}", hostlist::fold(&names));
         }
     }
-    if stories.iter().all(|story| story.out_of_service.is_some()) {
-        return match stories {
+    if daemons.iter().all(|detail| detail.out_of_service.is_some()) {
+        return match daemons {
             [one] => format!("OK: {} is out of service", one.daemon),
-            _ => format!("OK: all {} daemons are out of service", stories.len()),
+            _ => format!("OK: all {} daemons are out of service", daemons.len()),
         };
     }
-    let verdict = verdict_for_daemons(stories, status);
-    let stories: Vec<&DaemonDetail> = stories.iter().filter(|story| story.out_of_service.is_none()).collect();
-    let are_up = stories.iter().all(|story| story.state == DaemonState::Up);
-    let are_collected = stories.iter().all(|story| !story.ways.is_empty());
+    let verdict = verdict_for_daemons(daemons, status);
+    let daemons: Vec<&DaemonDetail> = daemons.iter().filter(|detail| detail.out_of_service.is_none()).collect();
+    let are_up = daemons.iter().all(|detail| detail.state == DaemonState::Up);
+    let are_collected = daemons.iter().all(|detail| !detail.ways.is_empty());
     let how = match (are_up, are_collected) {
         (true, true) => "up and collected",
         (true, false) => "up",
@@ -244,18 +244,18 @@ pub(super) fn headline(stories: &[DaemonDetail], status: &Status) -> String {
         (false, false) => "up or collected",
     };
     let clock = if verdict == Verdict::Ok { "" } else { ", with a wrong clock" };
-    match stories.as_slice() {
+    match daemons.as_slice() {
         [one] => format!("{verdict}: {} is {how}{clock}", one.daemon),
-        _ => format!("{verdict}: all {} daemons are {how}{clock}", stories.len()),
+        _ => format!("{verdict}: all {} daemons are {how}{clock}", daemons.len()),
     }
 }
 
-pub(super) fn format_daemon(story: &DaemonDetail, status: &Status) -> String {
+pub(super) fn format_daemon(detail: &DaemonDetail, status: &Status) -> String {
     let mut ways = Vec::new();
-    for way in &story.ways {
+    for way in &detail.ways {
         append_route_lines(way, &way.producer, &mut ways);
     }
-    [about(story, status), ways, condition_lines(story, status)].concat().join("\n  ") + "\n"
+    [about(detail, status), ways, condition_lines(detail, status)].concat().join("\n  ") + "\n"
 }
 
 /// Appends a line for each route of the samples from `way` to a store or to the last aggregator. `before` is the text
@@ -299,7 +299,7 @@ mod tests {
 
     #[test]
     fn daemon_status_shows_the_path_from_sampler_to_store() {
-        let mut story = DaemonDetail {
+        let mut detail = DaemonDetail {
             daemon: "orion-3".into(),
             host: "node-3".into(),
             state: DaemonState::Up,
@@ -316,21 +316,21 @@ mod tests {
             about: Vec::new(),
         };
         let text = "orion-3 on node-3: up\n  newest sample: 1 s ago\n  plugins: meminfo every 1s\n  not stored: vmstat\n  node-3-ep -> l1-agg-1 -> l2-agg [stores csv]\n";
-        assert_eq!(format_daemon(&story, &Status::default()), text);
-        let line = |story: &DaemonDetail| headline(std::slice::from_ref(story), &Status::default());
-        assert_eq!(line(&story), "OK: orion-3 is up and collected");
-        story.state = DaemonState::Unknown;
-        assert_eq!(line(&story), "OK: orion-3 is collected", "maestro does not talk to each sampler");
-        story.ways[0].on[0].why = Some(UncollectedReason::NotConnected);
+        assert_eq!(format_daemon(&detail, &Status::default()), text);
+        let line = |detail: &DaemonDetail| headline(std::slice::from_ref(detail), &Status::default());
+        assert_eq!(line(&detail), "OK: orion-3 is up and collected");
+        detail.state = DaemonState::Unknown;
+        assert_eq!(line(&detail), "OK: orion-3 is collected", "maestro does not talk to each sampler");
+        detail.ways[0].on[0].why = Some(UncollectedReason::NotConnected);
         assert!(
-            format_daemon(&story, &Status::default())
+            format_daemon(&detail, &Status::default())
                 .contains(&format!("l2-agg (not collected: {})", UncollectedReason::NotConnected))
         );
         let bad = "CRITICAL: orion-3 is not collected";
-        assert_eq!(line(&story), bad);
-        story.ways[0].on[0] = DataPath { aggregator: None, why: None, ..story.ways[0].on[0].clone() };
-        assert_eq!(line(&story), bad, "no aggregator has it");
-        story.ways.clear();
-        assert_eq!(line(&story), bad, "no group collects from it");
+        assert_eq!(line(&detail), bad);
+        detail.ways[0].on[0] = DataPath { aggregator: None, why: None, ..detail.ways[0].on[0].clone() };
+        assert_eq!(line(&detail), bad, "no aggregator has it");
+        detail.ways.clear();
+        assert_eq!(line(&detail), bad, "no group collects from it");
     }
 }

@@ -78,7 +78,8 @@ record! {
         /// Type: size. Default: Unlimited. Requires LDMS 4.5.
         rx_rate: Option<String> as Size = "rx_rate", "prdcr_add rx_rate=";
         /// `false` makes the aggregator resolve the host name for every connection attempt, which blocks the aggregator
-        /// while name servers time out. With `true`, maestro re-creates the producer if the address of its host changes.
+        /// while name servers time out. With `true`, maestro re-creates the producer if the address of its host
+        /// changes.
         /// Type: boolean. Default: `true` (ldmsd).
         cache_ip: Option<bool> = "cache_ip", "prdcr_add cache_ip=";
         /// The names of the updaters of the producer's `peers` entry.
@@ -255,8 +256,8 @@ record! {
         /// Transport on which the advertised daemons listen.
         /// Type: string. Required with `type: active`. Requires LDMS 4.5.
         advertiser_xprt: Option<String> = "advertiser_xprt", "prdcr_listen_add advertiser_xprt=";
-        /// In a generated configuration file, `true` keeps ldmsd from starting the producers that the listener accepts. A
-        /// running maestro always sets this attribute, because maestro chooses the aggregator for each producer.
+        /// In a generated configuration file, `true` keeps ldmsd from starting the producers that the listener accepts.
+        /// A running maestro always sets this attribute, because maestro chooses the aggregator for each producer.
         /// Type: boolean (unchecked). Default: `false` (ldmsd).
         disable_start: Option<String> = "disable_start", "prdcr_listen_add disable_start=";
         /// Access permissions of the listener in ldmsd.

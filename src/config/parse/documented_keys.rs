@@ -1,7 +1,7 @@
 //! Tests that the key tables of the guide list exactly the keys that the parsers read, and generates the rows of
 //! declared keys.
 //!
-//! `GOLDEN=write cargo test --lib keys_of_the_guide` updates `src/guide/yaml_keys.md`.
+//! `GOLDEN=write cargo test --lib documented_keys` updates `src/guide/yaml_keys.md`.
 
 use std::collections::BTreeSet;
 use std::{env, fs};
@@ -82,8 +82,8 @@ fn etcd_key_table_is_complete() {
     assert_lists(include_str!("../../guide/etcd_yaml.md"), &read);
 }
 
-/// Returns the table row for one spelling of a declared key. [`crate::config::yaml::record`] gives the format of the doc
-/// comment.
+/// Returns the table row for one spelling of a declared key. [`crate::config::yaml::record`] gives the format of the
+/// doc comment.
 fn row(key: &Key, word: &str) -> String {
     let (description, facts) =
         key.description.trim().rsplit_once(" Type: ").unwrap_or_else(|| panic!("`{word}` has no `Type:`"));
@@ -161,6 +161,6 @@ fn key_table_matches_the_declarations() {
     let new: Vec<&str> = generated.lines().filter(|line| !crate::guide::YAML_KEYS.contains(line)).collect();
     assert!(
         generated == crate::guide::YAML_KEYS,
-        "src/guide/yaml_keys.md is out of date: run GOLDEN=write cargo test --lib keys_of_the_guide\n{new:#?}"
+        "src/guide/yaml_keys.md is out of date: run GOLDEN=write cargo test --lib documented_keys\n{new:#?}"
     );
 }

@@ -80,7 +80,7 @@ impl Reconciler {
         if self.resync.try_start(now.mono) {
             self.last_applied.invalidate();
             let name = self.name();
-            // The daemon also counts subscriptions as commands, which is no news. A conflict has been reported already.
+            // The daemon also counts subscriptions as commands, which is expected. A conflict has been reported already.
             let is_subscribed_to = site.relations.subscriptions(&site.cluster, name).next().is_some();
             if !is_subscribed_to && !self.conflicts.is_active() {
                 outcome.events.push(ExternalChangeDetected { daemon: name.clone() }.into());

@@ -37,9 +37,10 @@ impl Reconciler {
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
-        let policies = self
-            .running_policies_with_property(StoreProperty::ReportsSentRows)
-            .filter(|_| self.observed.is_development_branch);
+        if !self.observed.is_development_branch {
+            return Vec::new();
+        }
+        let policies = self.running_policies_with_property(StoreProperty::ReportsSentRows);
         let prefix = self.identity.name_prefix().unwrap_or_default();
         policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
     }

@@ -14,8 +14,8 @@
 //! }
 //! ```
 //!
-//! The code that detects the condition calls `recorder.raise(DiskFull { path })`. Several entries may share a code, and an
-//! event that starts or ends a condition has the code of that condition. Every code needs a section in the guide.
+//! The code that detects the condition calls `recorder.raise(DiskFull { path })`. Several entries may share a code, and
+//! an event that starts or ends a condition has the code of that condition. Every code needs a section in the guide.
 //!
 //! Codes and keys are public interfaces. Many keys read like messages, but they are fixed identifiers that scripts and
 //! the stored notification state depend on: never reword one. A new condition needs no key, and gets one from its code.

@@ -6,7 +6,7 @@ use super::Action;
 use super::quantity::interval_us;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
-use super::stores::takes_row;
+use super::stores::accepts_row;
 use super::{Daemon, LdmsVersion, SECOND_US};
 use crate::ldmsd::Attribute;
 
@@ -267,7 +267,7 @@ impl Daemon {
         for policy in policies.filter(|policy| policy.stores(producer, &set.schema)) {
             let Some(plugin) = plugins.get(&policy.plugin_instance) else { continue };
             let flushes = policy.flush_us != 0 && policy.decomposition.is_none();
-            match takes_row(&self.store_residue, plugin.library_name(), plugin.is_configured(), flushes) {
+            match accepts_row(&self.store_residue, plugin.library_name(), plugin.is_configured(), flushes) {
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(reason) => return self.actions.push(Action::Exit { reason }),

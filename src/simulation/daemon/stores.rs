@@ -50,7 +50,7 @@ impl Daemon {
 
 /// Returns whether a store plugin takes a row, or why the row crashes ldmsd. `flushes` applies only to a policy without
 /// a decomposition.
-pub(super) fn takes_row(
+pub(super) fn accepts_row(
     residue: &StoreResidue,
     library: &str,
     is_configured: bool,

@@ -29,7 +29,7 @@ pub(super) struct RailGuard {
 }
 
 impl Rails {
-    fn take(&self, key: RailKey) -> Option<RailGuard> {
+    fn reserve(&self, key: RailKey) -> Option<RailGuard> {
         let is_free = self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
         is_free.then(|| RailGuard { rails: self.clone(), key })
     }
@@ -79,7 +79,7 @@ pub(super) async fn accept(stream: TcpStream, host: &ServerProperties) -> io::Re
             let last = client.connections.saturating_sub(1);
             return reject(wire, &format!("bad ep_idx {index} (should be in 0..{last} range)")).await;
         }
-        rail_guard = host.rails.take((address, client.pid, client.rail_gn, index));
+        rail_guard = host.rails.reserve((address, client.pid, client.rail_gn, index));
         if rail_guard.is_none() {
             return reject(wire, &format!("bad ep_idx {index}, the endpoint already existed")).await;
         }

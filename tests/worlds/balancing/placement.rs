@@ -103,7 +103,7 @@ fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
 }
 
 #[test]
-fn a_start_that_is_forgotten_is_repeated() {
+fn ignored_producer_start_is_retried() {
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, Conditions { ignores_producer_starts: true, ..Conditions::default() });

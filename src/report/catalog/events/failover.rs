@@ -236,8 +236,8 @@ events! {
             .in_group(group)
     }
 
-    /// The samples of all producers of a failed aggregator arrive again, through other aggregators or the same one after
-    /// a restart. Producers whose own daemon is down do not count.
+    /// The samples of all producers of a failed aggregator arrive again, through other aggregators or the same one
+    /// after a restart. Producers whose own daemon is down do not count.
     FAILOVER_COMPLETE = FailoverComplete {
         group: Name,
         aggregator: Name,
@@ -311,7 +311,8 @@ events! {
             .in_group(group)
     }
 
-    /// A minute after a failed aggregator's producers were taken over, their samples are still missing on the last level.
+    /// A minute after a failed aggregator's producers were taken over, their samples are still missing on the last
+    /// level.
     FAILOVER_INCOMPLETE = FailoverUndelivered { group: Name, aggregator: Name, lacking: NameSet, elapsed: Duration } => {
         let what = format!(
             "the producers of aggregator {aggregator} are being collected again, but their samples have not reached {}, \

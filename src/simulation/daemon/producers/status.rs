@@ -46,10 +46,11 @@ impl Daemon {
                 size_text(producer.rx_rate_bytes)
             );
         }
+        let listed = if summary { 0 } else { producer.sets.len() };
         let sets: Vec<String> = producer
             .sets
             .iter()
-            .filter(|_| !summary)
+            .take(listed)
             .map(|(instance, set)| {
                 format!(
                     r#"{{ "inst_name":"{instance}","schema_name":"{}","state":"{}"}}"#,
