@@ -15,10 +15,11 @@ use crate::harness::clusters::{TREE, fixture, read, uneven};
 use crate::harness::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
-/// How far above the best possible the heaviest aggregator may be, in hundredths: units are coarse in so small clusters.
-const MOST_PERCENT: f64 = 134.0;
+/// The maximum load of an aggregator, in percent of the optimum. The margin is wide because small clusters can only be
+/// divided coarsely.
+const MAX_LOAD_PERCENT: f64 = 134.0;
 
-/// What a set costs, and the aggregators that have it ready.
+/// The weight of a set, and the aggregators on which the set is ready.
 pub(crate) struct FoundSet {
     weight: Weight,
     ready_on: Vec<Name>,
@@ -33,13 +34,13 @@ pub(crate) fn world(seed: u64) -> World {
     world
 }
 
-pub(crate) fn by_sets(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
-    let mut world = World::new(seed, imitation, cluster);
+pub(crate) fn by_sets(seed: u64, version: LdmsVersion, cluster: Cluster) -> World {
+    let mut world = World::new(seed, version, cluster);
     world.settings.rebalance = Rebalance::Sets;
     world
 }
 
-/// A world in which all is well.
+/// Returns a healthy world that has converged.
 fn calm(seed: u64, cluster: Cluster) -> World {
     let mut world = by_sets(seed, LdmsVersion::Main, cluster);
     world.start_maestro();
@@ -48,16 +49,17 @@ fn calm(seed: u64, cluster: Cluster) -> World {
     world
 }
 
-/// The truth, and what must hold of it.
+/// The actual state of the simulated daemons, and its invariants.
 impl World {
-    /// Groups that collect from aggregators go by producers all the same.
+    /// Returns whether a group is balanced by sets. Groups that collect from aggregators are always balanced by
+    /// producers.
     pub(crate) fn goes_by_sets(&self, group: &AggregatorGroup) -> bool {
         let aggregates = |daemon: &Name| self.cluster.groups.values().any(|group| group.aggregators.contains(daemon));
         self.settings.rebalance == Rebalance::Sets && !group.producers.values().any(|p| aggregates(&p.daemon))
     }
 
     /// Every set of the samplers of a group, by its name.
-    pub(crate) fn sets_below(&mut self, group: &AggregatorGroup) -> BTreeMap<String, FoundSet> {
+    pub(crate) fn sampler_sets(&mut self, group: &AggregatorGroup) -> BTreeMap<String, FoundSet> {
         let mut found = BTreeMap::new();
         for producer in group.producers.values() {
             let Some(daemon) = self.network.daemon(self.host(&producer.daemon)) else { continue };
@@ -80,9 +82,9 @@ impl World {
         found
     }
 
-    /// Each set is collected by one aggregator, and none carries far more than it has to.
+    /// Checks that each set is collected by exactly one aggregator, and that no load exceeds [`MAX_LOAD_PERCENT`].
     pub(crate) fn check_sets(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
-        let sets = self.sets_below(group);
+        let sets = self.sampler_sets(group);
         let mut loads: BTreeMap<&Name, Weight> = BTreeMap::new();
         for (set, found) in &sets {
             match found.ready_on.as_slice() {
@@ -97,39 +99,40 @@ impl World {
         let mean = weights().sum::<Weight>().scaled(1, group.aggregators.len());
         let bound = weights().max().unwrap_or_default().max(mean);
         let heaviest = loads.values().max().copied().unwrap_or_default();
-        if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MOST_PERCENT {
+        if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MAX_LOAD_PERCENT {
             faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
         }
     }
 
-    /// Verbs that a daemon has been sent since then, temporary updaters apart.
+    /// Returns the verbs sent to a daemon since `since_us`, except for temporary updaters, `auth_add`, `env` and
+    /// `listen`.
     fn verbs_sent(&self, daemon: &str, since_us: u64) -> BTreeSet<String> {
         let sent = self.history.commands_since(since_us).filter(|sent| *sent.daemon == *daemon);
         let lasting = sent.filter(|sent| !sent.command.get(Attribute::Name).is_some_and(|n| n.starts_with("boost-")));
-        let blind = [Verb::AuthAdd, Verb::Env, Verb::Listen];
+        let ignored = [Verb::AuthAdd, Verb::Env, Verb::Listen];
         lasting
             .map(|sent| sent.command.verb)
-            .filter(|verb| !blind.contains(verb))
+            .filter(|verb| !ignored.contains(verb))
             .map(|verb| verb.to_string())
             .collect()
     }
 }
 
-/// The producers that have been cut into shares.
-fn cut_producers(world: &World) -> BTreeSet<String> {
+/// Returns the producers that have been split into shares.
+fn split_producers(world: &World) -> BTreeSet<String> {
     let owners = world.owners().into_keys().map(|(_, producer)| producer);
     owners.filter_map(|producer| Some(producer.rsplit_once('~')?.0.to_owned())).collect()
 }
 
-/// Somebody makes a sampler publish one more set.
+/// Makes a sampler publish one more set, bypassing maestro.
 fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
     let options = format!("producer={sampler} instance={set}");
-    for (verb, words) in [
+    for (verb, attributes) in [
         (Verb::Load, [(Attribute::Name, plugin), (Attribute::Plugin, "procnetdev2")]),
         (Verb::Config, [(Attribute::Name, plugin), (Attribute::String, options.as_str())]),
         (Verb::Start, [(Attribute::Name, plugin), (Attribute::Interval, "1000000")]),
     ] {
-        let command = words.iter().fold(Command::new(verb), |command, (key, word)| command.with(*key, word));
+        let command = attributes.iter().fold(Command::new(verb), |command, (key, value)| command.with(*key, value));
         world.meddle(&Name::from(sampler), &command);
     }
 }
@@ -137,7 +140,7 @@ fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
 #[test]
 fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     let world = calm(1, uneven());
-    let cut = cut_producers(&world);
+    let cut = split_producers(&world);
     assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
     let mut balanced = world.history.reported::<GroupBalanced>();
     balanced.retain(|balanced| balanced.loads.iter().any(|each| each.load.is_some()));
@@ -148,7 +151,7 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     world.assert_converges();
 
     let even_world = calm(1, fixture("sets-current"));
-    assert_eq!(cut_producers(&even_world), BTreeSet::new());
+    assert_eq!(split_producers(&even_world), BTreeSet::new());
     even_world.assert_converges();
 }
 
@@ -160,7 +163,7 @@ fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
             world.kill(&Name::from(*lost));
             world.run_for(5 * SECOND_US);
             let group = world.cluster.groups[&Name::from("l1-agg-[1-3]")].clone();
-            assert!(world.sets_below(&group).values().all(|set| set.ready_on.len() == 1), "{lost}");
+            assert!(world.sampler_sets(&group).values().all(|set| set.ready_on.len() == 1), "{lost}");
             world.run_for(15 * SECOND_US);
             world.restart(&Name::from(*lost));
             let returned_us = world.now_us();
@@ -175,18 +178,18 @@ fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
 
 #[test]
 fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
-    for has_notes in [true, false] {
+    for has_checkpoint in [true, false] {
         let mut world = calm(1, uneven());
         let owners = world.owners();
         let begin_us = world.now_us();
-        if !has_notes {
+        if !has_checkpoint {
             world.entries = CheckpointEntries::default();
         }
         world.start_maestro();
         world.run_for(90 * SECOND_US);
         assert_eq!(world.owners(), owners);
         for aggregator in AGGREGATORS {
-            assert_eq!(world.verbs_sent(aggregator, begin_us), BTreeSet::new(), "{has_notes}");
+            assert_eq!(world.verbs_sent(aggregator, begin_us), BTreeSet::new(), "{has_checkpoint}");
         }
         world.assert_converges();
     }
@@ -207,8 +210,8 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
     for ((home, names), part) in placed.into_iter().zip(0..) {
         let names: Vec<Name> = expand(names).unwrap().into_iter().map(Name::from).collect();
         owners.extend(names.iter().map(|name| ((group.clone(), name.clone()), Name::from(home))));
-        let belonging = HomeAssignment { home: Some(Name::from(home)), names: names.into_iter().collect() };
-        world.entries.producers.insert((group.clone(), part), belonging);
+        let assignment = HomeAssignment { home: Some(Name::from(home)), names: names.into_iter().collect() };
+        world.entries.producers.insert((group.clone(), part), assignment);
     }
     world.start_maestro();
     world.run_for(60 * SECOND_US);
@@ -244,12 +247,12 @@ fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
 fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
     for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
         let mut world = calm(seed, uneven());
-        // Samplers are probed every ten seconds, and not now.
+        // Samplers are polled every ten seconds. Publish the set between two polls.
         world.run_for((2 + seed) * SECOND_US);
         publish(&mut world, sampler, "more", "another/set");
         world.run_for(7 * SECOND_US);
         let group = world.cluster.groups[&Name::from("l1-agg-[1-3]")].clone();
-        assert_eq!(world.sets_below(&group)["another/set"].ready_on.len(), 1, "{sampler}");
+        assert_eq!(world.sampler_sets(&group)["another/set"].ready_on.len(), 1, "{sampler}");
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert!(world.history.count::<HandoverStarted>() <= 1);
@@ -262,14 +265,14 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
     let mut two_aggregators = fixture("sets-current");
     two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();
     two_aggregators.groups.get_mut(&Name::from("l2-agg")).unwrap().producers.remove(&Name::from("node-13-10101"));
-    for (cluster, further) in [(fixture("sets-current"), 8), (two_aggregators, 16)] {
+    for (cluster, extra_sets) in [(fixture("sets-current"), 8), (two_aggregators, 16)] {
         let mut world = calm(1, cluster);
         let begin_us = world.now_us();
-        for number in 1..=further {
+        for number in 1..=extra_sets {
             publish(&mut world, "sampler-1", &format!("more-{number}"), &format!("sampler-1/more-{number}"));
         }
         world.run_for(60 * SECOND_US);
-        assert!(cut_producers(&world).contains("node-1-10002"));
+        assert!(split_producers(&world).contains("node-1-10002"));
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
         assert_eq!(world.lost_samples(begin_us), [""; 0]);
@@ -277,7 +280,7 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
     }
 }
 
-/// The batch system has switched them off.
+/// Simulates nodes that the batch system has powered off.
 #[test]
 fn group_whose_samplers_are_off_is_not_reported_as_balanced() {
     let mut world = by_sets(1, LdmsVersion::Main, read(TREE));

@@ -12,7 +12,7 @@ use crate::failover::single_faults::{calm, name, running};
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::world::{SECOND_US, World};
 
-/// How many producers run on each aggregator of the group that is up.
+/// Counts the started producers on each running aggregator of the group.
 fn loads(world: &mut World, group: &str) -> Vec<usize> {
     running(world, group).1.into_values().collect()
 }
@@ -39,8 +39,8 @@ fn aggregator_load_is_proportional_to_its_weight() {
     world.run_for(40 * SECOND_US);
     assert_eq!(loads(&mut world, "l1-agg-[1-4]"), [6, 12, 6, 6]);
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
-    assert_eq!(stops.count(), 4, "only what it gets moves");
-    // Aggregators of other weights have other loads than the end of a world expects.
+    assert_eq!(stops.count(), 4, "only the producers that l1-agg-2 gains must move");
+    // The convergence check expects equal loads, which unequal weights do not give.
     world.skip_convergence_check();
 }
 
@@ -133,7 +133,8 @@ fn failover_does_not_wait_for_a_sampler_that_is_down() {
     world.assert_converges();
 }
 
-/// 150 samplers below one aggregator that fetches once a minute. Each sampler takes `step_us` longer to answer than the one before.
+/// Returns a world with 150 samplers and one aggregator that fetches once a minute. Each sampler responds `step_us`
+/// later than the previous one.
 fn starting_slowly(step_us: u64) -> World {
     let mut cluster = generated(150, 1, 0);
     for updater in cluster.groups.values_mut().flat_map(|group| &mut group.updaters) {

@@ -11,7 +11,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::TREE as YAML;
 use crate::harness::world::{SECOND_US, World};
 
-/// The same five times a second.
+/// Edits that make the cluster sample and fetch five times a second.
 const FAST: [(&str, &str); 3] =
     [("interval: 1s", "interval: 200ms"), ("offset: 200ms", "offset: 50ms"), ("offset: 400ms", "offset: 100ms")];
 const FEWER_AGGREGATORS: [(&str, &str); 2] = [("agg-[1-3]", "agg-[1-2]"), ("a-[1-3]", "a-[1-2]")];
@@ -29,21 +29,22 @@ fn read(yaml: &str) -> Cluster {
     cluster.unwrap_or_else(|| panic!("{diagnostics:?}"))
 }
 
-/// What has become of the metric sets on the upper level.
+/// The effect of a configuration change on the metric sets of the storing aggregator.
 #[derive(Debug, Default)]
 struct Outcome {
-    /// The most samples that are missing of one set.
+    /// The largest number of samples that any set has lost.
     lost: usize,
-    /// Sets that no longer come.
+    /// Sets that stopped arriving.
     ended: BTreeSet<String>,
-    /// Sets that have not come before.
+    /// Sets that first arrived after the change.
     new: BTreeSet<String>,
     /// The daemons of each event about a removal from the configuration.
     removed: Vec<String>,
 }
 
-/// What is foretold of an edit, and what then happens. Without maestro at the load, one starts after it.
-fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>, Outcome) {
+/// Applies `edits`, and returns the predicted changes and the actual outcome. If `with_maestro` is false, maestro is
+/// stopped during the change and started afterwards.
+fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>, Outcome) {
     let (before, after) = (read(yaml), read(&edited(yaml, edits)));
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
@@ -52,7 +53,7 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>,
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     let placement = world.controller_here().unwrap().placement(world.now());
-    let foretold = predict_changes(before, after.clone(), with_maestro.then_some(&placement));
+    let predicted = predict_changes(before, after.clone(), with_maestro.then_some(&placement));
     let begin_us = world.now_us();
     if with_maestro {
         world.configure(after);
@@ -74,53 +75,53 @@ fn load(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>,
             continue;
         }
         let steps: Vec<u64> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
-        let usual_us = *steps.first().max(steps.last()).unwrap();
-        let missing = steps.iter().map(|step_us| (step_us / usual_us) as usize).map(|steps| steps.saturating_sub(1));
+        let interval_us = *steps.first().max(steps.last()).unwrap();
+        let missing = steps.iter().map(|step_us| (step_us / interval_us) as usize).map(|steps| steps.saturating_sub(1));
         outcome.lost = outcome.lost.max(missing.sum());
     }
     let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= begin_us);
     outcome.removed = removals.map(|(_, _, removed)| removed.labels.folded()).collect();
     // The edit may have left a policy without anything to store.
     world.skip_convergence_check();
-    (foretold, outcome)
+    (predicted, outcome)
 }
 
-/// Whether as much is lost as is foretold, give or take a sample or two.
+/// Asserts that the actual loss is within one sample plus 25% of the predicted loss, or zero if no loss is predicted.
 #[track_caller]
-fn assert_true(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcome {
-    let (foretold, outcome) = load(yaml, edits, with_maestro);
-    let samples = foretold.iter().map(|change| match change.loss {
+fn assert_predicted_loss(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcome {
+    let (predicted, outcome) = apply_edits(yaml, edits, with_maestro);
+    let samples = predicted.iter().map(|change| match change.loss {
         Loss::Samples(count) | Loss::SamplesAbove(count) => count,
         Loss::Data | Loss::Nothing | Loss::QueuedRows => 0,
     });
     let expected = samples.max().unwrap_or(0);
-    let is_as_told =
+    let matches_prediction =
         if expected == 0 { outcome.lost == 0 } else { outcome.lost.abs_diff(expected) <= 1 + expected / 4 };
-    assert!(is_as_told, "{outcome:?}\n{foretold:#?}");
+    assert!(matches_prediction, "{outcome:?}\n{predicted:#?}");
     outcome
 }
 
 #[test]
 fn plugin_changes_cause_the_predicted_loss() {
     let other_schema = [("schema: meminfo } ]", "schema: mem } ]")];
-    assert_eq!(assert_true(YAML, &other_schema, true).lost, 2);
-    assert_eq!(assert_true(&edited(YAML, &FAST), &other_schema, true).lost, 6);
-    assert_true(YAML, &[("meminfo, interval: 1s", "meminfo, interval: 2s")], true);
-    let gone = assert_true(YAML, &[("[ meminfo, loadavg ]", "[ meminfo ]")], true);
+    assert_eq!(assert_predicted_loss(YAML, &other_schema, true).lost, 2);
+    assert_eq!(assert_predicted_loss(&edited(YAML, &FAST), &other_schema, true).lost, 6);
+    assert_predicted_loss(YAML, &[("meminfo, interval: 1s", "meminfo, interval: 2s")], true);
+    let gone = assert_predicted_loss(YAML, &[("[ meminfo, loadavg ]", "[ meminfo ]")], true);
     assert_eq!(gone.ended.len(), 6, "{gone:?}");
-    let (foretold, renamed) = load(YAML, &[("[ meminfo,", "[ memory,"), ("  meminfo: {", "  memory: {")], true);
-    assert!(foretold[0].consequences.contains(&Consequence::SetsRenamed), "{foretold:#?}");
+    let (predicted, renamed) = apply_edits(YAML, &[("[ meminfo,", "[ memory,"), ("  meminfo: {", "  memory: {")], true);
+    assert!(predicted[0].consequences.contains(&Consequence::SetsRenamed), "{predicted:#?}");
     assert!(renamed.ended.contains("node-1/meminfo") && renamed.new.contains("node-1/memory"), "{renamed:?}");
 }
 
 #[test]
 fn producer_changes_cause_the_predicted_loss() {
     assert_eq!(
-        assert_true(YAML, &[("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")], true).lost,
+        assert_predicted_loss(YAML, &[("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")], true).lost,
         4
     );
-    assert_true(YAML, &[("node-[1-6]-ep", "sampler-[1-6]")], true);
-    assert_true(
+    assert_predicted_loss(YAML, &[("node-[1-6]-ep", "sampler-[1-6]")], true);
+    assert_predicted_loss(
         YAML,
         &[("{ daemons: \"agg-[1-3]\",", "{ daemons: \"agg-[1-3]\", subscribe: [ { stream: s } ],")],
         true,
@@ -130,10 +131,14 @@ fn producer_changes_cause_the_predicted_loss() {
 #[test]
 fn adding_and_removing_aggregators_has_the_predicted_effect() {
     let left = ["agg-3"];
-    assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, true).removed, left);
-    assert_eq!(assert_true(&edited(YAML, &FAST), &FEWER_AGGREGATORS, true).removed, left);
-    assert_eq!(assert_true(YAML, &FEWER_AGGREGATORS, false).removed, left);
-    assert_true(&edited(YAML, &FEWER_AGGREGATORS), &FEWER_AGGREGATORS.map(|(more, fewer)| (fewer, more)), true);
+    assert_eq!(assert_predicted_loss(YAML, &FEWER_AGGREGATORS, true).removed, left);
+    assert_eq!(assert_predicted_loss(&edited(YAML, &FAST), &FEWER_AGGREGATORS, true).removed, left);
+    assert_eq!(assert_predicted_loss(YAML, &FEWER_AGGREGATORS, false).removed, left);
+    assert_predicted_loss(
+        &edited(YAML, &FEWER_AGGREGATORS),
+        &FEWER_AGGREGATORS.map(|(more, fewer)| (fewer, more)),
+        true,
+    );
 }
 
 #[test]
@@ -150,24 +155,24 @@ fn advertiser_changes_cause_the_predicted_loss() {
         ),
     ];
     let yaml = edited(YAML, &edits);
-    assert_true(&yaml, &FEWER_AGGREGATORS, true);
-    let foretold = load(&yaml, &FEWER_AGGREGATORS, true).0;
+    assert_predicted_loss(&yaml, &FEWER_AGGREGATORS, true);
+    let predicted = apply_edits(&yaml, &FEWER_AGGREGATORS, true).0;
     let loses_three = |change: &Change| matches!(change.loss, Loss::Samples(3) | Loss::SamplesAbove(3));
-    assert!(!foretold.is_empty() && foretold.iter().all(loses_three), "{foretold:#?}");
+    assert!(!predicted.is_empty() && predicted.iter().all(loses_three), "{predicted:#?}");
 }
 
 #[test]
 fn removed_samplers_are_dropped_and_renamed_ones_stay_collected() {
-    let gone = assert_true(YAML, &FEWER_SAMPLERS, true);
+    let gone = assert_predicted_loss(YAML, &FEWER_SAMPLERS, true);
     assert_eq!(gone.ended, ["node-6/loadavg", "node-6/meminfo"].map(str::to_owned).into());
     assert_eq!(gone.removed, ["node-6"]);
     let names = [("names: \"node-[1-6]\"", "names: \"n-[1-6]\""), ("daemons: \"node-[1-6]\"", "daemons: \"n-[1-6]\"")];
-    let renamed = assert_true(YAML, &names, true);
+    let renamed = assert_predicted_loss(YAML, &names, true);
     assert!(renamed.ended.is_empty() && renamed.new.is_empty() && renamed.removed.is_empty(), "{renamed:?}");
 }
 
 #[test]
 fn updater_and_store_changes_lose_no_samples() {
-    assert_true(YAML, &[("offset: 200ms", "offset: 300ms")], true);
-    assert_true(YAML, &[("container: all", "container: other"), ("path: /data", "path: /other")], true);
+    assert_predicted_loss(YAML, &[("offset: 200ms", "offset: 300ms")], true);
+    assert_predicted_loss(YAML, &[("container: all", "container: other"), ("path: /data", "path: /other")], true);
 }

@@ -12,21 +12,21 @@ use crate::harness::clusters::generated;
 use crate::harness::faults::FaultKind;
 use crate::harness::world::{SECOND_US, World};
 
-/// In each world, three aggregators are lost.
-const USUAL_SEEDS: usize = 3;
+/// Each world has one drain and three aggregator failures, so a few seeds are enough.
+const DEFAULT_SEED_COUNT: usize = 3;
 
 /// The owner of each producer, by the group and the producer.
 type Owners = BTreeMap<(Name, Name), Name>;
 
-/// The situation of each group, as the port of this world's maestro would tell it.
+/// Returns the placement input of each group, as maestro's HTTP API would report it.
 fn placement(world: &World) -> BTreeMap<Name, PlacementInput> {
     world.controller_here().unwrap().placement(world.now())
 }
 
-/// The owners when all has happened that is predicted.
+/// Returns the owners after all predicted moves.
 fn predicted(mut owners: Owners, groups: &BTreeMap<Name, Scenario>) -> Owners {
-    for (group, assumed) in groups {
-        let forecast = assumed.forecast();
+    for (group, scenario) in groups {
+        let forecast = scenario.forecast();
         for moved in forecast.moves {
             for producer in &moved.producers {
                 let before = owners.insert((group.clone(), producer.clone()), moved.to.clone());
@@ -40,45 +40,46 @@ fn predicted(mut owners: Owners, groups: &BTreeMap<Name, Scenario>) -> Owners {
     owners
 }
 
-fn assumed(placement: BTreeMap<Name, PlacementInput>) -> BTreeMap<Name, Scenario> {
+fn scenarios(placement: BTreeMap<Name, PlacementInput>) -> BTreeMap<Name, Scenario> {
     placement.into_iter().map(|(name, situation)| (name, situation.into())).collect()
 }
 
-/// Loses or drains one aggregator after the other; gives what went otherwise than predicted.
-fn lose_some(mut world: World) -> Vec<String> {
+/// Drains one aggregator, then kills three in turn. Returns the differences from the predictions.
+fn check_predictions(mut world: World) -> Vec<String> {
     world.start_maestro();
     world.run_for(90 * SECOND_US);
     let aggregators: Vec<Name> = world.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for round in 0..4 {
         let leaving = aggregators[world.random(0..aggregators.len() as u64) as usize].clone();
-        let mut groups = assumed(placement(&world));
+        let mut groups = scenarios(placement(&world));
         if round == 0 {
             groups.values_mut().for_each(|group| group.drain(&leaving));
         } else {
             groups.values_mut().for_each(|group| group.lost.extend([leaving.clone()]));
         }
         let predicted = predicted(world.owners(), &groups);
-        let ailment = if round == 0 { FaultKind::Drained } else { FaultKind::Dead };
-        world.ails(&leaving, ailment);
+        let fault = if round == 0 { FaultKind::Drained } else { FaultKind::Dead };
+        world.ails(&leaving, fault);
         world.run_for(30 * SECOND_US);
         let owners = world.owners();
         let differing = predicted.iter().filter(|(producer, owner)| owners.get(*producer) != Some(*owner));
-        wrong.extend(differing.map(|(producer, owner)| format!("without {leaving}: {producer:?} is not on {owner}")));
+        mismatches
+            .extend(differing.map(|(producer, owner)| format!("without {leaving}: {producer:?} is not on {owner}")));
         if round == 0 || world.random(0..2) == 0 {
-            world.recovers(&leaving, ailment);
+            world.recovers(&leaving, fault);
             world.run_for(40 * SECOND_US);
         }
     }
     world.assert_converges();
-    wrong
+    mismatches
 }
 
 #[test]
 fn producers_of_a_failed_aggregator_move_as_predicted() {
-    let seeds = chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &[]);
-    try_all(&seeds, |seed| lose_some(crate::failover::random_faults::world(seed)));
-    try_all(&seeds, |seed| lose_some(crate::balancing::by_sets::world(seed)));
+    let seeds = chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]);
+    try_all(&seeds, |seed| check_predictions(crate::failover::random_faults::world(seed)));
+    try_all(&seeds, |seed| check_predictions(crate::balancing::by_sets::world(seed)));
 }
 
 #[test]
@@ -90,22 +91,22 @@ fn configuration_change_moves_producers_as_predicted() {
     for (samplers, aggregators) in [(30, 5), (30, 6), (30, 5), (25, 5), (28, 6)] {
         let cluster = generated(samplers, aggregators, 1);
         let groups = configured(&placement(&world), &cluster);
-        let named_anew = |((_, producer), owner): ((Name, Name), Name)| (producer, owner);
-        let former = world.owners().into_iter().map(named_anew).collect::<BTreeMap<_, _>>();
-        let in_new_groups = groups.iter().flat_map(|(group, assumed)| {
-            let staying = assumed.situation.producers.iter().filter_map(|name| former.get_key_value(name));
+        let without_group = |((_, producer), owner): ((Name, Name), Name)| (producer, owner);
+        let previous = world.owners().into_iter().map(without_group).collect::<BTreeMap<_, _>>();
+        let in_new_groups = groups.iter().flat_map(|(group, scenario)| {
+            let staying = scenario.situation.producers.iter().filter_map(|name| previous.get_key_value(name));
             staying.map(|(producer, owner)| ((group.clone(), producer.clone()), owner.clone()))
         });
         let predicted = predicted(in_new_groups.collect(), &groups);
         world.configure(cluster);
         world.run_for(60 * SECOND_US);
         assert_eq!(world.owners(), predicted, "{samplers} samplers, {aggregators} aggregators");
-        assert!(groups_at_rest(&world));
+        assert!(no_moves_predicted(&world));
     }
     world.assert_converges();
 }
 
-/// Whether nothing more is predicted for a group in which all has happened.
-fn groups_at_rest(world: &World) -> bool {
-    assumed(placement(world)).values().all(|group| group.forecast().moves.is_empty())
+/// Returns whether no further move is predicted for any group.
+fn no_moves_predicted(world: &World) -> bool {
+    scenarios(placement(world)).values().all(|group| group.forecast().moves.is_empty())
 }

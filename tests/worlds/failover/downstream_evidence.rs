@@ -115,11 +115,11 @@ fn assert_loss_is_reported(world: &World, failed_us: u64) {
 
 #[test]
 fn lost_samples_of_advertised_samplers_are_counted() {
-    for ailment in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::Dead] {
+    for fault in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::Dead] {
         for seed in 0..3 {
             let mut world = advertising(seed, 3);
             let failed_us = world.now_us();
-            world.ails(&name("agg-2"), ailment);
+            world.ails(&name("agg-2"), fault);
             world.run_for(20 * SECOND_US);
             assert_loss_is_reported(&world, failed_us);
             world.assert_converges();
@@ -129,18 +129,18 @@ fn lost_samples_of_advertised_samplers_are_counted() {
 
 #[test]
 fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
-    for ailment in [FaultKind::Hanging, FaultKind::Dead] {
+    for fault in [FaultKind::Hanging, FaultKind::Dead] {
         let mut world = advertising(0, 3);
         let failed_us = world.now_us();
-        world.ails(&name("agg-2"), ailment);
+        world.ails(&name("agg-2"), fault);
         for _ in 0..1_000 {
             world.run_for(5 * MS_US);
             for entry in &world.status().groups[0].uncollected {
-                assert!(entry.since_ms >= failed_us / MS_US, "{ailment:?}: {entry:?}");
-                assert_ne!(entry.cause_key, CollectionObstacle::MustAdvertiseAgain.key(), "{ailment:?}");
+                assert!(entry.since_ms >= failed_us / MS_US, "{fault:?}: {entry:?}");
+                assert_ne!(entry.cause_key, CollectionObstacle::MustAdvertiseAgain.key(), "{fault:?}");
             }
             let (verdict, sentence) = world.verdict();
-            assert_ne!(verdict, Verdict::Critical, "{ailment:?}: {sentence}");
+            assert_ne!(verdict, Verdict::Critical, "{fault:?}: {sentence}");
         }
         world.assert_converges();
     }

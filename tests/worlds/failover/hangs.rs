@@ -15,53 +15,57 @@ use crate::harness::clusters::{fixture, generated, uneven};
 use crate::harness::faults::FaultKind;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-/// How many worlds with silent hosts are tried, and which one alone.
+/// The environment variables that select a number or range of seeds, and a single seed.
 const SEEDS: &str = "MAESTRO_SILENCE_SEEDS";
 const SEED: &str = "MAESTRO_SILENCE_SEED";
-const USUAL_SEEDS: usize = 6;
+const DEFAULT_SEED_COUNT: usize = 6;
 
-const LINES: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
-const AWAY_S: [u64; 3] = [5, 20, 60];
-/// Each way of failing for each time, with each line of development for each of both.
+const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
+const OUTAGES_S: [u64; 3] = [5, 20, 60];
+/// The number of combinations of fault kind and outage duration. Each kind and each duration meets every LDMS version.
 const TRIALS: u64 = 9;
-/// So long after a return all is as before; but TCP may need as long as an outage has lasted.
-const BACK_S: u64 = 40;
-/// So long after its return, a sampler is collected again: an attempt of 2 s may have begun just before, the next one
-/// follows within 2.5 s, and its aggregator connects anew.
-const SOON_US: u64 = 8 * SECOND_US;
+/// The time that the cluster gets to converge after an outage. TCP backoff may add the duration of the outage.
+const RECOVERY_S: u64 = 40;
+/// The time within which a recovered sampler is collected again. A 2 s connection attempt may have just begun, the next
+/// attempt follows within 2.5 s, and then the aggregator reconnects.
+const RECONNECT_DEADLINE_US: u64 = 8 * SECOND_US;
 
-const SILENT: [FaultKind; 3] = [FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
+const UNRESPONSIVE_FAULTS: [FaultKind; 3] = [FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
 
-/// What a trial is about, from its number.
+/// Returns the fault kind, the outage duration in seconds and the LDMS version of a trial.
 fn trial_of(number: u64) -> (FaultKind, u64, LdmsVersion) {
-    let (way, away) = (number % 3, number / 3 % 3);
-    (SILENT[way as usize], AWAY_S[away as usize], LINES[((way + away + number / 9) % 3) as usize])
+    let (kind, outage) = (number % 3, number / 3 % 3);
+    (
+        UNRESPONSIVE_FAULTS[kind as usize],
+        OUTAGES_S[outage as usize],
+        VERSIONS[((kind + outage + number / 9) % 3) as usize],
+    )
 }
 
-/// Lets aggregators fail one after the other in some way; gives what is wrong.
-fn fail_each(mut world: World, number: u64, way: FaultKind, aggregators: &[&str]) -> Vec<String> {
-    let (_, away_s, imitation) = trial_of(number);
+/// Injects a fault into each aggregator in turn, and returns the failed checks.
+fn fail_each(mut world: World, number: u64, kind: FaultKind, aggregators: &[&str]) -> Vec<String> {
+    let (_, outage_s, version) = trial_of(number);
     world.start_maestro();
     world.run_for(35 * SECOND_US + number * 137 * MS_US);
     let begin_us = world.now_us();
     let mut failed = world.faults_of_state();
     for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
-        world.ails(&aggregator, way);
-        world.run_for(away_s * SECOND_US);
-        world.recovers(&aggregator, way);
-        world.run_for((away_s + BACK_S) * SECOND_US);
+        world.ails(&aggregator, kind);
+        world.run_for(outage_s * SECOND_US);
+        world.recovers(&aggregator, kind);
+        world.run_for((outage_s + RECOVERY_S) * SECOND_US);
     }
     failed.extend(world.samples_lost_on_the_way(begin_us));
     failed.extend(world.faults_of_state());
     failed.append(&mut world.history.violations);
     world.assert_converges();
-    failed.into_iter().map(|fault| format!("{way:?} for {away_s} s, {imitation:?}: {fault}")).collect()
+    failed.into_iter().map(|fault| format!("{kind:?} for {outage_s} s, {version:?}: {fault}")).collect()
 }
 
-/// Tries every way of failing in a cluster, each for another time. With another `turn` each lasts for another one, so that
-/// three clusters together see all.
-fn try_ways(turn: u64, cluster: &Cluster, aggregators: &[&str], prepare: impl Fn(&mut World) + Sync) {
-    let numbers: Vec<u64> = (0..3).map(|way| way + (way + turn) % 3 * 3).collect();
+/// Runs one trial for each fault kind, each with a different outage duration. `rotation` shifts the durations, so three
+/// calls cover all combinations.
+fn run_fault_kinds(rotation: u64, cluster: &Cluster, aggregators: &[&str], prepare: impl Fn(&mut World) + Sync) {
+    let numbers: Vec<u64> = (0..3).map(|kind| kind + (kind + rotation) % 3 * 3).collect();
     try_all(&numbers, |number| {
         let mut world = World::new(number, trial_of(number).2, cluster.clone());
         prepare(&mut world);
@@ -69,8 +73,9 @@ fn try_ways(turn: u64, cluster: &Cluster, aggregators: &[&str], prepare: impl Fn
     });
 }
 
-/// A cluster whose levels fetch each second, one after the other, so that each sample is at the top within a second.
-fn in_step(case: &str) -> Cluster {
+/// Returns a fixture whose levels fetch every second at increasing offsets, so each sample reaches the last level
+/// within a second.
+fn staggered_fixture(case: &str) -> Cluster {
     let mut cluster = fixture(case);
     for (group, offset_us) in cluster.groups.values_mut().zip((1..).map(|level| level * 100_000)) {
         for updater in &mut group.updaters {
@@ -81,7 +86,7 @@ fn in_step(case: &str) -> Cluster {
     cluster
 }
 
-/// Aggregators that subscribe to the streams of their producers, below another.
+/// Returns a two-level cluster whose first level subscribes to the streams of its producers.
 fn with_subscriptions() -> Cluster {
     let mut cluster = generated(12, 3, 1);
     let subscribing = fixture("streams-current");
@@ -94,24 +99,24 @@ fn with_subscriptions() -> Cluster {
     cluster
 }
 
-/// Aggregators that store what they collect, with nobody above.
-fn storing_themselves() -> Cluster {
-    let mut cluster = in_step("basic-current");
+/// Returns a cluster whose first-level aggregators write to a store and have no downstream aggregator.
+fn single_level_with_stores() -> Cluster {
+    let mut cluster = staggered_fixture("basic-current");
     let top = cluster.groups.remove(&name("l2-agg")).unwrap();
     cluster.daemons.remove(&name("l2-agg"));
     cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap().stores = top.stores;
     cluster
 }
 
-/// A killed aggregator closes its connections, and everybody knows at once.
+/// A killed aggregator closes its connections, so its peers detect the failure at once.
 #[test]
 fn killed_aggregator_loses_at_most_three_samples() {
     let clusters: [(Cluster, &[&str]); 5] = [
         (generated(12, 3, 1), &["l1-agg-2"]),
-        (in_step("three-levels-current"), &["l1-agg-1", "l2-agg-2"]),
-        (in_step("advertise-current"), &["l1-agg-2"]),
+        (staggered_fixture("three-levels-current"), &["l1-agg-1", "l2-agg-2"]),
+        (staggered_fixture("advertise-current"), &["l1-agg-2"]),
         (with_subscriptions(), &["l1-agg-1"]),
-        (storing_themselves(), &["l1-agg-2"]),
+        (single_level_with_stores(), &["l1-agg-2"]),
     ];
     let numbers: Vec<u64> = (0..clusters.len() as u64).collect();
     try_all(&numbers, |number| {
@@ -123,27 +128,27 @@ fn killed_aggregator_loses_at_most_three_samples() {
 
 #[test]
 fn failover_with_two_levels_loses_at_most_three_samples() {
-    try_ways(0, &generated(12, 3, 1), &["l1-agg-2"], |_| {});
+    run_fault_kinds(0, &generated(12, 3, 1), &["l1-agg-2"], |_| {});
 }
 
 #[test]
 fn failover_with_three_levels_loses_at_most_three_samples() {
-    try_ways(1, &in_step("three-levels-current"), &["l1-agg-1", "l2-agg-2"], |_| {});
+    run_fault_kinds(1, &staggered_fixture("three-levels-current"), &["l1-agg-1", "l2-agg-2"], |_| {});
 }
 
 #[test]
 fn failover_with_standbys_loses_at_most_three_samples() {
-    try_ways(2, &generated(12, 4, 1), &["l1-agg-3"], |world| world.settings.standby = true);
+    run_fault_kinds(2, &generated(12, 4, 1), &["l1-agg-3"], |world| world.settings.standby = true);
 }
 
 #[test]
 fn failover_of_advertised_samplers_loses_at_most_three_samples() {
-    try_ways(0, &in_step("advertise-current"), &["l1-agg-2"], |_| {});
+    run_fault_kinds(0, &staggered_fixture("advertise-current"), &["l1-agg-2"], |_| {});
 }
 
 #[test]
 fn failover_with_subscriptions_loses_at_most_three_samples() {
-    try_ways(1, &with_subscriptions(), &["l1-agg-1"], |_| {});
+    run_fault_kinds(1, &with_subscriptions(), &["l1-agg-1"], |_| {});
 }
 
 #[test]
@@ -159,43 +164,45 @@ fn failover_of_a_split_sampler_loses_at_most_three_samples() {
 
 #[test]
 fn failover_of_storing_aggregators_loses_at_most_three_samples() {
-    try_ways(2, &storing_themselves(), &["l1-agg-2"], |_| {});
+    run_fault_kinds(2, &single_level_with_stores(), &["l1-agg-2"], |_| {});
 }
 
-/// After an outage TCP waits for as long again, if nobody has the aggregator connect anew.
+/// Unless maestro makes the aggregator reconnect, TCP backoff can delay collection by the duration of the outage.
 #[test]
 fn sampler_is_collected_soon_after_its_host_returns_on_any_instance() {
-    try_returns(&in_step("basic-current"), |_, _| SOON_US);
+    check_sampler_recovery(&staggered_fixture("basic-current"), |_, _| RECONNECT_DEADLINE_US);
 }
 
-/// Its aggregators refuse what it advertises while they still have the former connection, and it does not repeat it.
+/// Aggregators reject an advertisement while they still hold the previous connection, and the sampler does not retry.
 #[test]
 fn advertised_sampler_is_collected_soon_after_its_host_returns() {
-    // A call that has begun without a network goes on when TCP repeats it.
-    let calls_us = |way, away_s| if way == FaultKind::WithoutNetwork { away_s * SECOND_US } else { 0 };
-    try_returns(&in_step("advertise-current"), |way, away_s| SOON_US + 2 * SECOND_US + calls_us(way, away_s));
+    // A connection attempt that began during a network outage continues only at the next TCP retransmission.
+    let backoff_us = |kind, outage_s| if kind == FaultKind::WithoutNetwork { outage_s * SECOND_US } else { 0 };
+    check_sampler_recovery(&staggered_fixture("advertise-current"), |kind, outage_s| {
+        RECONNECT_DEADLINE_US + 2 * SECOND_US + backoff_us(kind, outage_s)
+    });
 }
 
-/// Lets the hosts of two samplers lose their network or their power and return. From `soon_us` after that, nothing is
-/// missing.
-fn try_returns(cluster: &Cluster, soon_us: impl Fn(FaultKind, u64) -> u64 + Sync) {
+/// Interrupts the network or the power of two sampler hosts in turn. Checks that no sample is missing from
+/// `deadline_us` after each recovery.
+fn check_sampler_recovery(cluster: &Cluster, deadline_us: impl Fn(FaultKind, u64) -> u64 + Sync) {
     let numbers: Vec<u64> =
         (1..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).0 != FaultKind::Hanging).collect();
     try_all(&numbers, |number| {
-        let (way, away_s, imitation) = trial_of(number);
-        let mut world = World::new(number, imitation, cluster.clone());
+        let (kind, outage_s, version) = trial_of(number);
+        let mut world = World::new(number, version, cluster.clone());
         world.start_instances(if number < TRIALS { 1 } else { 3 });
         world.run_for(30 * SECOND_US);
         let begin_us = world.now_us();
         let mut failed = Vec::new();
         for sampler in ["sampler-2", "sampler-5"].map(name) {
-            world.ails(&sampler, way);
-            world.run_for(away_s * SECOND_US);
-            world.recovers(&sampler, way);
-            world.run_for(soon_us(way, away_s));
-            let back_us = world.now_us();
+            world.ails(&sampler, kind);
+            world.run_for(outage_s * SECOND_US);
+            world.recovers(&sampler, kind);
+            world.run_for(deadline_us(kind, outage_s));
+            let recovered_us = world.now_us();
             world.run_for(20 * SECOND_US);
-            failed.extend(world.samples_missing(back_us));
+            failed.extend(world.samples_missing(recovered_us));
         }
         let stops = sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop);
         let of_others = stops.into_iter().filter(|(_, name)| !name.contains("node-2") && !name.contains("node-5"));
@@ -209,27 +216,27 @@ fn try_returns(cluster: &Cluster, soon_us: impl Fn(FaultKind, u64) -> u64 + Sync
 
 #[test]
 fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
-    // Each way once, and each time, and each line.
+    // Covers each fault kind, outage duration and LDMS version once.
     for number in (0..TRIALS).step_by(4) {
-        let (way, away_s, imitation) = trial_of(number);
-        let mut world = World::new(number, imitation, generated(6, 1, 1));
+        let (kind, outage_s, version) = trial_of(number);
+        let mut world = World::new(number, version, generated(6, 1, 1));
         world.start_maestro();
         world.run_for(30 * SECOND_US);
         let only = name("l1-agg-1");
         let begin_us = world.now_us();
-        world.ails(&only, way);
-        world.run_for(away_s * SECOND_US);
+        world.ails(&only, kind);
+        world.run_for(outage_s * SECOND_US);
         assert_eq!(
             sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop),
             [].into(),
-            "{way:?} {away_s} {imitation:?}"
+            "{kind:?} {outage_s} {version:?}"
         );
-        world.recovers(&only, way);
+        world.recovers(&only, kind);
         world.run_for(10 * SECOND_US);
-        // What is sampled from then on arrives, however late TCP would have gone on.
-        let back_us = world.now_us();
-        world.run_for((away_s + BACK_S) * SECOND_US);
-        assert_eq!(world.samples_missing(back_us), [""; 0], "{way:?} {away_s} {imitation:?}");
+        // All later samples must arrive, regardless of TCP backoff.
+        let recovered_us = world.now_us();
+        world.run_for((outage_s + RECOVERY_S) * SECOND_US);
+        assert_eq!(world.samples_missing(recovered_us), [""; 0], "{kind:?} {outage_s} {version:?}");
         assert_eq!(world.faults_of_state(), [""; 0]);
         world.assert_converges();
     }
@@ -237,18 +244,18 @@ fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
 
 #[test]
 fn partitioned_maestro_causes_no_loss() {
-    for (cut, away_s) in [(1, 60), (2, 5), (3, 20), (16, 60)] {
-        let mut world = calm(away_s, generated(12, 3, 1));
+    for (cut, outage_s) in [(1, 60), (2, 5), (3, 20), (16, 60)] {
+        let mut world = calm(outage_s, generated(12, 3, 1));
         let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
         let others = world.cluster.daemons.keys().filter(|daemon| !aggregators.contains(daemon)).cloned();
         let lost: Vec<Name> = aggregators.iter().cloned().chain(others).take(cut).collect();
         let begin_us = world.now_us();
         lost.iter().for_each(|daemon| world.cut(daemon, false));
-        world.run_for(away_s * SECOND_US);
+        world.run_for(outage_s * SECOND_US);
         lost.iter().for_each(|daemon| world.heal(daemon));
         world.run_for(60 * SECOND_US);
-        assert_eq!(world.samples_missing(begin_us), [""; 0], "{cut} for {away_s} s");
-        assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into(), "{cut} for {away_s} s");
+        assert_eq!(world.samples_missing(begin_us), [""; 0], "{cut} for {outage_s} s");
+        assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into(), "{cut} for {outage_s} s");
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
         world.assert_converges();
@@ -258,7 +265,7 @@ fn partitioned_maestro_causes_no_loss() {
 #[test]
 fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
     for seed in 0..3 {
-        let mut world = World::new(seed, LdmsVersion::Main, in_step("basic-current"));
+        let mut world = World::new(seed, LdmsVersion::Main, staggered_fixture("basic-current"));
         world.start_instances(3);
         world.run_for(30 * SECOND_US);
         let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(maestro::ha::Role::Leader)).unwrap();
@@ -271,7 +278,7 @@ fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
         assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
         world.power_on(&aggregator);
         world.start_instance(leader);
-        world.run_for(BACK_S * SECOND_US);
+        world.run_for(RECOVERY_S * SECOND_US);
         assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, [""; 0]);
@@ -281,7 +288,7 @@ fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
 
 #[test]
 fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
-    let mut cluster = in_step("basic-current");
+    let mut cluster = staggered_fixture("basic-current");
     let endpoints = &mut cluster.daemons.get_mut(&name("sampler-1")).unwrap().endpoints;
     for network in ["fast", "slow"] {
         let mut endpoint = endpoints[0].clone();
@@ -300,7 +307,7 @@ fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
 
 #[test]
 fn default_quota_of_a_daemon_is_left_unchanged() {
-    let mut world = World::new(1, LdmsVersion::Main, in_step("basic-current"));
+    let mut world = World::new(1, LdmsVersion::Main, staggered_fixture("basic-current"));
     let quota = Conditions { default_quota_bytes: Some(1_000_000), ..Conditions::default() };
     world.set_conditions(&name("l1-agg-1"), quota);
     world.start_maestro();
@@ -313,11 +320,15 @@ fn default_quota_of_a_daemon_is_left_unchanged() {
 
 #[test]
 fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
-    let clusters =
-        [generated(12, 3, 1), in_step("three-levels-current"), in_step("basic-current"), generated(12, 4, 2)];
-    try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &[]), |seed| {
+    let clusters = [
+        generated(12, 3, 1),
+        staggered_fixture("three-levels-current"),
+        staggered_fixture("basic-current"),
+        generated(12, 4, 2),
+    ];
+    try_all(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]), |seed| {
         let mut world =
-            World::new(seed, LINES[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
+            World::new(seed, VERSIONS[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
         world.settings.standby = seed % 5 == 3;
         if seed % 4 == 3 {
             world.start_instances(3);

@@ -5,27 +5,27 @@ use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
 use crate::harness::world::SECOND_US;
 
-/// The aggregator that is lost collects so many metric sets: three samplers have two plugins each.
+/// The number of metric sets on the failing aggregator: three samplers with two plugins each.
 const SETS: u64 = 6;
 
 #[test]
 fn samples_lost_with_a_failed_aggregator_are_counted() {
-    for ailment in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
+    for fault in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
         for seed in [0, 2] {
             let mut world = calm(seed, fixture("basic-current"));
             world.run_for(seed * SECOND_US / 4);
             let begin_us = world.now_us();
             let aggregator = name("l1-agg-2");
-            world.ails(&aggregator, ailment);
+            world.ails(&aggregator, fault);
             world.run_for(20 * SECOND_US);
-            world.recovers(&aggregator, ailment);
+            world.recovers(&aggregator, fault);
             world.run_for(40 * SECOND_US);
             let events = world.history.events.iter().filter(|(at_us, _)| *at_us > begin_us);
             let gaps: Vec<_> = events.filter_map(|(_, event)| event.gap.clone()).collect();
             let counted: u64 = gaps.iter().map(|gap| gap.samples).sum();
             let (lost, count) = world.count_missing(begin_us - SECOND_US);
-            let told = format!("{ailment:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
-            assert!(counted > 0 && counted.abs_diff(lost) <= SETS, "{told}");
+            let message = format!("{fault:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
+            assert!(counted > 0 && counted.abs_diff(lost) <= SETS, "{message}");
             world.assert_converges();
         }
     }

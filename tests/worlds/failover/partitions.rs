@@ -6,8 +6,8 @@ use crate::harness::world::{SECOND_US, World};
 
 const GROUP: &str = "l1-agg-[1-3]";
 
-/// How many of the twelve producers run on the aggregator that maestro reaches all the time.
-fn carried_by_the_third(world: &mut World) -> usize {
+/// Counts the producers on `l1-agg-3`, which maestro can always reach.
+fn producers_on_third(world: &mut World) -> usize {
     running(world, GROUP).1.get(&name("l1-agg-3")).copied().unwrap_or_default()
 }
 
@@ -20,8 +20,9 @@ fn unreachable_aggregators_keep_producers_while_samples_arrive() {
     }
     for _ in 0..12 {
         world.run_for(10 * SECOND_US);
-        // The first that falls silent is a single loss, and those never wait: two of its four come here.
-        assert!(carried_by_the_third(&mut world) <= 6, "after {} s", world.seconds());
+        // The first unresponsive aggregator counts as a single failure and fails over at once. Two of its four
+        // producers move to `l1-agg-3`.
+        assert!(producers_on_third(&mut world) <= 6, "after {} s", world.seconds());
     }
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.heal(&name(aggregator));
@@ -39,7 +40,7 @@ fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
         world.hang(&name(aggregator));
     }
     world.run_for(3 * SECOND_US);
-    assert_eq!(carried_by_the_third(&mut world), 12);
+    assert_eq!(producers_on_third(&mut world), 12);
     world.assert_converges();
 }
 
@@ -50,9 +51,9 @@ fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
         world.hang(&name(silent));
     }
     world.run_for(20 * SECOND_US);
-    assert!(carried_by_the_third(&mut world) < 12);
+    assert!(producers_on_third(&mut world) < 12);
     world.run_for(20 * SECOND_US);
-    assert_eq!(carried_by_the_third(&mut world), 12);
+    assert_eq!(producers_on_third(&mut world), 12);
     world.assert_converges();
 }
 
@@ -63,12 +64,12 @@ fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
         world.cut(&name(aggregator), false);
     }
     world.run_for(8 * SECOND_US);
-    assert!(carried_by_the_third(&mut world) < 12);
+    assert!(producers_on_third(&mut world) < 12);
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.kill(&name(aggregator));
     }
     world.run_for(3 * SECOND_US);
-    assert_eq!(carried_by_the_third(&mut world), 12);
+    assert_eq!(producers_on_third(&mut world), 12);
     world.assert_converges();
 }
 
@@ -79,6 +80,6 @@ fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
         world.kill(&name(aggregator));
     }
     world.run_for(SECOND_US);
-    assert_eq!(carried_by_the_third(&mut world), 12);
+    assert_eq!(producers_on_third(&mut world), 12);
     world.assert_converges();
 }

@@ -95,13 +95,13 @@ fn producers_wait_for_an_aggregator_that_is_not_paused() {
     world.leave_alone(Some(&paused));
     world.kill(&returning);
     world.run_for(10 * SECOND_US);
-    let mut assumed =
+    let mut scenario =
         Scenario::from(world.controller_here().unwrap().placement(world.now())[&name("agg-[1-3]")].clone());
-    assumed.lost.insert(failing.clone());
+    scenario.lost.insert(failing.clone());
     world.kill(&failing);
     world.run_for(20 * SECOND_US);
     assert_eq!(owned_by(&world, &paused), 2);
-    assert_eq!(assumed.forecast().uncollected.len(), 4);
+    assert_eq!(scenario.forecast().uncollected.len(), 4);
     let status = joined_status(&world);
     assert_eq!(status.verdict(0), Verdict::Critical);
     let worst = &status.assessment.matters[0];

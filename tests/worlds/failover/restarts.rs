@@ -11,16 +11,16 @@ use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
-/// In the last one an aggregator gave up sets of which nobody had told yet.
+/// With the last seed, an aggregator once dropped sets that had not been reported to maestro yet.
 const SEEDS: [u64; 4] = [0, 1, 3, 54];
 
-/// The samples that the worst set has lost on the top in each round.
-fn worst(world: &mut World, restart: impl Fn(&mut World)) -> Vec<u64> {
+/// Returns, for each round, the largest number of samples that any set has lost on `top`.
+fn max_loss_per_round(world: &mut World, restart: impl Fn(&mut World)) -> Vec<u64> {
     let round = |_| {
         let since_us = world.now_us();
         restart(world);
         world.run_for(30 * SECOND_US);
-        // From the sample before on.
+        // Start at the last sample before the restart.
         world.lost_on(&[name("top")], since_us - SECOND_US).into_values().max().unwrap_or(u64::MAX)
     };
     (0..ROUNDS).map(round).collect()
@@ -33,7 +33,7 @@ fn aggregators() -> Vec<Name> {
 #[test]
 fn aggregators_restarted_together_are_configured_at_once_each_time() {
     let mut world = calm(1, read(TREE));
-    let lost = worst(&mut world, |world| {
+    let lost = max_loss_per_round(&mut world, |world| {
         aggregators().iter().for_each(|daemon| world.kill(daemon));
         world.run_for(SECOND_US);
         aggregators().iter().for_each(|daemon| world.restart(daemon));
@@ -46,7 +46,7 @@ fn aggregators_restarted_together_are_configured_at_once_each_time() {
 #[test]
 fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
     let mut world = calm(2, read(TREE));
-    let lost = worst(&mut world, |world| {
+    let lost = max_loss_per_round(&mut world, |world| {
         for daemon in aggregators() {
             world.kill(&daemon);
             world.run_for(SECOND_US);
@@ -59,8 +59,8 @@ fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
     assert_eq!(world.end(), [""; 0]);
 }
 
-/// Levels restart and are drained, whichever the seed says, also while the last restart is not over; gives what went wrong.
-fn live(seed: u64) -> Vec<String> {
+/// Restarts and drains random levels, even before the previous restart has settled. Returns the failed checks.
+fn run_seed(seed: u64) -> Vec<String> {
     let mut world = calm(seed, if seed.is_multiple_of(2) { with_two_tops() } else { read(TREE) });
     let all: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
     let (aggregators, rest): (Vec<Name>, Vec<Name>) = all.iter().cloned().partition(|daemon| daemon.starts_with("agg"));
@@ -94,5 +94,5 @@ fn live(seed: u64) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
-    try_all(&SEEDS, live);
+    try_all(&SEEDS, run_seed);
 }

@@ -16,7 +16,7 @@ use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::history::Sent;
 use crate::harness::world::{SECOND_US, World};
 
-/// A world in which all is well.
+/// Returns a healthy world that has converged.
 pub(crate) fn calm(seed: u64, cluster: Cluster) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
     world.start_maestro();
@@ -29,7 +29,7 @@ pub(crate) fn name(text: &str) -> Name {
     Name::from(text)
 }
 
-/// How often each producer of a group runs on the aggregators that are up, and how many run on each of them.
+/// Counts the started producers of a group on the aggregators that are up, by producer and by aggregator.
 pub(crate) fn running(world: &mut World, group: &str) -> (BTreeMap<Name, usize>, BTreeMap<Name, usize>) {
     let group = world.cluster.groups[&name(group)].clone();
     let (mut of_producer, mut of_aggregator) = (BTreeMap::new(), BTreeMap::new());
@@ -55,12 +55,12 @@ fn large_group_distributes_a_failed_aggregators_producers_at_once() {
     assert!(of_producer.values().all(|count| *count == 1), "{of_producer:?}");
     assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [15, 15, 15, 15]);
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
-    assert_eq!(stops.count(), 0, "who is collected already stays where it is");
+    assert_eq!(stops.count(), 0, "producers of healthy aggregators must not move");
     assert_eq!(world.history.violations, [""; 0]);
     world.assert_converges();
 }
 
-/// How many producers the first-level aggregators have been told to stop since a time.
+/// Counts the producer stops sent to first-level aggregators since `begin_us`.
 fn stopped_since(world: &World, begin_us: u64) -> usize {
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     stops.filter(|sent| sent.daemon.starts_with("l1-")).count()
@@ -72,7 +72,7 @@ fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
     world.configure(generated(29, 5, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    // How many have to be stopped at each step: those that move, each once, and one that leaves.
+    // `moving` is the expected number of stops: one for each producer that moves or is removed.
     for (samplers, aggregators, moving) in [(30, 5, 0), (30, 6, 5), (30, 5, 5), (29, 5, 1)] {
         let begin_us = world.now_us();
         world.configure(generated(samplers, aggregators, 1));
@@ -97,7 +97,7 @@ fn recovered_aggregator_gets_its_producers_back_without_loss() {
         assert_eq!(world.lost_samples(returned_us), [""; 0]);
         let handovers = world.history.reported::<HandoverComplete>();
         let moved = handovers.iter().map(|handover| handover.moving.producers.len());
-        assert_eq!(moved.sum::<usize>(), 4, "its own four, nobody else");
+        assert_eq!(moved.sum::<usize>(), 4, "only its own four producers must move");
         assert_eq!(world.history.violations, [""; 0]);
         world.assert_converges();
     }
@@ -117,13 +117,13 @@ fn producers_return_once_the_downstream_aggregator_has_reconnected() {
     let returned_us = world.now_us();
     world.run_for(40 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
-    let mut above = 0;
+    let mut downstream_sets = 0;
     for ((_, instance), times) in world.history.series.iter().filter(|((host, _), _)| *host == top) {
-        let holes = times.windows(2).filter(|pair| pair[1] > returned_us && pair[1] - pair[0] > 2 * SECOND_US);
-        assert_eq!(holes.count(), 0, "{instance}");
-        above += 1;
+        let gaps = times.windows(2).filter(|pair| pair[1] > returned_us && pair[1] - pair[0] > 2 * SECOND_US);
+        assert_eq!(gaps.count(), 0, "{instance}");
+        downstream_sets += 1;
     }
-    assert_eq!(above, 12);
+    assert_eq!(downstream_sets, 12);
     world.assert_converges();
 }
 
@@ -137,7 +137,7 @@ fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
         world.run_for(quarters * SECOND_US / 4);
         world.kill(&name("l2-agg-1"));
         world.restart(&name("l2-agg-1"));
-        // It answers late what it is told in every second run.
+        // In every second run, the storing aggregator responds slowly.
         world.slow.insert(name("l2-agg-1"), quarters % 2 * 2_500_000);
         world.run_for(20 * SECOND_US);
         world.slow.clear();
@@ -158,7 +158,7 @@ fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
         world.resume(&name("l1-agg-1"));
         world.run_for(3 * SECOND_US);
         let stops = world.history.commands_since(hung_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
-        // The level above has ended its connection meanwhile.
+        // The downstream aggregator has closed its connection to the hung aggregator in the meantime.
         let may_stop = ["l1-agg-1", "l2-agg"].map(name);
         assert!(stops.map(|sent| &sent.daemon).all(|daemon| may_stop.contains(daemon)));
         world.run_for(40 * SECOND_US);
@@ -171,29 +171,32 @@ fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
 #[test]
 fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
     let mut world = calm(1, generated(12, 3, 1));
-    let dying = name("l1-agg-2");
-    // The first time, it had worked for a while before.
+    let crashing = name("l1-agg-2");
+    // The first crash does not count, because the daemon had been running for a while.
     for _ in 0..5 {
-        world.kill(&dying);
-        world.restart(&dying);
+        world.kill(&crashing);
+        world.restart(&crashing);
         world.run_for(SECOND_US);
     }
     let crash_loops = world.history.reported::<CrashLoop>();
-    assert!(matches!(crash_loops[..], [CrashLoop { daemon, crashes: 4, .. }] if *daemon == dying), "{crash_loops:?}");
-    let told_us = world.now_us();
+    assert!(
+        matches!(crash_loops[..], [CrashLoop { daemon, crashes: 4, .. }] if *daemon == crashing),
+        "{crash_loops:?}"
+    );
+    let reported_us = world.now_us();
     world.run_for(8 * SECOND_US);
     let sent_since = |world: &World, since_us| {
         world
             .history
             .commands_since(since_us)
-            .filter(|sent| sent.daemon == dying && !sent.command.verb.is_query())
+            .filter(|sent| sent.daemon == crashing && !sent.command.verb.is_query())
             .count()
     };
-    assert_eq!(sent_since(&world, told_us), 0);
+    assert_eq!(sent_since(&world, reported_us), 0);
     assert_eq!(running(&mut world, "l1-agg-[1-3]").0.len(), 12, "others collect everything meanwhile");
     world.configure(generated(11, 3, 1));
     world.run_for(SECOND_US);
-    assert!(sent_since(&world, told_us) > 0);
+    assert!(sent_since(&world, reported_us) > 0);
     world.run_for(60 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
@@ -210,7 +213,7 @@ fn flapping_aggregator_moves_its_producers_only_a_few_times() {
         world.run_for(9 * SECOND_US);
     }
     let moves = world.history.count::<HandoverStarted>();
-    // Two aggregators hand over at each return, and the first few returns are forgiven.
+    // Each recovery causes two handovers, and the first few recoveries do not count as flapping.
     assert!((1..=8).contains(&moves), "{moves} moves in ten minutes");
     let size = world.controller_size();
     assert!(size < 300_000, "the controller has grown to {size}");
@@ -262,14 +265,14 @@ fn aggregator_that_refuses_to_store_is_drained_while_another_stores() {
         world.start_maestro();
         let collected = |world: &mut World| running(world, "top-[1-2]").1.get(&refusing).copied().unwrap_or(0);
         world.run_for(50 * SECOND_US);
-        assert!(collected(&mut world) > 0, "{verb}: it may only take a while");
+        assert!(collected(&mut world) > 0, "{verb}: the rejection may be transient");
         assert_eq!(world.verdict().0, Verdict::Critical, "{verb}: rows are lost");
         world.run_for(40 * SECOND_US);
         assert_eq!((collected(&mut world), world.verdict().0), (0, Verdict::Warning), "{verb}");
 
         world.accept(&refusing);
         world.run_for(300 * SECOND_US);
-        assert_eq!(collected(&mut world), 0, "{verb}: it may fail again");
+        assert_eq!(collected(&mut world), 0, "{verb}: it must stay drained for a while");
         world.run_for(400 * SECOND_US);
         assert!(collected(&mut world) > 0, "{verb}");
         assert_eq!(world.verdict().0, Verdict::Ok, "{verb}");
@@ -298,7 +301,7 @@ fn failed_listen_address_is_not_reported_as_working_until_it_works() {
     let rejected = world.history.reported::<CommandRejected>()[0];
     assert_eq!((rejected.daemons.first(), &rejected.subject), (Some(&daemon), &subject));
     assert!(rejected.reply.starts_with("8 "), "{rejected:?}");
-    // The port is free again: only another run of the daemon listens there.
+    // The port is free again, but the daemon can listen on it only after a restart.
     world.network.taken_ports.clear();
     world.run_for(100 * SECOND_US);
     assert_eq!(counts(&world), (1, 0));
@@ -315,7 +318,7 @@ fn failed_listen_address_is_not_reported_as_working_until_it_works() {
     world.assert_converges();
 }
 
-/// The names that a verb has been sent with since then, by daemon.
+/// Returns the daemon and the `name` attribute of each command with `verb` sent since `begin_us`.
 pub(crate) fn sent(world: &World, begin_us: u64, verb: Verb) -> BTreeSet<(String, String)> {
     let commands = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb);
     let names =
@@ -323,7 +326,7 @@ pub(crate) fn sent(world: &World, begin_us: u64, verb: Verb) -> BTreeSet<(String
     names.collect()
 }
 
-/// The producers that advertised themselves, by the aggregators that run them.
+/// Maps each advertised producer to the aggregators on which it is started.
 fn advertised(world: &mut World, aggregators: &[&str]) -> BTreeMap<Name, Vec<Name>> {
     let mut owners: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
     for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
@@ -364,7 +367,7 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
         assert!(lost.values().all(|owners| owners.len() == 1), "{lost:?}");
         assert_eq!(loads(&lost), [3, 3]);
         for (producer, owners) in first.iter().filter(|(_, owners)| owners[0] != name("l1-agg-2")) {
-            assert_eq!(lost[producer], *owners, "who stayed stays");
+            assert_eq!(lost[producer], *owners, "producers of healthy aggregators must not move");
         }
         world.run_for(10 * SECOND_US);
 
@@ -381,7 +384,7 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
         world.start_maestro();
         world.run_for(20 * SECOND_US);
         assert_eq!(advertised(&mut world, &AGGREGATORS), back, "a restart of maestro moves nothing");
-        assert_eq!(sent(&world, 0, Verb::AdvertiserStop), [].into(), "none was refused");
+        assert_eq!(sent(&world, 0, Verb::AdvertiserStop), [].into(), "no advertisement was rejected");
         let sent = world.history.commands_since(begin_us);
         let moved = sent.filter(|sent| matches!(sent.command.verb, Verb::PrdcrStop | Verb::PrdcrStartRegex));
         assert_eq!(moved.count(), 0);
@@ -402,7 +405,8 @@ fn aggregators_that_start_in_turn_share_the_producers_at_once() {
         world.restart(aggregator);
         world.run_for(SECOND_US / 2);
     }
-    // One producer moves twice. It does so slowly, because the level above fetches its sets quickly at first.
+    // One producer moves twice. The moves are slow because the downstream aggregator fetches its sets at a short
+    // interval at first.
     world.run_for(10 * SECOND_US);
     let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
     assert_eq!(of_producer.len(), 8);

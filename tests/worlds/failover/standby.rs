@@ -8,7 +8,7 @@ use maestro::ldmsd::{Numbering, Verb};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use super::random_faults::{live_in, seeds, try_all, world};
+use super::random_faults::{run_with_faults, seeds, try_all, world};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
 use crate::harness::world::{MS_US, SECOND_US, World};
@@ -23,8 +23,8 @@ impl World {
             && (self.numbering() != Numbering::V44 || group.producers.values().all(samples))
     }
 
-    /// Each producer is connected on one aggregator besides its home and collected there by nobody, and those of one
-    /// home are spread evenly.
+    /// Checks that each producer is connected, but not collected, on exactly one aggregator besides its preferred one,
+    /// and that the standbys for each aggregator are spread evenly.
     pub(crate) fn check_standbys(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
         let homes = self.homes(group);
         let mut standbys: BTreeMap<Name, Vec<&Name>> = BTreeMap::new();
@@ -52,7 +52,7 @@ impl World {
                     other => faults.push(format!("{producer} stands by on {other:?}")),
                 }
             }
-            // The one that has one producer less takes one more.
+            // An aggregator that owns one producer fewer takes one more standby.
             if loads.values().max() > loads.values().min().map(|least| least + 2).as_ref() {
                 faults.push(format!("the standbys of {home} are spread as {loads:?}"));
             }
@@ -73,8 +73,9 @@ fn calm(seed: u64, cluster: Cluster, standby: bool) -> World {
     world
 }
 
-/// Starts maestro again with the option set otherwise; nothing may move and nothing be lost.
-fn switch(world: &mut World, standby: bool) -> Vec<String> {
+/// Restarts maestro with the given standby setting. Returns the failed checks: no producer may move, and no sample may
+/// be lost.
+fn restart_with_standby(world: &mut World, standby: bool) -> Vec<String> {
     let owners = world.owners();
     let begin_us = world.now_us();
     world.settings.standby = standby;
@@ -87,7 +88,8 @@ fn switch(world: &mut World, standby: bool) -> Vec<String> {
     failed.extend(world.lost_samples(begin_us - 5 * SECOND_US));
     let mut violations = std::mem::take(&mut world.history.violations);
     if world.is_of_main_line() {
-        // Each daemon had a second connection until now. Both may have to end for a moment when sets go.
+        // Each daemon had a second connection until now. On the development branch, maestro may have to close both
+        // briefly when sets are deleted.
         violations.retain(|violation| !violation.contains(" is stopped "));
     }
     failed.append(&mut violations);
@@ -99,16 +101,20 @@ fn random_worlds_with_standbys_converge_without_loss() {
     try_all(&seeds(&[]), |seed| {
         let mut world = world(seed);
         world.settings.standby = true;
-        let mut failed = live_in(&mut world, seed);
+        let mut failed = run_with_faults(&mut world, seed);
         if failed.is_empty() {
-            failed.extend(switch(&mut world, false).into_iter().map(|fault| format!("switched off: {fault}")));
-            failed.extend(switch(&mut world, true).into_iter().map(|fault| format!("switched on: {fault}")));
+            failed.extend(
+                restart_with_standby(&mut world, false).into_iter().map(|fault| format!("switched off: {fault}")),
+            );
+            failed.extend(
+                restart_with_standby(&mut world, true).into_iter().map(|fault| format!("switched on: {fault}")),
+            );
         }
         failed
     });
 }
 
-/// Samples that reached no first-level aggregator, of each set that misses some.
+/// Returns the number of samples that reached no first-level aggregator, for each set that lost any.
 fn missed(world: &World) -> BTreeMap<&str, u64> {
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     let mut lost = world.lost_on(&aggregators, 0);
@@ -117,13 +123,13 @@ fn missed(world: &World) -> BTreeMap<&str, u64> {
 }
 
 #[test]
-fn failover_loses_fewer_samples_and_failback_none() {
+fn standbys_halve_failover_loss_and_failback_loses_nothing() {
     let lost = name("l1-agg-2");
     let mut costs = [0, 0];
     for seed in 0..3 {
         for standby in [false, true] {
             let mut world = calm(seed, generated(12, 3, 1), standby);
-            // From just after a sample, before the tick that fetches it, on.
+            // Advance to just after a sample is taken, before the updater fetches it.
             let phase_us = world.now_us() % SECOND_US;
             world.run_for(SECOND_US - phase_us + (20 + seed * 100) * MS_US);
             assert_eq!(missed(&world), BTreeMap::new());
@@ -181,7 +187,7 @@ fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
 
 #[test]
 fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
-    // The third of three with one producer each takes over from nobody.
+    // With three aggregators and one producer each, the third aggregator holds no standby.
     let mut world = calm(1, generated(3, 3, 1), true);
     let begin_us = world.now_us();
     world.start_maestro();
@@ -208,7 +214,7 @@ fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
             .flat_map(|on| on.values())
             .filter(|found| found.state.is_started())
             .count();
-        assert_eq!(running, 12, "each producer once");
+        assert_eq!(running, 12, "each producer must run exactly once");
         assert_eq!(world.lost_samples(begin_us - 5 * SECOND_US), [""; 0]);
         world.restart(&name("l1-agg-1"));
         world.run_for(30 * SECOND_US);

@@ -59,7 +59,7 @@ impl Shape {
         self.unexcused(world, during_us.clone(), &[Allowance { node: None, during_us, samples: allowed }])
     }
 
-    /// Returns [`Self::excess_losses`], and the failures of the checks that end a world.
+    /// Returns [`Self::excess_losses`], and the failures of the world's final checks.
     pub(super) fn finish(self, mut world: World, allowed: u64) -> Vec<String> {
         let mut failures = self.excess_losses(&mut world, allowed);
         failures.extend(world.end());

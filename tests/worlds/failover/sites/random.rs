@@ -15,7 +15,7 @@ use crate::harness::history::Sent;
 use crate::harness::sample_loss::HANDOVER_GAP_US;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-const USUAL_SEEDS: usize = 14;
+const DEFAULT_SEED_COUNT: usize = 14;
 /// Seeds that once failed.
 const REGRESSIONS: [u64; 5] = [6, 185, 265, 348, 375];
 const INTERVALS_MS: [u64; 8] = [250, 1_000, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000];
@@ -23,7 +23,7 @@ const FAILURES: [FaultKind; 4] =
     [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
 /// A failure costs the samples of this period.
 const FAILOVER_US: u64 = 4 * SECOND_US;
-/// The period whose samples are lost if a silent aggregator has no downstream aggregator as a witness.
+/// The period whose samples are lost if an unresponsive aggregator has no downstream aggregator to confirm the failure.
 const UNWITNESSED_FAILOVER_US: u64 = 6 * SECOND_US;
 /// The longest time between two attempts of maestro to reach a sampler.
 const SAMPLER_RETRY_US: u64 = 5 * SECOND_US;
@@ -45,7 +45,7 @@ struct Episode {
 
 impl Episode {
     fn is_failure(&self) -> bool {
-        matches!(self.kind, Kind::Fault(ailment) if FAILURES.contains(&ailment))
+        matches!(self.kind, Kind::Fault(fault) if FAILURES.contains(&fault))
     }
 
     fn level(&self) -> &str {
@@ -90,14 +90,14 @@ fn draw_episode(random: &mut StdRng, daemons: &[Name], begin_us: u64) -> Episode
     Episode { daemon, kind, begin_us, end_us: begin_us + random.random_range(100 * MS_US..longest_us) }
 }
 
-/// Draws two episodes. A rehearsal of the first shows when maestro starts and stops producers, and the second begins
-/// close to one of these moments.
+/// Draws two episodes. A trial run of the first shows when maestro starts and stops producers, and the second begins
+/// close to one of these times.
 fn draw_episodes(seed: u64, shape: Shape) -> [Episode; 2] {
     let random = &mut StdRng::seed_from_u64(seed);
     let mut rehearsal = settled_world(seed, shape);
     let mut daemons = [names("agg", shape.aggregators), names("top", shape.tops), names("node", 1)].concat();
     let first = draw_episode(random, &daemons, rehearsal.now_us());
-    live_through(&mut rehearsal, std::slice::from_ref(&first));
+    run_episodes(&mut rehearsal, std::slice::from_ref(&first));
     rehearsal.run_for(20 * SECOND_US);
     rehearsal.skip_convergence_check();
 
@@ -118,15 +118,15 @@ fn draw_episodes(seed: u64, shape: Shape) -> [Episode; 2] {
     [first, second]
 }
 
-fn live_through(world: &mut World, episodes: &[Episode]) {
+fn run_episodes(world: &mut World, episodes: &[Episode]) {
     let mut steps: Vec<(u64, &Episode)> =
         episodes.iter().flat_map(|episode| [(episode.begin_us, episode), (episode.end_us, episode)]).collect();
     steps.sort_by_key(|(at_us, _)| *at_us);
     for (at_us, Episode { daemon, kind, begin_us, .. }) in steps {
         world.run_until(at_us);
         match *kind {
-            Kind::Fault(ailment) if at_us == *begin_us => world.ails(daemon, ailment),
-            Kind::Fault(ailment) => world.recovers(daemon, ailment),
+            Kind::Fault(fault) if at_us == *begin_us => world.ails(daemon, fault),
+            Kind::Fault(fault) => world.recovers(daemon, fault),
             Kind::Pause if at_us == *begin_us => world.leave_alone(Some(daemon)),
             Kind::Pause => world.end_pauses(),
         }
@@ -143,10 +143,10 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) ->
         let starts =
             world.history.commands_since(failure.end_us).filter(|sent| is_start(&sent.daemon, sent.command.verb));
         let sampling_us = starts.map(|sent| sent.at_us).min().unwrap_or(failure.end_us + SAMPLER_RETRY_US);
-        // TCP retries a connection that was begun during the outage only after as long again.
+        // TCP backoff can delay a connection attempt that began during the outage by the duration of the outage.
         let is_cut_off = failure.kind == Kind::Fault(FaultKind::WithoutNetwork);
-        let may_have_called = (is_cut_off && shape.advertises) || other.daemon == failure.daemon;
-        let sampling_us = sampling_us + if may_have_called { failure.end_us - failure.begin_us } else { 0 };
+        let may_be_in_backoff = (is_cut_off && shape.advertises) || other.daemon == failure.daemon;
+        let sampling_us = sampling_us + if may_be_in_backoff { failure.end_us - failure.begin_us } else { 0 };
         // A sample waits in its set only until the next one is taken.
         let until_us = sampling_us + UNWITNESSED_FAILOVER_US.saturating_sub(interval_us);
         return Allowance { node: Some(failure.daemon.clone()), during_us: from_us..until_us, samples: u64::MAX };
@@ -160,7 +160,7 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) ->
     let is_other_unavailable = other.kind != Kind::Fault(FaultKind::Drained) && other.daemon != failure.daemon;
     let is_pair = other.level() == failure.level() && (failure.level() == "top" || shape.aggregators == 2);
     if overlaps && is_pair && is_other_unavailable {
-        // After a silence, the rest of the group gets some seconds to respond too.
+        // When an aggregator stops responding, maestro also waits a few seconds for the rest of its group.
         return unlimited(failure.end_us.min(other.end_us).max(failure.begin_us) + 3 * FAILOVER_US);
     }
     let is_unwitnessed = failure.level() == "top" && failure.kind != Kind::Fault(FaultKind::Dead);
@@ -169,7 +169,7 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) ->
     Allowance { node: None, during_us: from_us..until_us, samples: gap_us.div_ceil(interval_us) }
 }
 
-/// Returns the losses of the handovers, which only intervals below a second have.
+/// Returns the losses permitted for handovers, which lose samples only at intervals below a second.
 fn handover_allowances(world: &World, shape: Shape, since_us: u64) -> Vec<Allowance> {
     let stops = world.history.commands_since(since_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     let allowance = |at_us: u64| Allowance {
@@ -201,11 +201,11 @@ fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<
     is_wrong.then(|| format!("{lost} samples were lost, and {reported} reported"))
 }
 
-fn live(seed: u64) -> Vec<String> {
+fn run_seed(seed: u64) -> Vec<String> {
     let shape = shape_of(seed);
     let episodes = draw_episodes(seed, shape);
     let mut world = settled_world(seed, shape);
-    live_through(&mut world, &episodes);
+    run_episodes(&mut world, &episodes);
     world.run_for(30 * SECOND_US + 2 * shape.interval_us);
 
     let [first, second] = &episodes;
@@ -234,5 +234,5 @@ fn live(seed: u64) -> Vec<String> {
 
 #[test]
 fn two_faults_cost_no_more_than_the_manual_promises() {
-    try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &REGRESSIONS), live);
+    try_all(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &REGRESSIONS), run_seed);
 }

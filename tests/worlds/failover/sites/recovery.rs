@@ -38,15 +38,15 @@ fn aggregator_that_hangs_while_it_is_handed_over_costs_no_more_than_another_hang
 }
 
 #[test]
-fn aggregator_that_falls_silent_between_two_slow_fetches_costs_one_sample_at_most() {
+fn unresponsive_aggregator_between_two_slow_fetches_costs_at_most_one_sample() {
     try_all(&numbers(4), |seed| {
         let shape = Shape { interval_us: [5, 20][seed as usize % 2] * SECOND_US, reconnect_s: 20, ..SHAPE };
-        let ailment = [FaultKind::Hanging, FaultKind::WithoutPower][seed as usize / 2];
+        let fault = [FaultKind::Hanging, FaultKind::WithoutPower][seed as usize / 2];
         let mut world = shape.world(seed);
         shape.settle(&mut world, SECOND_US + seed * shape.interval_us / 8);
-        world.ails(&name("agg-1"), ailment);
+        world.ails(&name("agg-1"), fault);
         let mut failures = shape.excess_losses(&mut world, u64::from(shape.interval_us == 5 * SECOND_US));
-        world.recovers(&name("agg-1"), ailment);
+        world.recovers(&name("agg-1"), fault);
         failures.extend(shape.finish(world, 0));
         failures
     });
@@ -139,7 +139,8 @@ fn nodes_that_boot_together_share_their_temporary_updaters() {
         } else if sent.command.verb == Verb::UpdtrStop {
             updaters.remove(&sent.command.get(Attribute::Name));
         }
-        // A batch starts each second and runs for 3.5 s. A downstream aggregator may have two boosts in a batch.
+        // A batch of temporary updaters starts each second and runs for 3.5 s. A downstream aggregator may have two in
+        // a batch.
         assert!(updaters.len() <= 8, "{} runs {updaters:?}", sent.daemon);
     }
     world.assert_converges();
@@ -211,7 +212,7 @@ fn node_that_is_power_cycled_is_collected_before_its_reconnect_interval_has_pass
 }
 
 #[test]
-fn new_owner_that_falls_silent_at_the_end_of_a_handover_costs_no_more_than_another_hang() {
+fn new_owner_that_stops_responding_at_the_end_of_a_handover_costs_no_more_than_another_hang() {
     try_all(&numbers(12), |seed| {
         let interval_us = [1, 10][seed as usize % 2] * SECOND_US;
         let shape = Shape { nodes: 4, aggregators: 2, interval_us, ..SHAPE };
