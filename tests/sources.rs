@@ -1,5 +1,5 @@
-//! Rules for the source code itself: each part can be read after those that it stands on, and a search for the words of a
-//! wrong sentence finds the one place to mend it.
+//! Checks the structure of the source code. Modules are layered and have no import cycles, so they can be read in
+//! dependency order. Each message is defined in one file, so a text search finds the only place to fix it.
 
 #![expect(clippy::unwrap_used, reason = "what fails in a test fails the test")]
 
@@ -11,7 +11,7 @@ use regex::Regex;
 /// The path of a module from the root of the crate.
 type Module = Vec<String>;
 
-/// The modules of the crate with their code, without what is for tests only.
+/// The source of each library module, excluding test code.
 fn modules() -> BTreeMap<Module, String> {
     fn read(folder: &Path, at: &[String], modules: &mut BTreeMap<Module, String>) {
         for entry in std::fs::read_dir(folder).unwrap() {
@@ -36,44 +36,44 @@ fn modules() -> BTreeMap<Module, String> {
     modules
 }
 
-/// So many words in the same order are the same sentence.
-const WORDS: usize = 9;
+/// A shared sequence of this many words counts as a duplicated sentence.
+const PHRASE_WORDS: usize = 9;
 
-/// The simulator has no texts that operators read.
+/// Checks string literals. The simulator is exempt because operators do not see its messages.
 #[test]
-fn no_sentence_stands_in_two_files() {
+fn messages_are_not_duplicated_across_files() {
     let text = Regex::new(r#""((?:[^"\\]|\\.)*)""#).unwrap();
-    let [comment, broken, value, word] =
+    let [comment, continuation, value, word] =
         [r"(?m)^\s*//.*$", r"\\\n\s*", r"\{[^}]*\}", r"[A-Za-z'_-]+"].map(|pattern| Regex::new(pattern).unwrap());
     let mut sentences: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (module, code) in modules().iter().filter(|(module, _)| module.first().is_none_or(|part| part != "simulation"))
     {
-        let code = broken.replace_all(code, "");
+        let code = continuation.replace_all(code, "");
         for found in text.captures_iter(&comment.replace_all(&code, "")) {
             let filled = value.replace_all(&found[1], "_").to_lowercase();
             let words: Vec<&str> = word.find_iter(&filled).map(|word| word.as_str()).collect();
-            for sentence in words.windows(WORDS) {
+            for sentence in words.windows(PHRASE_WORDS) {
                 sentences.entry(sentence.join(" ")).or_default().insert(module.join("::"));
             }
         }
     }
-    assert!(sentences.len() > 2_000, "only {} texts are found", sentences.len());
+    assert!(sentences.len() > 2_000, "only {} phrases were found", sentences.len());
     sentences.retain(|_, places| places.len() > 1);
-    assert!(sentences.is_empty(), "these words stand in several places: {sentences:#?}");
+    assert!(sentences.is_empty(), "these phrases appear in several modules: {sentences:#?}");
 }
 
 /// The imports of one module, as paths.
 #[derive(Default)]
 struct Imports {
-    /// The paths that it uses itself.
+    /// The paths in private `use` declarations.
     all: Vec<Module>,
-    /// Names that the module hands on to others.
-    handed_on: BTreeMap<String, Module>,
+    /// The re-exported names, each with its source path.
+    reexports: BTreeMap<String, Module>,
 }
 
-/// The order of the layers is that of the table in `src/lib.rs`.
+/// A layer may use only itself and the layers listed before it in the table in `src/lib.rs`.
 #[test]
-fn modules_use_only_the_layers_above_them() {
+fn modules_use_only_their_own_or_earlier_layers() {
     let modules = modules();
     let row = Regex::new(r"(?m)^//! \| \[`(\w+)`\]").unwrap();
     let layers: Vec<&str> = row.captures_iter(&modules[&Vec::new()]).map(|row| row.get(1).unwrap().as_str()).collect();
@@ -81,7 +81,7 @@ fn modules_use_only_the_layers_above_them() {
     for (module, code) in modules.iter().filter(|(module, _)| !module.is_empty()) {
         let own = position(&module[0]).unwrap_or_else(|| panic!("the table in src/lib.rs lacks {}", module[0]));
         let imports = imports(code, module);
-        for path in imports.all.iter().chain(imports.handed_on.values()) {
+        for path in imports.all.iter().chain(imports.reexports.values()) {
             let used = path.first().and_then(position);
             assert!(used <= Some(own), "{} uses {}", module.join("::"), path.join("::"));
         }
@@ -89,28 +89,28 @@ fn modules_use_only_the_layers_above_them() {
 }
 
 #[test]
-fn no_file_imports_itself_by_a_detour() {
+fn modules_have_no_import_cycles() {
     let modules: BTreeMap<Module, Imports> =
         modules().into_iter().map(|(module, code)| (module.clone(), imports(&code, &module))).collect();
     let edges: BTreeMap<&Module, BTreeSet<&Module>> = modules
         .iter()
         .map(|(module, imports)| {
             let to = imports.all.iter().filter_map(|path| defined_in(path, &modules));
-            // A module may use what those above it have for all their parts.
+            // A module may use shared items of its ancestors.
             let to = to.filter(|to| !module.starts_with(to));
             (module, to.collect())
         })
         .collect();
-    assert!(edges.values().map(BTreeSet::len).sum::<usize>() > 500, "imports are not understood");
+    assert!(edges.values().map(BTreeSet::len).sum::<usize>() > 500, "too few imports were parsed");
     let mut done = BTreeSet::new();
     for module in edges.keys() {
-        if let Some(circle) = circle_from(module, &edges, &mut done, &mut Vec::new()) {
-            panic!("these files import each other in a circle: {}", circle.join(" -> "));
+        if let Some(cycle) = find_cycle(module, &edges, &mut done, &mut Vec::new()) {
+            panic!("these files import each other in a cycle: {}", cycle.join(" -> "));
         }
     }
 }
 
-/// The `use` lines of a text. Paths into other crates lead nowhere.
+/// Parses the `use` declarations of a module. Paths into other crates are treated as relative to `module`.
 fn imports(text: &str, module: &Module) -> Imports {
     let mut imports = Imports::default();
     let statement = Regex::new(r"(?m)^(pub(?:\([a-z]+\))? )?use ([^;]+);").unwrap();
@@ -127,7 +127,7 @@ fn imports(text: &str, module: &Module) -> Imports {
             full.extend(segments.iter().skip(usize::from(is_start)).map(|segment| (*segment).to_owned()));
             if found.get(1).is_some() {
                 let name = if alias.is_empty() { segments[segments.len() - 1] } else { alias };
-                imports.handed_on.insert(name.to_owned(), full);
+                imports.reexports.insert(name.to_owned(), full);
             } else {
                 imports.all.push(full);
             }
@@ -136,7 +136,7 @@ fn imports(text: &str, module: &Module) -> Imports {
     imports
 }
 
-/// `a::{b, c::{d, e}}` as `a::b`, `a::c::d`, `a::c::e`.
+/// Expands `a::{b, c::{d, e}}` to `a::b`, `a::c::d` and `a::c::e`.
 fn paths(text: &str) -> Vec<String> {
     let Some((before, rest)) = text.split_once('{') else { return vec![text.to_owned()] };
     let inside = &rest[..rest.rfind('}').unwrap()];
@@ -152,11 +152,11 @@ fn paths(text: &str) -> Vec<String> {
     parts.flat_map(paths).map(|path| format!("{before}{path}")).collect()
 }
 
-/// The module that defines what a path names, after all that hand it on.
+/// The module that defines the item at `path`, following re-exports.
 fn defined_in<'m>(path: &Module, modules: &'m BTreeMap<Module, Imports>) -> Option<&'m Module> {
     let depth = (0..=path.len()).rev().find(|depth| modules.contains_key(&path[..*depth]))?;
     let (module, imports) = modules.get_key_value(&path[..depth])?;
-    match path.get(depth).map(|name| imports.handed_on.get(name)) {
+    match path.get(depth).map(|name| imports.reexports.get(name)) {
         Some(Some(next)) if next != path => defined_in(next, modules),
         // The root defines nothing: such a path leads into another crate.
         _ if module.is_empty() => None,
@@ -164,21 +164,21 @@ fn defined_in<'m>(path: &Module, modules: &'m BTreeMap<Module, Imports>) -> Opti
     }
 }
 
-fn circle_from<'m>(
+fn find_cycle<'m>(
     module: &'m Module,
     edges: &BTreeMap<&'m Module, BTreeSet<&'m Module>>,
     done: &mut BTreeSet<&'m Module>,
-    way: &mut Vec<&'m Module>,
+    stack: &mut Vec<&'m Module>,
 ) -> Option<Vec<String>> {
-    if let Some(begin) = way.iter().position(|before| *before == module) {
-        return Some(way[begin..].iter().chain([&module]).map(|module| module.join("::")).collect());
+    if let Some(begin) = stack.iter().position(|before| *before == module) {
+        return Some(stack[begin..].iter().chain([&module]).map(|module| module.join("::")).collect());
     }
     if done.contains(module) {
         return None;
     }
-    way.push(module);
-    let circle = edges[module].iter().find_map(|next| circle_from(next, edges, done, way));
-    way.pop();
+    stack.push(module);
+    let cycle = edges[module].iter().find_map(|next| find_cycle(next, edges, done, stack));
+    stack.pop();
     done.insert(module);
-    circle
+    cycle
 }

@@ -17,17 +17,18 @@ use serde::Deserialize;
 
 const SAMPLERS: usize = 10_000;
 const SAMPLERS_IN_A_TEST: usize = 40;
-/// Samplers on one address, at most.
-const SAMPLERS_ON_A_HOST: usize = 250;
-/// Simulations that share the samplers, so that none needs too many file descriptors; a further one has the aggregators.
+/// The maximum number of samplers per IP address.
+const SAMPLERS_PER_HOST: usize = 250;
+/// The number of simulator processes for the samplers, chosen to limit the file descriptors per process. One additional
+/// process runs the aggregators.
 const PARTS: usize = 4;
 /// Long enough for any step on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Changes that are measured, one after the other.
+/// The number of consecutive changes to measure.
 const ROUNDS: usize = 5;
 
-/// A set that is being sampled, as the simulation shows it.
+/// A metric set that is being sampled, as reported by the simulator.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 struct SampledSet {
     sampler: String,
@@ -60,7 +61,7 @@ async fn main() {
         simulations
             .push(Process::start(&mut simulation, "build it with `cargo build --profile bench --example ldmsd_sim`"));
         let ready = site.join(sim).join("ready");
-        eventually("the simulation is ready", PATIENCE, async || ready.exists().then_some(())).await;
+        eventually("the simulation is ready", TIMEOUT, async || ready.exists().then_some(())).await;
     }
     let mut maestro = command(site, Path::new(env!("CARGO_BIN_EXE_maestro")));
     maestro.args(["--cluster", "etcd.yaml", "--prefix", "bench", "--log-level", "error"]);
@@ -74,12 +75,12 @@ async fn main() {
         let after = sampled_every(site, samplers, seconds * 1_000_000).await;
         let started_us: Vec<i64> = after["meminfo"].iter().map(|set| since(set, finished_us)).collect();
         println!("{:>8.3} s{:>10.3} s", seconds_of(started_us.iter().min()), seconds_of(started_us.iter().max()));
-        assert_eq!(before["loadavg"], after["loadavg"], "nothing else is touched");
+        assert_eq!(before["loadavg"], after["loadavg"], "loadavg must be unaffected");
         before = after;
     }
 }
 
-/// How long after a moment the sampling of a set began.
+/// Microseconds from `moment_us` until sampling of the set began.
 fn since(set: &SampledSet, moment_us: u64) -> i64 {
     i64::try_from(set.since_us).unwrap() - i64::try_from(moment_us).unwrap()
 }
@@ -88,7 +89,7 @@ fn seconds_of(us: Option<&i64>) -> f64 {
     Duration::from_micros(us.unwrap().unsigned_abs()).as_secs_f64() * us.unwrap().signum() as f64
 }
 
-/// Loads the cluster with this interval of `meminfo`; gives when that was done, in microseconds since 1970.
+/// Loads the cluster with this `meminfo` interval. Returns the completion time in microseconds since the Unix epoch.
 fn load(site: &Path, samplers: usize, interval: &str) -> u64 {
     std::fs::write(site.join("cluster.yaml"), cluster(samplers, interval)).unwrap();
     let mut load = command(site, Path::new(env!("CARGO_BIN_EXE_maestro_ctrl")));
@@ -99,10 +100,10 @@ fn load(site: &Path, samplers: usize, interval: &str) -> u64 {
     u64::try_from(now_us).unwrap()
 }
 
-/// Waits until every sampler samples `meminfo` at this interval, and `loadavg`; gives the sets by their plugins.
+/// Waits until every sampler samples `loadavg`, and `meminfo` at this interval. Returns the sets grouped by plugin.
 async fn sampled_every(site: &Path, samplers: usize, interval_us: u64) -> BTreeMap<String, Vec<SampledSet>> {
-    eventually("every sampler has the interval", PATIENCE, async || {
-        // Not too often: it takes time from what is measured.
+    eventually("every sampler has the interval", TIMEOUT, async || {
+        // Poll infrequently, because polling takes CPU time from the measured processes.
         tokio::time::sleep(Duration::from_secs(2)).await;
         let mut sets: Vec<SampledSet> = Vec::new();
         for part in 0..PARTS {
@@ -116,15 +117,16 @@ async fn sampled_every(site: &Path, samplers: usize, interval_us: u64) -> BTreeM
             let plugin = set.instance.rsplit('/').next().unwrap().to_owned();
             by_plugin.entry(plugin).or_default().push(set);
         }
-        let is_as_wanted =
+        let is_applied =
             ["meminfo", "loadavg"].iter().all(|plugin| by_plugin.get(*plugin).map(Vec::len) == Some(samplers))
                 && by_plugin["meminfo"].iter().all(|set| set.interval_us == interval_us);
-        is_as_wanted.then_some(by_plugin)
+        is_applied.then_some(by_plugin)
     })
     .await
 }
 
-/// Samplers with two plugins, collected by four aggregators, seldom: at a site that happens on other machines.
+/// Samplers with two plugins, and four aggregators. The collection interval is long because a real site collects on
+/// other machines.
 fn cluster(samplers: usize, interval: &str) -> String {
     let parts: String = (0..=PARTS).map(|part| daemons(part, samplers)).collect();
     format!(
@@ -137,12 +139,12 @@ fn cluster(samplers: usize, interval: &str) -> String {
     )
 }
 
-/// A cluster of nothing but a part of the daemons.
+/// A configuration that contains only the daemons of one simulator process.
 fn daemons_of(part: usize, samplers: usize) -> String {
     format!("daemons:\n{}", daemons(part, samplers))
 }
 
-/// The samplers of a part; the last part is the aggregators.
+/// The daemon entries of one simulator process: the aggregators if `part` is `PARTS`, otherwise samplers.
 fn daemons(part: usize, samplers: usize) -> String {
     let entry = |names: &str, hosts: &str, ports: &str| {
         format!(
@@ -153,7 +155,7 @@ fn daemons(part: usize, samplers: usize) -> String {
     if part == PARTS {
         return entry("agg-[1-4]", "127.77.0.[1-4]", "20001");
     }
-    let (count, hosts) = (samplers / PARTS, samplers.div_ceil(PARTS * SAMPLERS_ON_A_HOST));
+    let (count, hosts) = (samplers / PARTS, samplers.div_ceil(PARTS * SAMPLERS_PER_HOST));
     let range = |step: usize, base: usize| format!("[{}-{}]", base + part * step + 1, base + (part + 1) * step);
     entry(&format!("sampler-{}", range(count, 0)), &format!("127.77.1.{}", range(hosts, 0)), &range(count, 20_000))
 }

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use etcd_client::GetOptions;
 use maestro::simulation::site::Etcd;
 
-/// How often the memory of the program is looked at; what it grows to in its last moments is missed.
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
+/// How often memory usage is polled. Growth after the last poll is missed.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 const SAMPLERS: usize = 10_000;
 const SAMPLERS_IN_A_TEST: usize = 100;
@@ -35,7 +35,7 @@ async fn main() {
     let first = measure("first load", &cluster(samplers, "1s"), directory.path(), &etcd).await;
     let same = measure("nothing changed", &cluster(samplers, "1s"), directory.path(), &etcd).await;
     let changed = measure("one interval changed", &cluster(samplers, "2s"), directory.path(), &etcd).await;
-    // Seven keys of each daemon and twelve of each producer, and what the groups have.
+    // Seven keys per daemon and twelve per producer, plus the group keys.
     assert!(first >= 19 * samplers, "{first} keys for {samplers} samplers");
     assert_eq!((same, changed), (0, 1), "keys written by the later loads");
 }
@@ -60,7 +60,7 @@ fn cluster(samplers: usize, interval: &str) -> String {
     )
 }
 
-/// Loads a cluster, prints what it took, and returns how many keys etcd says were written.
+/// Loads a cluster, prints the measurements, and returns the number of keys written according to etcd.
 async fn measure(what: &str, yaml: &str, directory: &Path, etcd: &Etcd) -> usize {
     std::fs::write(directory.join("cluster.yaml"), yaml).unwrap();
     let mut client = etcd.client().await;
@@ -80,20 +80,20 @@ async fn measure(what: &str, yaml: &str, directory: &Path, etcd: &Etcd) -> usize
         if let Some(status) = load.try_wait().unwrap() {
             break status;
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
     let seconds = begin.elapsed().as_secs_f64();
     assert!(status.success(), "{what}: {status}");
 
-    let young = GetOptions::new().with_prefix().with_keys_only().with_min_mod_revision(before + 1);
-    let kv = client.kv_client().max_decoding_message_size(1 << 30).get("/bench/", Some(young)).await.unwrap();
+    let modified = GetOptions::new().with_prefix().with_keys_only().with_min_mod_revision(before + 1);
+    let kv = client.kv_client().max_decoding_message_size(1 << 30).get("/bench/", Some(modified)).await.unwrap();
     let written = kv.kvs().iter().filter(|entry| !entry.key().ends_with(b"/last_updated")).count();
     let rate = written as f64 / seconds;
     println!("{what:24}{seconds:>10.2}{written:>14}{rate:>10.0}{:>16}", peak_kib / 1024);
     written
 }
 
-/// The most memory that a process has had so far; none where it has ended.
+/// The peak resident memory of a process so far, or `None` if it has exited.
 fn peak_memory_kib(process: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;

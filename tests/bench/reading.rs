@@ -14,14 +14,14 @@ use maestro::config::parse;
 use maestro::config_store::layout;
 use maestro::util::hostlist;
 
-/// A way to write the same cluster down.
+/// Generates the cluster's YAML in one configuration dialect.
 type Dialect = fn(samplers: usize, aggregators: usize) -> String;
 
 const CASES: [(&str, Dialect); 5] = [
     ("current", current),
     ("of 2024", of_2024),
     ("README", readme),
-    ("an entry each", an_entry_each),
+    ("an entry each", entry_per_sampler),
     ("advertising", advertising),
 ];
 
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// One line of the table.
+/// Measures one case and prints its table row.
 fn run(case: &str, samplers: usize, aggregators: usize) -> ExitCode {
     let Some((name, dialect)) = CASES.iter().find(|(name, _)| *name == case) else { return ExitCode::FAILURE };
     let text = dialect(samplers, aggregators);
@@ -81,18 +81,17 @@ fn run(case: &str, samplers: usize, aggregators: usize) -> ExitCode {
     if same { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The processor time of this thread, which does not depend on what else the machine does; where the system does not
-/// tell, the time of the clock.
+/// The CPU time of this thread, which is independent of machine load. Falls back to wall-clock time.
 fn time() -> Duration {
     let schedule = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
-    let on_processor = schedule.split_whitespace().next().and_then(|ns| ns.parse().ok()).map(Duration::from_nanos);
-    on_processor.unwrap_or_else(|| Instant::now().duration_since(*START))
+    let cpu_time = schedule.split_whitespace().next().and_then(|ns| ns.parse().ok()).map(Duration::from_nanos);
+    cpu_time.unwrap_or_else(|| Instant::now().duration_since(*START))
 }
 
 /// When the program started, roughly.
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// The most memory that the process has had, in megabytes; 0 where the system does not tell.
+/// The peak resident memory of this process in megabytes, or 0 if unavailable.
 fn peak_memory_mb() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
@@ -173,10 +172,10 @@ fn readme(samplers: usize, count: usize) -> String {
         + &format!("samplers: [ {{ daemons: *samplers, plugins: [ {inline} ] }} ]\n")
 }
 
-/// Every sampler in an entry of its own, as scripts write them, with plugins that differ from sampler to sampler.
-fn an_entry_each(samplers: usize, count: usize) -> String {
+/// One entry per sampler, as in script-generated files. Each sampler has its own plugin configuration.
+fn entry_per_sampler(samplers: usize, count: usize) -> String {
     let groups = daemons(samplers, count);
-    let behind_samplers = groups.find("  - names: &first").unwrap_or(0);
+    let samplers_end = groups.find("  - names: &first").unwrap_or(0);
     let mut text = String::from("daemons:\n");
     for number in 1..=samplers {
         let _ = writeln!(
@@ -186,7 +185,7 @@ fn an_entry_each(samplers: usize, count: usize) -> String {
              auth: {{ name: ovis1, plugin: ovis, conf: /etc/ldms/secret.conf }}"
         );
     }
-    text.push_str(&groups[behind_samplers..]);
+    text.push_str(&groups[samplers_end..]);
     let list: Vec<String> = (1..=samplers).map(|number| format!("node-{number}-10002")).collect();
     let endpoints = format!("\"{}\"", list.join(","));
     text.push_str(&aggregators(["", ""]).replace("*sampler-endpoints", &endpoints));

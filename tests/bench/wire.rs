@@ -26,29 +26,29 @@ use maestro::ldmsd::observation::ObservedProducer;
 use maestro::ldmsd::session::{ClientSession, SessionOptions};
 use maestro::ldmsd::{Attribute, Client, Command, ConnectOptions, Numbering, Verb};
 
-/// How many producers the large answer tells of.
+/// The number of producers in the large status response.
 const PRODUCERS: usize = 10_000;
 
-/// How many requests are handed to the client at a time.
+/// The number of requests per pipelined batch.
 const BATCH: usize = 1_000;
 
-/// The most allocations that a request may take, its answer included. It took 17 when this was written.
-const MOST_ALLOCATIONS: u64 = 20;
+/// The allocation limit per request, including its response. The count was 17 when this limit was set.
+const MAX_ALLOCATIONS: u64 = 20;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().collect();
-    let measures = arguments.iter().any(|argument| argument == "--bench");
+    let is_bench = arguments.iter().any(|argument| argument == "--bench");
     let port = arguments.iter().position(|argument| argument == "--daemon").and_then(|at| arguments.get(at + 1));
     let port = port.map(|port| port.parse().expect("a port"));
-    let time = if measures { Duration::from_secs(2) } else { Duration::ZERO };
+    let time = if is_bench { Duration::from_secs(2) } else { Duration::ZERO };
 
-    small_answers(time);
-    large_answers(time);
+    small_responses(time);
+    large_responses(time);
     small_requests(time);
     client(time, port);
 }
 
-/// Repeats something for a while, at least once; gives how often it was done a second.
+/// Repeats `action` for `time`, at least once. Returns the iterations per second.
 fn rate(time: Duration, mut action: impl FnMut()) -> f64 {
     let began = Instant::now();
     let mut times = 0_u32;
@@ -68,20 +68,20 @@ fn megabytes(bytes: &[u8]) -> f64 {
     bytes.len() as f64 / 1e6
 }
 
-fn small_answers(time: Duration) {
-    let stream: Vec<u8> = (0..1_000).flat_map(|number| answer_bytes(number, WireAttribute::text("OK"))).collect();
-    let per_second = rate(time, || assert_eq!(read_answers(&stream).len(), 1_000));
+fn small_responses(time: Duration) {
+    let stream: Vec<u8> = (0..1_000).flat_map(|number| response_bytes(number, WireAttribute::text("OK"))).collect();
+    let per_second = rate(time, || assert_eq!(read_responses(&stream).len(), 1_000));
     report("answers of 3 bytes read", megabytes(&stream), per_second);
 }
 
-fn large_answers(time: Duration) {
+fn large_responses(time: Duration) {
     let status = producer_status();
-    let stream = answer_bytes(1, WireAttribute::json(status.clone()));
-    let per_second = rate(time, || assert_eq!(read_answers(&stream).len(), 1));
+    let stream = response_bytes(1, WireAttribute::json(status.clone()));
+    let per_second = rate(time, || assert_eq!(read_responses(&stream).len(), 1));
     report(&format!("answer of {PRODUCERS} producers put together"), megabytes(&stream), per_second);
-    let answer = read_answers(&stream).pop().expect("an answer");
+    let response = read_responses(&stream).pop().expect("an answer");
     let per_second = rate(time, || {
-        let producers: Vec<ObservedProducer> = answer.json().expect("a status");
+        let producers: Vec<ObservedProducer> = response.json().expect("a status");
         assert_eq!(producers.len(), PRODUCERS);
     });
     report(&format!("status of {PRODUCERS} producers parsed"), megabytes(status.as_bytes()), per_second);
@@ -92,7 +92,7 @@ fn small_requests(time: Duration) {
     let mut session = ClientSession::new(SessionOptions { auth, pid: 1, rail_gn: 1, challenge: 1, credential: None });
     session.receive(&accepted_bytes(), SystemTime::UNIX_EPOCH).expect("accepted");
     let _ = session.take_output();
-    let command = question();
+    let command = status_query();
     let mut output = Vec::new();
     let per_second = rate(time, || {
         for _ in 0..1_000 {
@@ -104,36 +104,36 @@ fn small_requests(time: Duration) {
     report("requests written", megabytes(&output), per_second);
 }
 
-/// Requests in flight over loopback, and what they allocate.
+/// Measures request throughput over loopback and allocations per request.
 fn client(time: Duration, port: Option<u16>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let is_stub = port.is_none();
-    let port = port.unwrap_or_else(daemon_that_answers_without_looking);
+    let port = port.unwrap_or_else(start_stub_daemon);
     let auth = Auth { domain: "d".into(), method: AuthMethod::None };
     let client = Client::connect(ConnectOptions::new("127.0.0.1", port, auth));
     let mut client = runtime.block_on(client).expect("a connection");
-    let ask = |client: &mut Client| {
-        let commands = vec![question(); BATCH];
-        let answers = runtime.block_on(client.request_all(commands, Duration::from_secs(20))).expect("answers");
-        assert_eq!(answers.len(), BATCH);
-        black_box(answers);
+    let send_batch = |client: &mut Client| {
+        let commands = vec![status_query(); BATCH];
+        let responses = runtime.block_on(client.request_all(commands, Duration::from_secs(20))).expect("answers");
+        assert_eq!(responses.len(), BATCH);
+        black_box(responses);
     };
-    ask(&mut client);
-    let batches = rate(time, || ask(&mut client));
+    send_batch(&mut client);
+    let batches = rate(time, || send_batch(&mut client));
     let per_second = batches * f64::from(u32::try_from(BATCH).expect("a small number"));
     println!("{:<44} {per_second:>10.0} /s", "requests over loopback, pipelined");
     let one = rate(time, || {
-        let answer = runtime.block_on(client.request(question())).expect("an answer");
-        black_box(answer);
+        let response = runtime.block_on(client.request(status_query())).expect("an answer");
+        black_box(response);
     });
     println!("{:<44} {one:>10.0} /s", "requests over loopback, one at a time");
-    let allocations =
-        allocation_counter::measure(|| ask(&mut client)).count_total / u64::try_from(BATCH).expect("a small number");
+    let allocations = allocation_counter::measure(|| send_batch(&mut client)).count_total
+        / u64::try_from(BATCH).expect("a small number");
     println!("{:<44} {allocations:>10}", "allocations for each request");
-    assert!(!is_stub || allocations <= MOST_ALLOCATIONS, "{allocations} allocations for each request");
+    assert!(!is_stub || allocations <= MAX_ALLOCATIONS, "{allocations} allocations for each request");
 }
 
-fn question() -> Command {
+fn status_query() -> Command {
     Command::new(Verb::PrdcrStatus).with(Attribute::Name, "node-0001")
 }
 
@@ -146,25 +146,25 @@ fn producer_status() -> String {
     format!("[{}]", (0..PRODUCERS).map(producer).collect::<Vec<_>>().join(",\n"))
 }
 
-fn read_answers(stream: &[u8]) -> Vec<Response> {
+fn read_responses(stream: &[u8]) -> Vec<Response> {
     let mut frames = FrameDecoder::new();
     let mut records = RecordAssembler::new(MAX_RECORD_BYTES, 64 << 20);
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for piece in stream.chunks(32 << 10) {
         frames.push(piece);
         while let Some(frame) = frames.next_frame().expect("frames") {
             let FrameBody::SendRecv(data) = frame.body else { continue };
             let LdmsMessage::Send(record) = LdmsMessage::decode(&data).expect("a message") else { continue };
             let message = records.push(&record).expect("a record");
-            answers.extend(message.map(|message| Response::decode(&message).expect("an answer")));
+            responses.extend(message.map(|message| Response::decode(&message).expect("an answer")));
         }
     }
-    answers
+    responses
 }
 
-fn answer_bytes(msg_no: u32, attribute: WireAttribute) -> Vec<u8> {
-    let answer = Response { msg_no, code: 0, attributes: vec![attribute] };
-    let records = answer.encode().records(MAX_RECORD_BYTES);
+fn response_bytes(msg_no: u32, attribute: WireAttribute) -> Vec<u8> {
+    let response = Response { msg_no, code: 0, attributes: vec![attribute] };
+    let records = response.encode().records(MAX_RECORD_BYTES);
     let frame = |record| Frame::new(1, FrameBody::SendRecv(LdmsMessage::Send(record).encode())).encode();
     records.into_iter().flat_map(frame).collect()
 }
@@ -174,13 +174,14 @@ fn accepted_bytes() -> Vec<u8> {
     Frame::new(1, FrameBody::Accepted(message.encode())).encode()
 }
 
-/// A daemon on a thread of its own, which answers every request alike. It ends with the connection.
-fn daemon_that_answers_without_looking() -> u16 {
+/// Starts a thread that sends the same response to every request and exits when the connection closes. Returns its
+/// port.
+fn start_stub_daemon() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
     std::thread::spawn(move || {
         let (stream, _) = listener.accept().expect("a client");
-        // The client may be gone before the daemon has noticed.
+        // The client may disconnect at any time, so I/O errors are expected.
         let _ = serve(stream);
     });
     port
@@ -200,10 +201,10 @@ fn serve(mut stream: TcpStream) -> std::io::Result<()> {
         while let Some(frame) = frames.next_frame().map_err(std::io::Error::other)? {
             match frame.body {
                 FrameBody::Connect(_) => out.extend(accepted_bytes()),
-                // The number of the message is behind the headers of the LDMS message and of the record's first fields.
+                // The message number follows the LDMS message header and the first fields of the record.
                 FrameBody::SendRecv(data) => {
                     let msg_no = data[32..].first_chunk().map_or(0, |bytes| u32::from_be_bytes(*bytes));
-                    out.extend(answer_bytes(
+                    out.extend(response_bytes(
                         msg_no,
                         WireAttribute::json(r#"[{"name":"node-0001","state":"CONNECTED"}]"#),
                     ));

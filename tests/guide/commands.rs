@@ -12,10 +12,10 @@ use crate::root;
 
 /// Blocks that begin with these words are not run here: they change the machine, or build and test the project.
 /// `tests/packages.sh` runs those that install maestro and start it as a service.
-const ELSEWHERE: [&str; 7] = ["apt ", "dnf ", "cp /etc", "systemctl ", "cargo ", "examples/", "tests/"];
+const SKIPPED_PREFIXES: [&str; 7] = ["apt ", "dnf ", "cp /etc", "systemctl ", "cargo ", "examples/", "tests/"];
 
-/// The path of stored data. Only real daemons write them: simulated ones have no metrics.
-const DATA: &str = "/tmp/ldms/";
+/// The directory of stored data. Only real daemons write there, because simulated daemons have no metrics.
+const DATA_DIR: &str = "/tmp/ldms/";
 
 /// Which program a page starts when it calls `ldmsd`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,31 +40,31 @@ fn blocks(markdown: &str) -> Vec<String> {
             _ => {}
         }
     }
-    blocks.retain(|block| !ELSEWHERE.iter().any(|word| block.starts_with(word)));
+    blocks.retain(|block| !SKIPPED_PREFIXES.iter().any(|word| block.starts_with(word)));
     blocks
 }
 
 /// Runs the `sh` blocks of a guide page against simulated daemons.
-fn paste(page: &str, before: &str, after: &str) {
-    paste_with(Ldmsd::Simulated, page, before, after);
+fn run_page(page: &str, before: &str, after: &str) {
+    run_page_with(Ldmsd::Simulated, page, before, after);
 }
 
 /// Runs the `sh` blocks of a guide page between `before` and `after`, which can call the functions of `machine.sh`.
-fn paste_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
+fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
     let blocks = blocks(&fs::read_to_string(root().join(format!("src/guide/{page}.md"))).unwrap());
     assert!(!blocks.is_empty(), "{page} has no commands");
     let mut script = format!(". {}/tests/guide/machine.sh\n{before}\nset -v\n", root().display());
     let has_data = ldmsd == Ldmsd::Real;
-    for line in blocks.iter().flat_map(|block| block.lines()).filter(|line| has_data || !line.contains(DATA)) {
-        // It may show a WARNING.
-        let shows = if line == "maestro_ctrl status" { " || [ $? = 1 ]" } else { "" };
-        writeln!(script, "{line}{shows}").unwrap();
+    for line in blocks.iter().flat_map(|block| block.lines()).filter(|line| has_data || !line.contains(DATA_DIR)) {
+        // `status` exits with 1 on a WARNING, which is acceptable here.
+        let suffix = if line == "maestro_ctrl status" { " || [ $? = 1 ]" } else { "" };
+        writeln!(script, "{line}{suffix}").unwrap();
     }
     writeln!(script, "{after}").unwrap();
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("page.sh"), script).unwrap();
     let mut machine = Command::new("timeout");
-    // All processes end with the first one.
+    // When the first process of the PID namespace exits, the kernel kills all other processes in it.
     machine.args(["180", "unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]);
     machine.args(["--mount-proc", "bash", "-e", "page.sh"]).current_dir(directory.path());
     machine.env("PROJECT", root()).env("PROGRAMS", Path::new(env!("CARGO_BIN_EXE_maestro")).parent().unwrap());
@@ -74,88 +74,88 @@ fn paste_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
     };
     assert!(example("ldmsd_sim").exists(), "build the examples first: cargo build --examples");
     let output = machine.output().expect("util-linux has unshare");
-    let told = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
-    assert!(output.status.success(), "{page}: {}\n{told}", output.status);
+    let log = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
+    assert!(output.status.success(), "{page}: {}\n{log}", output.status);
 }
 
-fn paste_quick_start(ldmsd: Ldmsd) {
-    paste_with(ldmsd, "quick_start", "nothing", "until_collected; kill $(jobs -p)");
+fn run_quick_start(ldmsd: Ldmsd) {
+    run_page_with(ldmsd, "quick_start", "nothing", "until_collected; kill $(jobs -p)");
 }
 
 #[test]
 fn quick_start() {
-    paste_quick_start(Ldmsd::Simulated);
+    run_quick_start(Ldmsd::Simulated);
 }
 
 #[test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 fn quick_start_with_real_daemons() {
-    paste_quick_start(Ldmsd::Real);
+    run_quick_start(Ldmsd::Real);
 }
 
 #[test]
 fn configuration() {
-    paste("configuration", "loaded", "");
+    run_page("configuration", "loaded", "");
 }
 
 #[test]
 fn configuration_changes() {
     let changed = "at_work; sed -i 's/interval: 5s/interval: 10s/' orion.yaml";
-    paste("configuration_changes", changed, "until_collected");
+    run_page("configuration_changes", changed, "until_collected");
 }
 
-fn paste_migrate_from_files(ldmsd: Ldmsd) {
+fn run_migrate_from_files(ldmsd: Ldmsd) {
     let files = "maestro_ctrl --ldms_config orion.yaml --generate-config-path . && rm *.yaml";
     let hosts = r#"pdsh() { for f in *.conf; do echo "${f%.conf}: ldmsd -x sock:411 -c /etc/ldms/$f"; done; }"#;
     // The hosts of `--live` do not exist here, so a local daemon stands in for them.
     let live = r#"ldmsd -x sock:411:127.0.0.1 -m 16M &
         until (: </dev/tcp/127.0.0.1/411) 2>/dev/null; do sleep 0.1; done
         maestro_ctrl() { command maestro_ctrl "${@/#agg-*:411/127.0.0.1:411}"; }"#;
-    paste_with(ldmsd, "migrate_from_files", &format!("{files}\n{hosts}\n{live}"), "");
+    run_page_with(ldmsd, "migrate_from_files", &format!("{files}\n{hosts}\n{live}"), "");
 }
 
 #[test]
 fn migrate_from_files() {
-    paste_migrate_from_files(Ldmsd::Simulated);
+    run_migrate_from_files(Ldmsd::Simulated);
 }
 
 #[test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 fn migrate_from_files_with_real_daemons() {
-    paste_migrate_from_files(Ldmsd::Real);
+    run_migrate_from_files(Ldmsd::Real);
 }
 
 #[test]
 fn migrate_from_python() {
-    paste("migrate_from_python", "loaded", "until_collected");
+    run_page("migrate_from_python", "loaded", "until_collected");
 }
 
 #[test]
 fn balancing() {
-    paste("balancing", "loaded", "until_collected");
+    run_page("balancing", "loaded", "until_collected");
 }
 
 #[test]
 fn routine_operations() {
-    paste("routine_operations", "at_work", "until_collected");
+    run_page("routine_operations", "at_work", "until_collected");
 }
 
 #[test]
 fn maintenance() {
-    paste("maintenance", "loaded", "maestro_ctrl --ldms_config backup.yaml --check");
+    run_page("maintenance", "loaded", "maestro_ctrl --ldms_config backup.yaml --check");
 }
 
 #[test]
 fn security() {
-    paste("security", "at_work", "");
+    run_page("security", "at_work", "");
 }
 
 #[test]
 fn monitoring() {
-    paste("monitoring", "at_work", "until_collected");
+    run_page("monitoring", "at_work", "until_collected");
 }
 
 #[test]
 fn troubleshooting() {
-    paste("troubleshooting", "at_work", "");
+    run_page("troubleshooting", "at_work", "");
 }

@@ -50,11 +50,11 @@ fn messages() -> Vec<String> {
 }
 
 /// Appends all Rust sources in `folder` to `texts`, with continued string literals joined.
-fn texts_of_the_program(folder: &Path, texts: &mut String) {
+fn append_sources(folder: &Path, texts: &mut String) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            texts_of_the_program(&path, texts);
+            append_sources(&path, texts);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let source = fs::read_to_string(path).unwrap();
             let joined = source.split("\\\n").map(str::trim_start).collect::<String>();
@@ -66,10 +66,10 @@ fn texts_of_the_program(folder: &Path, texts: &mut String) {
 #[test]
 fn messages_are_quoted_verbatim() {
     let mut texts = String::new();
-    texts_of_the_program(&root().join("src"), &mut texts);
+    append_sources(&root().join("src"), &mut texts);
     let messages = messages();
     assert!(messages.len() > 5, "{messages:#?}");
-    let is_said = |part: &str| texts.contains(part);
+    let is_in_source = |part: &str| texts.contains(part);
     let mut wrong = Vec::new();
     for message in &messages {
         // Ellipses, digits and capitals stand for values that the program inserts.
@@ -77,7 +77,7 @@ fn messages_are_quoted_verbatim() {
         // The problem, its cause and the action are separate literals in the source.
         let parts = message.split(is_example).flat_map(|part| part.split(": "));
         let parts = parts.map(|part| part.trim_matches([' ', ':', ';']));
-        wrong.extend(parts.filter(|part| part.len() > 3 && !is_said(part)).map(|part| (message, part)));
+        wrong.extend(parts.filter(|part| part.len() > 3 && !is_in_source(part)).map(|part| (message, part)));
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

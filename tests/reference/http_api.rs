@@ -1,4 +1,4 @@
-//! `http_api.md` describes the routes, status codes and JSON that the programs have.
+//! `http_api.md` describes the routes, status codes and JSON that the programs implement.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -14,8 +14,9 @@ const DAEMONS: &str = "daemons: [
   { names: s, hosts: s, endpoints: [{ names: s, ports: 1 }] },
   { names: a, hosts: a, endpoints: [{ names: a, ports: 1 }] } ]\n";
 
-/// A valid file for a kind of mapping, in which `HERE` stands for the mapping, and the valid contents of that mapping.
-/// The contents are minimal, except that they cover each conditionally required key and each key that refers to a name.
+/// Returns a file template for a kind of mapping, with `HERE` as the mapping's placeholder, and valid contents for the
+/// mapping. The contents are minimal, except that they cover each conditionally required key and each key that refers
+/// to a name.
 fn case(mapping: &str) -> (String, &'static [&'static str]) {
     let with_daemons = |rest: &str| format!("{DAEMONS}{rest}");
     let group = |keys: &str| with_daemons(&format!("aggregators: [{{ daemons: a, {keys} }}]"));
@@ -82,7 +83,7 @@ fn examples(kind: &str) -> (Option<&'static str>, &'static str) {
     }
 }
 
-/// A row of a page, with the files that its key is tried in.
+/// A documented key, with the template and contents used to test it.
 struct Key {
     mapping: String,
     name: String,
@@ -118,7 +119,7 @@ impl Key {
         keys
     }
 
-    /// The file in which the mapping has these contents, and this key has this value or is omitted.
+    /// Renders the template with `contents` and with this key set to `value`, or omitted if `value` is `None`.
     fn file(&self, contents: &Mapping, value: Option<&str>) -> String {
         let mut contents = contents.clone();
         contents.remove(&self.name);
@@ -142,13 +143,13 @@ fn exactly_the_required_keys_cannot_be_omitted() {
             assert!(key.is_valid(&file), "the case for {mapping} is not valid: {file}");
         }
         let failures = contents.iter().filter(|contents| !key.is_valid(&key.file(contents, None))).count();
-        let is_right = match default.as_str() {
+        let matches_page = match default.as_str() {
             "Required" => failures == contents.len(),
             conditional if conditional.starts_with("Required ") => failures > 0,
             other => failures == 0 && !other.is_empty(),
         };
         assert!(
-            is_right,
+            matches_page,
             "`{name}` of {mapping}: the page says {default:?}, but {failures} files fail without the key"
         );
     }
@@ -180,7 +181,7 @@ fn each_key_has_the_documented_type() {
 }
 
 #[test]
-fn writing_a_default_changes_nothing() {
+fn explicit_default_equals_omitted_key() {
     let mut count = 0;
     for key in Key::all() {
         // Other defaults are descriptions, or are chosen by ldmsd.

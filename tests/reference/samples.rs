@@ -1,7 +1,7 @@
 //! A value of each type that is written as JSON, with every optional field set.
 //!
-//! The struct literals and the matches are exhaustive on purpose. If a new field or variant breaks the build, give it a value
-//! that is not omitted from the JSON, then describe it in `src/guide/http_api.md`.
+//! The struct literals and the matches are exhaustive on purpose. If a new field or variant breaks the build, give it a
+//! value that is not omitted from the JSON, then describe it in `src/guide/http_api.md`.
 
 use std::collections::BTreeMap;
 
@@ -187,8 +187,8 @@ fn node() -> Node {
     }
 }
 
-fn story() -> DaemonDetail {
-    let way = |on| DataPath {
+fn daemon_detail() -> DaemonDetail {
+    let data_path = |on| DataPath {
         producer: "node-1".into(),
         group: "agg-[1-2]".into(),
         aggregator: Some("agg-1".into()),
@@ -208,7 +208,7 @@ fn story() -> DaemonDetail {
         not_stored: vec![text()],
         plugins: vec!["meminfo".into()],
         intervals: [("meminfo".into(), text())].into(),
-        ways: vec![way(vec![way(Vec::new())])],
+        ways: vec![data_path(vec![data_path(Vec::new())])],
         refusals: vec![refusal()],
         conditions: vec![DaemonCondition {
             code: SamplerDown::CODE,
@@ -236,7 +236,7 @@ fn event() -> LoggedEvent {
     }
 }
 
-pub(crate) fn situation() -> PlacementInput {
+pub(crate) fn placement_input() -> PlacementInput {
     let candidate = Candidate {
         name: "agg-1".into(),
         capacity_percent: 100,
@@ -273,7 +273,7 @@ fn forecast() -> Forecast {
     }
 }
 
-/// The samples, each with its type on the page.
+/// The samples, each with its type name in `http_api.md`.
 pub(crate) fn all() -> Vec<(&'static str, Value)> {
     let causes = variants!(
         UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text() }, NotConnected, NoSets,
@@ -283,9 +283,9 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("Status", json!(status())),
         ("Node", json!(node())),
         ("Node range", json!(NodeRun { tone: Severity::Well, nodes: names() })),
-        ("Story", json!(story())),
+        ("Story", json!(daemon_detail())),
         ("Event", json!(event())),
-        ("Placement", json!(situation())),
+        ("Placement", json!(placement_input())),
         ("Plan", json!(forecast())),
         ("array of Why", json!(causes)),
         ("array of Severity", json!(variants!(Severity: Alarm, Warning, Moving, Drained, Well, Unknown))),

@@ -1,4 +1,4 @@
-//! maestro's HTTP server with a fixed status, in place of a running cluster.
+//! maestro's HTTP server with a fixed status instead of a running cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl Server {
         let server = Server { address: free.endpoint(), metrics: port.metrics(), _port: free };
         tokio::spawn(async move {
             loop {
-                let placement = || ["agg-[1-2]", "top"].map(|group| (group.into(), samples::situation()));
+                let placement = || ["agg-[1-2]", "top"].map(|group| (group.into(), samples::placement_input()));
                 port.next().await.respond(|| overview.clone(), || BTreeMap::from(placement()));
             }
         });

@@ -6,24 +6,24 @@ use std::time::Duration;
 
 use maestro::simulation::site::LoopbackNetwork;
 
-/// Samplers on one address.
-const SAMPLERS_ON_A_HOST: usize = 250;
-/// Hosts in one simulation, so that none needs too many file descriptors.
-const HOSTS_IN_A_SIMULATION: usize = 10;
-/// Producers on the aggregators of one simulation, likewise.
-const PRODUCERS_IN_A_SIMULATION: usize = 10_000;
-/// The host of the aggregators, beyond those of the samplers.
+/// The maximum number of samplers per IP address.
+const SAMPLERS_PER_HOST: usize = 250;
+/// The maximum number of hosts per simulator process, which limits its file descriptors.
+const HOSTS_PER_SIMULATION: usize = 10;
+/// The target number of producers per aggregator simulator process, which limits its file descriptors.
+const PRODUCERS_PER_SIMULATION: usize = 10_000;
+/// The host number of the aggregators, above the range used by samplers.
 const AGGREGATORS_HOST: usize = 251;
 const TOP_HOST: usize = 252;
 
-/// How large a cluster is, and how its parts relate.
+/// The size and topology of a cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct Shape {
     pub(crate) samplers: usize,
-    /// Those of one group.
+    /// The number of aggregators per group.
     pub(crate) aggregators: usize,
     pub(crate) groups: usize,
-    /// Whether an aggregator of a second level collects from the others.
+    /// Whether a second-level aggregator collects from the first-level aggregators.
     pub(crate) has_top: bool,
     /// How often plugins sample and aggregators collect.
     pub(crate) interval: Duration,
@@ -36,17 +36,17 @@ impl fmt::Display for Shape {
 }
 
 impl Shape {
-    /// Groups and aggregators of each, as `1 x 64`.
+    /// Formats the number of groups and of aggregators per group, such as `1 x 64`.
     pub(crate) fn aggregators_text(&self) -> String {
         format!("{} x {}", self.groups, self.aggregators)
     }
 
-    /// How many samplers an aggregator has at least when all is in balance.
+    /// The minimum number of samplers per aggregator in a balanced cluster.
     pub(crate) fn fair_share(&self) -> usize {
         self.samplers / self.groups / self.aggregators
     }
 
-    /// The whole cluster, with this interval of `meminfo`.
+    /// The complete configuration with this `meminfo` interval.
     pub(crate) fn yaml(&self, network: &LoopbackNetwork, meminfo: Duration) -> String {
         let interval = humantime::format_duration(self.interval);
         let offset = humantime::format_duration(self.interval / 50);
@@ -78,12 +78,12 @@ impl Shape {
         )
     }
 
-    /// In how many simulations the aggregators are, which need a file descriptor for each producer.
+    /// The number of simulator processes for the aggregators, which need one file descriptor per producer.
     pub(crate) fn aggregator_simulations(&self) -> usize {
-        self.samplers.div_ceil(PRODUCERS_IN_A_SIMULATION).min(self.aggregators)
+        self.samplers.div_ceil(PRODUCERS_PER_SIMULATION).min(self.aggregators)
     }
 
-    /// The daemons, as entries of a YAML, for several simulations: those with aggregators are the first ones.
+    /// The YAML daemon entries of each simulator process. The processes that run aggregators come first.
     pub(crate) fn simulations(&self, network: &LoopbackNetwork) -> Vec<String> {
         let entry = |names: &str, host: usize, ports: RangeInclusive<usize>| {
             let host = network.address(host.try_into().expect("no more than 62500 samplers"));
@@ -102,13 +102,13 @@ impl Shape {
         if self.has_top {
             simulations[0] += &entry("top", TOP_HOST, 1..=1);
         }
-        let hosts: Vec<usize> = (0..self.samplers.div_ceil(SAMPLERS_ON_A_HOST)).collect();
+        let hosts: Vec<usize> = (0..self.samplers.div_ceil(SAMPLERS_PER_HOST)).collect();
         let samplers_of = |host: &usize| {
-            let (first, last) = (host * SAMPLERS_ON_A_HOST + 1, self.samplers.min((host + 1) * SAMPLERS_ON_A_HOST));
+            let (first, last) = (host * SAMPLERS_PER_HOST + 1, self.samplers.min((host + 1) * SAMPLERS_PER_HOST));
             entry(&format!("sampler-[{first}-{last}]"), host + 1, 1..=last + 1 - first)
         };
         simulations
-            .extend(hosts.chunks(HOSTS_IN_A_SIMULATION).map(|hosts| hosts.iter().map(samplers_of).collect::<String>()));
+            .extend(hosts.chunks(HOSTS_PER_SIMULATION).map(|hosts| hosts.iter().map(samplers_of).collect::<String>()));
         simulations
     }
 }

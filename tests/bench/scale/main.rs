@@ -30,7 +30,7 @@ use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::Shape;
-use crate::steps::{Figure, Figures, measure};
+use crate::steps::{Measurement, Measurements, measure};
 
 /// Measures maestro with clusters of simulated daemons.
 #[derive(Debug, Clone, Parser)]
@@ -78,18 +78,18 @@ struct Options {
 }
 
 impl Options {
-    /// What a test runs: the same steps, quicker.
-    fn for_a_test() -> Options {
+    /// The options for a smoke test: the same steps with a small cluster and short intervals.
+    fn for_smoke_test() -> Options {
         let words = "scale --samplers 12 --aggregators 3 --interval 1s --idle 1s --patience 60s";
         Options::parse_from(words.split(' '))
     }
 
     fn shape(&self, samplers: usize) -> Shape {
-        // Without sockets, nothing keeps an aggregator from having as many samplers as a real one can.
+        // Virtual aggregators need no sockets, so they can have as many samplers as real aggregators.
         let (each, in_a_group) = if self.virtual_time { (2_500, 10_000) } else { (156, usize::MAX) };
         let groups = self.groups.unwrap_or(samplers.div_ceil(in_a_group));
         let aggregators = self.aggregators.unwrap_or((samplers / groups / each).max(4));
-        assert!(aggregators > 1, "one of the aggregators is going to be lost, so that a group needs two");
+        assert!(aggregators > 1, "a group needs at least two aggregators because one is killed");
         let has_top = groups == 1 && !self.no_top;
         Shape { samplers, aggregators, groups, has_top, interval: *self.interval }
     }
@@ -98,7 +98,7 @@ impl Options {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let is_benchmark = std::env::args().any(|argument| argument == "--bench");
-    let options = if is_benchmark { Options::parse() } else { Options::for_a_test() };
+    let options = if is_benchmark { Options::parse() } else { Options::for_smoke_test() };
     if options.virtual_time || !is_benchmark {
         measure_virtually(&options);
     }
@@ -108,7 +108,7 @@ async fn main() -> ExitCode {
     check_file_limit(&options);
     let mut terminate = signal(SignalKind::terminate()).unwrap();
     let mut interrupt = signal(SignalKind::interrupt()).unwrap();
-    // What was started ends with the future that is dropped.
+    // Dropping the `run` future stops the child processes.
     tokio::select! {
         () = run(&options) => ExitCode::SUCCESS,
         _ = terminate.recv() => ExitCode::FAILURE,
@@ -128,7 +128,7 @@ async fn run(options: &Options) {
         let shape = options.shape(samplers);
         eprintln!("{shape}");
         let figures = measure(&shape, options).await;
-        assert!(options.bench || figures.iter().all(Figure::is_known), "a step did not end: {figures:?}");
+        assert!(options.bench || figures.iter().all(Measurement::is_known), "a step timed out: {figures:?}");
         columns.push((shape, figures));
     }
     print_table(&columns);
@@ -139,15 +139,15 @@ fn measure_virtually(options: &Options) {
     for &samplers in &options.samplers {
         let shape = options.shape(samplers);
         eprintln!("{shape}");
-        let mut figures = Figures::default();
+        let mut figures = Measurements::default();
         virtual_site::measure(&shape, &mut figures);
         columns.push((shape, figures.0));
     }
     print_table(&columns);
 }
 
-/// A line for each figure, a column for each cluster.
-fn print_table(columns: &[(Shape, Vec<Figure>)]) {
+/// Prints one row per measurement and one column per cluster.
+fn print_table(columns: &[(Shape, Vec<Measurement>)]) {
     let print = |label: &str, cells: Vec<String>| {
         println!("{label:<66}{}", cells.iter().map(|cell| format!("{cell:>12}")).collect::<String>());
     };
@@ -155,13 +155,13 @@ fn print_table(columns: &[(Shape, Vec<Figure>)]) {
     print("groups x aggregators", columns.iter().map(|(shape, _)| shape.aggregators_text()).collect());
     let lines = columns.first().map_or(0, |(_, figures)| figures.len());
     for line in 0..lines {
-        let figures: Vec<&Figure> = columns.iter().map(|(_, figures)| &figures[line]).collect();
+        let figures: Vec<&Measurement> = columns.iter().map(|(_, figures)| &figures[line]).collect();
         print(figures[0].label, figures.iter().map(|figure| figure.text.clone()).collect());
     }
 }
 
-/// Programs are started with the highest limit that may be: maestro needs a file descriptor for each daemon, and a
-/// simulation some for each of its daemons.
+/// Checks the hard open file limit, which the child processes run with. maestro needs one file descriptor per daemon,
+/// and a simulator needs several per daemon.
 fn check_file_limit(options: &Options) {
     let samplers = options.samplers.iter().max().copied().unwrap_or(0);
     let needed = samplers.div_ceil(options.instances) * 5 / 4 + 500;
@@ -172,16 +172,16 @@ fn check_file_limit(options: &Options) {
     assert!(is_enough, "{samplers} samplers need `ulimit -Hn {needed}`, and it is {limit}");
 }
 
-/// Looks every so often until there is something, or until patience ends.
-async fn within<T>(patience: Duration, mut look: impl AsyncFnMut() -> Option<T>) -> Option<T> {
-    let look_again = async {
+/// Calls `poll` every second until it returns a value. Returns `None` on timeout.
+async fn poll_until<T>(timeout: Duration, mut poll: impl AsyncFnMut() -> Option<T>) -> Option<T> {
+    let polling = async {
         loop {
-            if let Some(found) = look().await {
+            if let Some(found) = poll().await {
                 return found;
             }
-            // Not too often: it takes time from what is measured.
+            // Poll infrequently, because polling takes CPU time from the measured processes.
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     };
-    tokio::time::timeout(patience, look_again).await.ok()
+    tokio::time::timeout(timeout, polling).await.ok()
 }

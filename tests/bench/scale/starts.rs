@@ -7,7 +7,7 @@ use crate::cluster::Shape;
 use crate::steps::{MAESTRO, START, start};
 use crate::world::World;
 
-/// Starts a cluster so many times with each program, and prints what the starts took.
+/// Starts a cluster `count` times with each program and prints the median and range of each measurement.
 pub(crate) async fn compare(shape: &Shape, count: usize, options: &Options) {
     let programs: Vec<PathBuf> = options.against.iter().cloned().chain([PathBuf::from(MAESTRO)]).collect();
     let mut taken = vec![[const { Vec::new() }; START.len() + 1]; programs.len()];

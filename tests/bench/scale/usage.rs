@@ -6,54 +6,55 @@ use std::time::Duration;
 
 use crate::world::now_us;
 
-/// How many of the kernel's ticks a second has, for every program on Linux.
+/// Clock ticks per second (`USER_HZ`), which is the same for every Linux program.
 const TICKS: u32 = 100;
-/// How often a record is added to.
+/// The sampling period of a `CpuRecord`.
 const PERIOD: Duration = Duration::from_millis(50);
 
-/// The processor time that a process has used, its threads together.
+/// The CPU time used by all threads of a process.
 pub(crate) fn cpu(pid: u32) -> Duration {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process runs");
-    // The name, in brackets, may hold anything.
+    // The process name, in parentheses, may contain any character.
     let (_, fields) = stat.rsplit_once(')').expect("a name in brackets");
     let ticks: u32 = fields.split_ascii_whitespace().skip(11).take(2).map(|field| field.parse::<u32>().unwrap()).sum();
     Duration::from_secs(1) * ticks / TICKS
 }
 
-/// The most memory that a process ever had.
+/// The peak resident memory of a process.
 pub(crate) fn peak_memory_kb(pid: u32) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("the process runs");
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("Linux tells the peak");
     line.trim().trim_end_matches(" kB").parse().unwrap()
 }
 
-/// The processor time of several kinds of processes, written down all the time: when something happened is known later.
+/// Periodic samples of the CPU time of several process groups. Sampling is continuous because the time of interest is
+/// known only afterwards.
 #[derive(Debug)]
 pub(crate) struct CpuRecord<const KINDS: usize> {
-    end: Sender<()>,
-    moments: JoinHandle<Vec<(u64, [Duration; KINDS])>>,
+    stop: Sender<()>,
+    samples: JoinHandle<Vec<(u64, [Duration; KINDS])>>,
 }
 
 impl<const KINDS: usize> CpuRecord<KINDS> {
-    /// Of each kind, the processes.
+    /// Starts sampling. `kinds` holds the process IDs of each group.
     pub(crate) fn begin(kinds: [Vec<u32>; KINDS]) -> CpuRecord<KINDS> {
-        let (end, ends) = mpsc::channel();
-        let moments = std::thread::spawn(move || {
-            let mut moments = Vec::new();
-            while let Err(RecvTimeoutError::Timeout) = ends.recv_timeout(PERIOD) {
+        let (stop, stopped) = mpsc::channel();
+        let samples = std::thread::spawn(move || {
+            let mut samples = Vec::new();
+            while let Err(RecvTimeoutError::Timeout) = stopped.recv_timeout(PERIOD) {
                 let used = kinds.each_ref().map(|pids| pids.iter().copied().map(cpu).sum());
-                moments.push((now_us(), used));
+                samples.push((now_us(), used));
             }
-            moments
+            samples
         });
-        CpuRecord { end, moments }
+        CpuRecord { stop, samples }
     }
 
-    /// Ends the record; gives what each kind had used at this time, in microseconds since 1970.
+    /// Stops sampling. Returns the CPU time that each group had used at `us` (microseconds since the Unix epoch).
     pub(crate) fn until(self, us: u64) -> [Duration; KINDS] {
-        drop(self.end);
-        let mut moments = self.moments.join().expect("the processes run");
-        let next = moments.partition_point(|&(at_us, _)| at_us < us).min(moments.len() - 1);
-        moments.swap_remove(next).1
+        drop(self.stop);
+        let mut samples = self.samples.join().expect("the processes run");
+        let next = samples.partition_point(|&(at_us, _)| at_us < us).min(samples.len() - 1);
+        samples.swap_remove(next).1
     }
 }

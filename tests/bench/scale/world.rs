@@ -16,38 +16,38 @@ use crate::cluster::Shape;
 use crate::usage::{CpuRecord, cpu, peak_memory_kb};
 
 /// Long enough for a simulation to start on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// The metric sets of a sampler.
+const TIMEOUT: Duration = Duration::from_secs(120);
+/// The number of metric sets per sampler.
 const SETS: usize = 2;
 
-/// A cluster of simulated daemons with everything that it needs.
+/// A cluster of simulated daemons with its etcd and maestro processes.
 pub(crate) struct World {
     shape: Shape,
     maestros: Vec<Process>,
     simulations: Vec<Process>,
     etcd: Etcd,
-    /// The instances listen on them, where there are several.
+    /// The listening ports of the maestro instances. Empty for a single instance.
     ports: Vec<FreePort>,
     network: LoopbackNetwork,
     directory: TempDir,
 }
 
-/// What runs on a daemon, as its simulation tells.
+/// The running producers of a daemon, as reported by its simulator.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Running {
     pub(crate) name: String,
-    /// When the daemon was started or ended, in microseconds since 1970.
+    /// When the daemon was started or killed, in microseconds since the Unix epoch.
     pub(crate) since_us: u64,
     pub(crate) producers: Vec<Producer>,
 }
 
-/// A producer that runs.
+/// A running producer.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Producer {
     pub(crate) name: String,
     pub(crate) started_us: u64,
     ready_sets: usize,
-    /// When the latest of these sets was ready.
+    /// When the last of the ready sets became ready.
     pub(crate) ready_us: u64,
 }
 
@@ -59,16 +59,16 @@ struct SampledSet {
     since_us: u64,
 }
 
-/// The processor time used so far.
+/// The CPU time used so far.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Cpu {
-    /// All instances together.
+    /// The sum over all instances.
     pub(crate) maestro: Duration,
     pub(crate) simulators: Duration,
 }
 
 impl World {
-    /// Everything but maestro, with the configuration in etcd.
+    /// Starts etcd and the simulators and loads the configuration. Does not start maestro.
     pub(crate) async fn start(shape: &Shape, instances: usize) -> World {
         let mut world = World {
             shape: shape.clone(),
@@ -98,12 +98,12 @@ impl World {
             let advice = "build it with `cargo build --profile bench --example ldmsd_sim`";
             world.simulations.push(Process::start(&mut command, advice));
             let ready = world.path(&dir).join("ready");
-            eventually("the simulation is ready", PATIENCE, async || ready.exists().then_some(())).await;
+            eventually("the simulation is ready", TIMEOUT, async || ready.exists().then_some(())).await;
         }
         world
     }
 
-    /// Starts all instances of this program; gives when that was.
+    /// Starts all maestro instances from `program`. Returns the start time.
     pub(crate) fn start_maestro(&mut self, program: &Path, options: &[String]) -> u64 {
         let started_us = now_us();
         let members: Vec<Option<String>> = match self.ports.as_slice() {
@@ -121,7 +121,7 @@ impl World {
         started_us
     }
 
-    /// Loads the cluster with this interval of `meminfo`; gives when that was done.
+    /// Loads the cluster with this `meminfo` interval. Returns the completion time.
     pub(crate) fn load(&self, meminfo: Duration) -> u64 {
         std::fs::write(self.path("cluster.yaml"), self.shape.yaml(&self.network, meminfo)).unwrap();
         let mut load = self.command(Path::new(env!("CARGO_BIN_EXE_maestro_ctrl")));
@@ -132,22 +132,22 @@ impl World {
         loaded_us
     }
 
-    /// Kills or starts an aggregator of the first simulation; gives when the simulation did so.
-    pub(crate) fn order(&self, order: &str, aggregator: &str) -> u64 {
-        self.ask(0, &[order, aggregator]);
+    /// Kills or starts an aggregator of the first simulator. Returns the time at which the simulator did so.
+    pub(crate) fn control(&self, action: &str, aggregator: &str) -> u64 {
+        self.run_sim_command(0, &[action, aggregator]);
         self.running().iter().find(|daemon| daemon.name == aggregator).expect("the aggregator exists").since_us
     }
 
-    /// What runs on the aggregators of the first level.
+    /// The running producers of each first-level aggregator.
     pub(crate) fn running(&self) -> Vec<Running> {
         let with_aggregators = 0..self.shape.aggregator_simulations();
         let mut running: Vec<Running> =
-            with_aggregators.flat_map(|part| self.ask_for::<Vec<Running>>(part, "running")).collect();
+            with_aggregators.flat_map(|part| self.query_json::<Vec<Running>>(part, "running")).collect();
         running.retain(|daemon| daemon.name != "top");
         running
     }
 
-    /// Where exactly one aggregator collects each sampler, with all its sets, what runs on them.
+    /// Returns the running producers once each sampler is collected by exactly one aggregator with all sets ready.
     pub(crate) fn settled(&self) -> Option<Vec<Running>> {
         let running = self.running();
         let producers: Vec<&Producer> = running.iter().flat_map(|daemon| &daemon.producers).collect();
@@ -158,10 +158,10 @@ impl World {
         is_settled.then_some(running)
     }
 
-    /// Where every sampler samples `meminfo` at this interval, since when the last of them does.
+    /// Once every sampler samples `meminfo` at this interval, returns when the last sampler began to do so.
     pub(crate) fn sampled_since_us(&self, meminfo: Duration) -> Option<u64> {
         let with_samplers = self.shape.aggregator_simulations()..self.simulations.len();
-        let sets = with_samplers.flat_map(|part| self.ask_for::<Vec<SampledSet>>(part, "sampling"));
+        let sets = with_samplers.flat_map(|part| self.query_json::<Vec<SampledSet>>(part, "sampling"));
         let since_us: Vec<u64> = sets
             .filter(|set| set.instance.ends_with("/meminfo") && u128::from(set.interval_us) == meminfo.as_micros())
             .map(|set| set.since_us)
@@ -174,22 +174,22 @@ impl World {
         Cpu { maestro: of(&self.maestros), simulators: of(&self.simulations) }
     }
 
-    /// Begins to write down what maestro uses, and the aggregators, and the samplers.
+    /// Starts recording the CPU time of maestro, the aggregators and the samplers.
     pub(crate) fn record_cpu(&self) -> CpuRecord<3> {
         let ids = |processes: &[Process]| processes.iter().map(Process::id).collect();
         let (aggregators, samplers) = self.simulations.split_at(self.shape.aggregator_simulations());
         CpuRecord::begin([ids(&self.maestros), ids(aggregators), ids(samplers)])
     }
 
-    /// The most memory that an instance of maestro had.
+    /// The highest peak memory of any maestro instance.
     pub(crate) fn peak_memory_kb(&self) -> u64 {
         self.maestros.iter().map(|maestro| peak_memory_kb(maestro.id())).max().unwrap_or(0)
     }
 
-    /// The aggregators that maestro warned of, each with the first warning. The daemons cannot tell whom it takes for lost: this alone
-    /// comes from its log.
-    pub(crate) fn warned_of(&self) -> BTreeMap<String, String> {
-        let mut warned_of = BTreeMap::new();
+    /// The aggregators that maestro reported as down, each with its first warning. This is the only measurement taken
+    /// from maestro's log, because the daemons cannot report it.
+    pub(crate) fn down_warnings(&self) -> BTreeMap<String, String> {
+        let mut down_warnings = BTreeMap::new();
         for index in 0..self.maestros.len() {
             let log = std::fs::read_to_string(self.path(&format!("maestro-{index}.log"))).unwrap();
             for line in log.lines() {
@@ -198,25 +198,25 @@ impl World {
                     && event["code"] == AggregatorDown::CODE.as_str()
                     && let Some(name) = event["daemons"].as_str()
                 {
-                    warned_of.entry(name.to_owned()).or_insert_with(|| line.to_owned());
+                    down_warnings.entry(name.to_owned()).or_insert_with(|| line.to_owned());
                 }
             }
         }
-        warned_of
+        down_warnings
     }
 
-    fn ask_for<T: DeserializeOwned>(&self, simulation: usize, order: &str) -> T {
-        serde_json::from_slice(&self.ask(simulation, &[order])).unwrap()
+    fn query_json<T: DeserializeOwned>(&self, simulation: usize, action: &str) -> T {
+        serde_json::from_slice(&self.run_sim_command(simulation, &[action])).unwrap()
     }
 
-    fn ask(&self, simulation: usize, order: &[&str]) -> Vec<u8> {
+    fn run_sim_command(&self, simulation: usize, action: &[&str]) -> Vec<u8> {
         let dir = format!("sim-{simulation}");
-        let output = self.command(&example("ldmsd_sim")).args(order).args(["--dir", &dir]).output().unwrap();
-        assert!(output.status.success(), "{order:?}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = self.command(&example("ldmsd_sim")).args(action).args(["--dir", &dir]).output().unwrap();
+        assert!(output.status.success(), "{action:?}: {}", String::from_utf8_lossy(&output.stderr));
         output.stdout
     }
 
-    /// A program to be run in the directory, with as many file descriptors as may be.
+    /// Builds a command that runs in the temporary directory with the open file limit raised to the hard limit.
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new("sh");
         command.args(["-c", r#"ulimit -n "$(ulimit -Hn)"; exec "$0" "$@""#]).arg(program);
@@ -229,7 +229,7 @@ impl World {
     }
 }
 
-/// The time, in microseconds since 1970.
+/// The current time in microseconds since the Unix epoch.
 pub(crate) fn now_us() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros().try_into().unwrap()
 }
