@@ -12,7 +12,7 @@ use super::harness::clusters::{fixture, generated};
 use super::harness::world::{SECOND_US, World};
 
 /// The status as operators see it.
-fn told(world: &World) -> Status {
+fn operator_status(world: &World) -> Status {
     let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
     Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
 }
@@ -24,7 +24,7 @@ fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
     world.drain(&sampler);
     world.power_off(&sampler);
     world.run_for(60 * SECOND_US);
-    let status = told(&world);
+    let status = operator_status(&world);
     assert_eq!(status.verdict(0), Verdict::Ok, "{:#?}", status.assessment);
     let sentence = "All 7 producers are collected, 1 sampler is out of service";
     assert_eq!(status.assessment.sentence, sentence);
@@ -37,7 +37,7 @@ fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
     world.power_off(&sampler);
     world.undrain(&sampler);
     world.run_for(30 * SECOND_US);
-    assert_ne!(told(&world).verdict(0), Verdict::Ok, "it is missed again");
+    assert_ne!(operator_status(&world).verdict(0), Verdict::Ok, "the undrained sampler must raise an alert");
     world.assert_converges();
 }
 
@@ -93,7 +93,7 @@ fn paused_aggregator_fails_over_and_gets_no_producers() {
     assert_eq!(to_first(&world), 0);
     world.kill(&first);
     world.run_for(10 * SECOND_US);
-    assert_eq!(running(&mut world, "l1-agg-[1-3]").0.len(), 12, "it was lost, too");
+    assert_eq!(running(&mut world, "l1-agg-[1-3]").0.len(), 12, "the paused aggregator must fail over too");
     [&first, &second].iter().for_each(|aggregator| world.restart(aggregator));
     world.run_for(10 * SECOND_US);
     assert_eq!(to_first(&world), 0);
@@ -111,7 +111,7 @@ fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     world.kill(&name("l1-agg-2"));
     world.run_for(30 * SECOND_US);
     assert_eq!(world.history.commands_since(begin_us).count(), 0);
-    let status = told(&world);
+    let status = operator_status(&world);
     assert_eq!(status.verdict(0), Verdict::Critical);
     let conditions = &status.assessment.matters;
     assert!(conditions.iter().any(|condition| condition.code == ClusterPaused::CODE), "{conditions:#?}");
@@ -122,7 +122,7 @@ fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     world.stop_maestro();
     world.start_maestro();
     world.run_for(30 * SECOND_US);
-    assert_eq!(told(&world).verdict(0), Verdict::Warning, "{:#?}", told(&world).assessment);
+    assert_eq!(operator_status(&world).verdict(0), Verdict::Warning, "{:#?}", operator_status(&world).assessment);
     assert_eq!(world.history.commands_since(begin_us).count(), 0);
     world.end_pauses();
     world.run_for(10 * SECOND_US);

@@ -14,16 +14,16 @@ use crate::harness::world::{SECOND_US, World};
 fn daemon_at_a_new_address_is_fully_configured() {
     for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
     {
-        for is_former_alive in [false, true] {
+        for is_old_daemon_alive in [false, true] {
             let mut world = calm(1, generated(6, aggregators, 1));
-            if !is_former_alive {
+            if !is_old_daemon_alive {
                 world.kill(&name(daemon));
                 world.run_for(5 * SECOND_US);
             }
             let moved_us = world.now_us();
             world.configure_at(&name(daemon), "spare");
             world.run_for(20 * SECOND_US);
-            let case = format!("{daemon} of {aggregators}, the former one alive: {is_former_alive}");
+            let case = format!("{daemon} of {aggregators}, old daemon alive: {is_old_daemon_alive}");
             assert_eq!(world.faults_of_state(), [""; 0], "{case}");
             let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= moved_us);
             let removed: Vec<String> = removals.map(|(_, _, removed)| removed.labels.folded()).collect();
@@ -33,14 +33,15 @@ fn daemon_at_a_new_address_is_fully_configured() {
     }
 }
 
-/// The `prdcr_add` commands for the host of a daemon since a time.
-fn additions(world: &World, daemon: &str, since_us: u64) -> Vec<Command> {
+/// Returns the `prdcr_add` commands for a daemon's host that were sent since `since_us`.
+fn producer_additions(world: &World, daemon: &str, since_us: u64) -> Vec<Command> {
     let sent = world.history.commands_since(since_us).map(|sent| &sent.command);
     let host = Some(world.host(&name(daemon)));
     sent.filter(|command| command.verb == Verb::PrdcrAdd && command.get(Attribute::Host) == host).cloned().collect()
 }
 
-/// Restarts `node-2` while the name servers are down, and asserts that `node-1`, on the same aggregator, loses no sample.
+/// Restarts `node-2` while the name servers are down, and asserts that `node-1`, on the same aggregator, loses no
+/// sample.
 fn assert_restart_needs_no_name_server(world: &mut World) {
     world.network.name_servers_down = true;
     let begin_us = world.now_us();
@@ -56,12 +57,12 @@ fn assert_restart_needs_no_name_server(world: &mut World) {
 
 #[test]
 fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
-    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
+    for version in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for daemon in ["sampler-1", "l1-agg-1"] {
-            let mut world = World::new(1, imitation, generated(6, 2, 1));
+            let mut world = World::new(1, version, generated(6, 2, 1));
             world.start_maestro();
             world.run_for(20 * SECOND_US);
-            // maestro restarts while the host is away, and knows it all the same.
+            // maestro restarts while the host is down, and must still detect the address change.
             world.kill(&name(daemon));
             world.run_for(5 * SECOND_US);
             world.start_maestro();
@@ -71,8 +72,8 @@ fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
                 let moved_us = world.now_us();
                 world.readdress(&name(daemon));
                 world.run_for(30 * SECOND_US);
-                assert_eq!(world.faults_of_state(), [""; 0], "{daemon} on {imitation:?}, move {moves}");
-                assert_eq!(additions(&world, daemon, moved_us).len(), collectors, "{daemon} on {imitation:?}");
+                assert_eq!(world.faults_of_state(), [""; 0], "{daemon} on {version:?}, move {moves}");
+                assert_eq!(producer_additions(&world, daemon, moved_us).len(), collectors, "{daemon} on {version:?}");
             }
             world.assert_converges();
         }
@@ -124,7 +125,7 @@ fn readdressed_host_is_collected_regardless_of_cache_ip() {
         world.readdress(&name("node-2"));
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0], "cache_ip: {cache_ip}");
-        assert_eq!(additions(&world, "node-2", moved_us).len(), expected_additions, "cache_ip: {cache_ip}");
+        assert_eq!(producer_additions(&world, "node-2", moved_us).len(), expected_additions, "cache_ip: {cache_ip}");
         world.assert_converges();
     }
 }
@@ -144,7 +145,7 @@ fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     assert_eq!(sent(&world, upgraded_us, Verb::PrdcrStop), [].into(), "connected producers keep running");
-    assert_eq!(additions(&world, "node-2", upgraded_us).len(), 2, "the stopped producers are re-created");
+    assert_eq!(producer_additions(&world, "node-2", upgraded_us).len(), 2, "the stopped producers are re-created");
 
     world.kill(&name("node-2"));
     world.run_for(5 * SECOND_US);
@@ -152,7 +153,7 @@ fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
     world.drain(&name("agg-3"));
     world.run_for(30 * SECOND_US);
     for node in ["node-2", "node-6"] {
-        let added = additions(&world, node, upgraded_us);
+        let added = producer_additions(&world, node, upgraded_us);
         assert!(added.len() == 3 && added.iter().all(|add| add.get(Attribute::CacheIp).is_none()), "{added:?}");
     }
     assert_restart_needs_no_name_server(&mut world);
@@ -169,12 +170,12 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
     world.readdress(&name("sampler-1"));
     world.run_for(320 * SECOND_US);
     let missing: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
-    let is_told = missing
+    let has_expected_cause = missing
         .iter()
-        .all(|these| these.cause_key == CollectionObstacle::AggregatorCannotConnect { uses_munge: false }.key());
-    assert!(missing.len() == 1 && is_told, "{missing:?}");
+        .all(|entry| entry.cause_key == CollectionObstacle::AggregatorCannotConnect { uses_munge: false }.key());
+    assert!(missing.len() == 1 && has_expected_cause, "{missing:?}");
     world.run_for(3_700 * SECOND_US);
-    assert_eq!(additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");
+    assert_eq!(producer_additions(&world, "sampler-1", moved_us).len(), 9, "one for the move, and eight retries");
     let begin_us = world.now_us();
     world.run_for(2_000 * SECOND_US);
     assert_eq!(world.sent_since(begin_us), [""; 0]);
@@ -185,7 +186,7 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
 fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
     let mut world = calm(1, generated(6, 2, 1));
     let aggregator = name("l1-agg-1");
-    // After six losses, the old host has a backoff of 40 s.
+    // After six failures, the old host has a backoff of 40 s.
     for _ in 0..6 {
         world.kill(&aggregator);
         world.run_for(5 * SECOND_US);

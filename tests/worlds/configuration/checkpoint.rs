@@ -14,9 +14,9 @@ use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::faults::without;
 use crate::harness::world::{SECOND_US, World};
 
-/// A world in which maestro has done its work and is gone.
-fn left_alone(imitation: LdmsVersion, cluster: Cluster) -> World {
-    let mut world = World::new(1, imitation, cluster);
+/// Returns a world in which maestro has configured all daemons and then stopped.
+fn converged_without_maestro(version: LdmsVersion, cluster: Cluster) -> World {
+    let mut world = World::new(1, version, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
@@ -24,8 +24,8 @@ fn left_alone(imitation: LdmsVersion, cluster: Cluster) -> World {
     world
 }
 
-/// maestro comes back, perhaps with another configuration: what it sends, as `daemon verb name`.
-fn sent_at_return(world: &mut World, change: impl FnOnce(&mut Cluster)) -> BTreeSet<String> {
+/// Applies `change` to the configuration and starts maestro. Returns the commands it sends, as `daemon verb name`.
+fn sent_after_restart(world: &mut World, change: impl FnOnce(&mut Cluster)) -> BTreeSet<String> {
     let mut cluster = (*world.cluster).clone();
     change(&mut cluster);
     world.configure(cluster);
@@ -54,10 +54,10 @@ fn lines(lines: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn restart_resends_nothing() {
-    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
+    for version in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for case in ["basic-current", "auth-current", "advertise-current", "streams-current"] {
-            let mut world = left_alone(imitation, fixture(case));
-            assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]), "{case} on {imitation:?}");
+            let mut world = converged_without_maestro(version, fixture(case));
+            assert_eq!(sent_after_restart(&mut world, |_| {}), lines(&[]), "{case} on {version:?}");
             world.assert_converges();
         }
     }
@@ -71,7 +71,7 @@ fn restart_after_a_takeover_resends_nothing() {
     world.kill(&name("l1-agg-2"));
     world.run_for(20 * SECOND_US);
     world.stop_maestro();
-    assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]));
+    assert_eq!(sent_after_restart(&mut world, |_| {}), lines(&[]));
     world.assert_converges();
 }
 
@@ -91,7 +91,7 @@ fn takeover_writes_no_producers_to_the_checkpoint() {
     world.assert_converges();
 }
 
-fn configure_meminfo_otherwise(cluster: &mut Cluster) {
+fn change_meminfo_config(cluster: &mut Cluster) {
     let meminfo = cluster.plugins.get_mut(&name("meminfo1")).unwrap();
     let [PluginConfig::Attributes(attributes)] = &mut meminfo.config[..] else { panic!("attributes") };
     attributes.insert("component_id".into(), vec!["7".into()]);
@@ -99,24 +99,24 @@ fn configure_meminfo_otherwise(cluster: &mut Cluster) {
 
 #[test]
 fn plugin_changed_while_maestro_was_down_is_the_only_one_re_created() {
-    for imitation in [LdmsVersion::Main, LdmsVersion::V45] {
-        let mut world = left_alone(imitation, fixture("basic-current"));
-        let sent = sent_at_return(&mut world, configure_meminfo_otherwise);
+    for version in [LdmsVersion::Main, LdmsVersion::V45] {
+        let mut world = converged_without_maestro(version, fixture("basic-current"));
+        let sent = sent_after_restart(&mut world, change_meminfo_config);
         let each = |number: usize| {
             ["stop", "term", "load", "config", "start"].map(|v| format!("sampler-{number} {v} meminfo1"))
         };
-        assert_eq!(sent, (1..=8).flat_map(each).collect(), "{imitation:?}");
+        assert_eq!(sent, (1..=8).flat_map(each).collect(), "{version:?}");
         assert_eq!(world.faults_of_state(), [""; 0]);
         world.assert_converges();
     }
 }
 
-/// A plugin of all samplers is configured otherwise, and maestro is restarted so long after that. Says how many samplers
-/// get the change.
-fn reached_over_a_restart(world: &mut World, after_us: u64) -> usize {
+/// Changes a plugin's configuration on all samplers and restarts maestro `after_us` later. Returns the number of
+/// samplers that receive the change.
+fn samplers_changed_across_restart(world: &mut World, after_us: u64) -> usize {
     let begin_us = world.now_us();
     let mut cluster = (*world.cluster).clone();
-    configure_meminfo_otherwise(&mut cluster);
+    change_meminfo_config(&mut cluster);
     world.configure(cluster);
     world.run_for(after_us);
     world.stop_maestro();
@@ -129,28 +129,28 @@ fn reached_over_a_restart(world: &mut World, after_us: u64) -> usize {
 
 #[test]
 fn change_survives_an_immediate_exit_of_maestro() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(10 * SECOND_US);
-    assert_eq!(reached_over_a_restart(&mut world, 1_000), 8);
+    assert_eq!(samplers_changed_across_restart(&mut world, 1_000), 8);
     world.assert_converges();
 }
 
 #[test]
 fn change_reaches_a_daemon_that_was_unreachable_across_a_restart() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(5 * SECOND_US);
     world.cut(&name("sampler-3"), true);
     world.run_for(5 * SECOND_US);
-    assert_eq!(reached_over_a_restart(&mut world, 20 * SECOND_US), 8);
+    assert_eq!(samplers_changed_across_restart(&mut world, 20 * SECOND_US), 8);
     world.assert_converges();
 }
 
 #[test]
 fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
-    let sent = sent_at_return(&mut world, |cluster| {
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
+    let sent = sent_after_restart(&mut world, |cluster| {
         let store = cluster.plugins.values_mut().find(|plugin| plugin.plugin == "store_csv").unwrap();
         store.config = vec![PluginConfig::Line("path=/elsewhere".into())];
     });
@@ -164,8 +164,8 @@ fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
 
 #[test]
 fn auth_domain_and_environment_changes_reach_the_daemons() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("auth-current"));
-    let sent = sent_at_return(&mut world, |cluster| {
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("auth-current"));
+    let sent = sent_after_restart(&mut world, |cluster| {
         let domains =
             cluster.daemons.values_mut().flat_map(|daemon| &mut daemon.endpoints).map(|point| &mut point.auth);
         for domain in domains.filter(|domain| domain.name == "ovis1") {
@@ -181,8 +181,8 @@ fn auth_domain_and_environment_changes_reach_the_daemons() {
     world.assert_converges();
 }
 
-/// Others permissions for a producer, a storage policy and an updater.
-fn permit_otherwise(cluster: &mut Cluster) {
+/// Changes the permissions of one producer, one storage policy and one updater.
+fn change_permissions(cluster: &mut Cluster) {
     let other = Some(Permission(0o700));
     for group in cluster.groups.values_mut() {
         if let Some(producer) = group.producers.get_mut(&name("node-3-10002")) {
@@ -193,17 +193,16 @@ fn permit_otherwise(cluster: &mut Cluster) {
     cluster.groups.get_mut(&name("l2-agg")).unwrap().updaters[0].perm = other;
 }
 
-/// What an edit of permissions has to send: for each object the command that adds it, and to those of an aggregator that
-/// no other of them is stopped or made anew.
+/// Asserts that the three objects whose permissions changed are re-created, and that no other object is.
 fn check_permissions(sent: &BTreeSet<String>) {
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
         for verb in ["prdcr_del", "prdcr_add"] {
             assert!(sent.contains(&format!("{aggregator} {verb} node-3-10002")), "{aggregator} {verb}: {sent:#?}");
         }
     }
-    let of = |verb: Verb| sent.iter().filter(|line| line.split(' ').nth(1) == Some(&verb.to_string())).count();
-    assert_eq!((of(Verb::PrdcrAdd), of(Verb::PrdcrStop)), (3, 1), "{sent:#?}");
-    assert_eq!((of(Verb::StrgpAdd), of(Verb::StrgpDel)), (1, 1), "{sent:#?}");
+    let count_of = |verb: Verb| sent.iter().filter(|line| line.split(' ').nth(1) == Some(&verb.to_string())).count();
+    assert_eq!((count_of(Verb::PrdcrAdd), count_of(Verb::PrdcrStop)), (3, 1), "{sent:#?}");
+    assert_eq!((count_of(Verb::StrgpAdd), count_of(Verb::StrgpDel)), (1, 1), "{sent:#?}");
     assert!(sent.contains("l2-agg strgp_add csv-loadavg"), "{sent:#?}");
     let top = |line: &&String| line.starts_with("l2-agg updtr_");
     assert_eq!(sent.iter().filter(top).filter(|line| line.contains("updtr_add ")).count(), 1, "{sent:#?}");
@@ -212,25 +211,25 @@ fn check_permissions(sent: &BTreeSet<String>) {
 
 #[test]
 fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
-    for imitation in [LdmsVersion::Main, LdmsVersion::V44] {
-        let mut world = left_alone(imitation, fixture("basic-current"));
-        check_permissions(&sent_at_return(&mut world, permit_otherwise));
+    for version in [LdmsVersion::Main, LdmsVersion::V44] {
+        let mut world = converged_without_maestro(version, fixture("basic-current"));
+        check_permissions(&sent_after_restart(&mut world, change_permissions));
         assert_eq!(world.faults_of_state(), [""; 0]);
         world.stop_maestro();
-        assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]), "the next one knows");
+        assert_eq!(sent_after_restart(&mut world, |_| {}), lines(&[]), "the checkpoint must record the change");
         world.assert_converges();
     }
 }
 
 #[test]
 fn permission_changes_affect_only_their_objects() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
-    // This one has found everything as it is, and made nothing.
-    assert!(!sent_at_return(&mut world, |_| {}).iter().any(|line| line.contains("_add node")));
+    // Without a checkpoint, this maestro adopts the existing producers and creates none.
+    assert!(!sent_after_restart(&mut world, |_| {}).iter().any(|line| line.contains("_add node")));
     let begin_us = world.now_us();
     let mut cluster = (*world.cluster).clone();
-    permit_otherwise(&mut cluster);
+    change_permissions(&mut cluster);
     world.configure(cluster);
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.violations, [""; 0]);
@@ -250,8 +249,8 @@ fn removed_variable_is_reported_and_added_variable_is_sent() {
         sampler.environment = variables.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
         cluster
     };
-    let mut world = left_alone(LdmsVersion::Main, edited(&[("A", "1"), ("B", "2")]));
-    let sent = sent_at_return(&mut world, |cluster| *cluster = edited(&[("B", "2"), ("C", "3")]));
+    let mut world = converged_without_maestro(LdmsVersion::Main, edited(&[("A", "1"), ("B", "2")]));
+    let sent = sent_after_restart(&mut world, |cluster| *cluster = edited(&[("B", "2"), ("C", "3")]));
     assert_eq!(sent, lines(&["sampler-1 env "]));
     let removal = world.history.reported::<RemovalNeedsRestart>();
     let [RemovalNeedsRestart { daemon, subject }] = removal[..] else { panic!("{removal:?}") };
@@ -263,15 +262,15 @@ fn removed_variable_is_reported_and_added_variable_is_sent() {
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.count::<RemovalNeedsRestart>(), 1);
     world.stop_maestro();
-    sent_at_return(&mut world, |_| {});
+    sent_after_restart(&mut world, |_| {});
     assert_eq!(world.history.count::<RemovalNeedsRestart>(), 1, "it has restarted without the variable");
     world.assert_converges();
 }
 
 #[test]
 fn objects_removed_while_maestro_was_down_are_pruned() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
-    let sent = sent_at_return(&mut world, |cluster| {
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
+    let sent = sent_after_restart(&mut world, |cluster| {
         without(cluster, &name("sampler-3"));
         for group in cluster.samplers.values_mut() {
             group.plugins.retain(|plugin| *plugin != name("loadavg1"));
@@ -286,22 +285,22 @@ fn objects_removed_while_maestro_was_down_are_pruned() {
     assert_eq!(world.plugins_on(&name("sampler-1")), ["meminfo1"]);
     assert!(sent.contains("l2-agg strgp_del csv-loadavg"), "{sent:?}");
     assert!(!sent.iter().any(|line| line.starts_with("sampler-") && line.contains("meminfo1")), "{sent:?}");
-    // The next one has nothing to do, and nothing is kept of what is gone.
+    // After another restart, maestro sends nothing, and the checkpoint has no trace of the removed objects.
     world.stop_maestro();
-    assert_eq!(sent_at_return(&mut world, |_| {}), lines(&[]));
-    let noted = format!("{:?}", world.entries);
-    for gone in ["sampler-3", "node-3-10002", "csv-loadavg"] {
-        assert!(!noted.contains(gone), "{gone} in {noted}");
+    assert_eq!(sent_after_restart(&mut world, |_| {}), lines(&[]));
+    let checkpoint = format!("{:?}", world.entries);
+    for removed in ["sampler-3", "node-3-10002", "csv-loadavg"] {
+        assert!(!checkpoint.contains(removed), "{removed} in {checkpoint}");
     }
     world.assert_converges();
 }
 
 #[test]
 fn aggregator_that_was_down_is_pruned_when_it_returns() {
-    // Its process goes on, cut off from maestro, over two restarts.
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
-    let away = name("l1-agg-2");
-    world.cut(&away, true);
+    // The aggregator keeps running, but is unreachable while maestro restarts twice.
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
+    let unreachable = name("l1-agg-2");
+    world.cut(&unreachable, true);
     let mut cluster = (*world.cluster).clone();
     without(&mut cluster, &name("sampler-3"));
     world.configure(cluster);
@@ -310,18 +309,18 @@ fn aggregator_that_was_down_is_pruned_when_it_returns() {
     world.stop_maestro();
     world.start_maestro();
     world.run_for(5 * SECOND_US);
-    assert_eq!(world.producers_on(&away).len(), 8);
-    world.heal(&away);
+    assert_eq!(world.producers_on(&unreachable).len(), 8);
+    world.heal(&unreachable);
     world.run_for(30 * SECOND_US);
-    assert_eq!(world.producers_on(&away).len(), 7);
+    assert_eq!(world.producers_on(&unreachable).len(), 7);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
 }
 
 #[test]
 fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("three-levels-current"));
-    sent_at_return(&mut world, |cluster| {
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("three-levels-current"));
+    sent_after_restart(&mut world, |cluster| {
         cluster.groups.remove(&name("l3-agg"));
     });
     assert_eq!(world.faults_of_state(), [""; 0]);
@@ -334,8 +333,8 @@ fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
 
 #[test]
 fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("advertise-current"));
-    let sent = sent_at_return(&mut world, |cluster| {
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("advertise-current"));
+    let sent = sent_after_restart(&mut world, |cluster| {
         for group in cluster.samplers.values_mut() {
             group.advertisers.clear();
         }
@@ -343,26 +342,26 @@ fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
             group.listeners.clear();
         }
     });
-    let of = |verb: Verb| sent.iter().filter(|line| line.split(' ').nth(1) == Some(&verb.to_string())).count();
-    assert!(of(Verb::AdvertiserStop) > 0 && of(Verb::PrdcrListenStop) == 3, "{sent:?}");
-    // What came by itself stays on the aggregators.
+    let count_of = |verb: Verb| sent.iter().filter(|line| line.split(' ').nth(1) == Some(&verb.to_string())).count();
+    assert!(count_of(Verb::AdvertiserStop) > 0 && count_of(Verb::PrdcrListenStop) == 3, "{sent:?}");
+    // Producers that were created by advertisements remain on the aggregators.
     world.skip_convergence_check();
 }
 
 #[test]
 fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
-    for imitation in [LdmsVersion::Main, LdmsVersion::V44] {
-        let mut world = left_alone(imitation, fixture("basic-current"));
+    for version in [LdmsVersion::Main, LdmsVersion::V44] {
+        let mut world = converged_without_maestro(version, fixture("basic-current"));
         for restarted in ["sampler-2", "l2-agg"] {
             world.kill(&name(restarted));
             world.restart(&name(restarted));
         }
-        let sent = sent_at_return(&mut world, |_| {});
+        let sent = sent_after_restart(&mut world, |_| {});
         let (top, sampler): (Vec<&str>, Vec<&str>) =
             sent.iter().map(String::as_str).partition(|line| line.starts_with("l2-agg "));
         assert!(sampler.iter().all(|line| line.starts_with("sampler-2 ")), "{sent:?}");
         assert!(sampler.iter().any(|line| line.contains(" config ")), "{sent:?}");
-        // What no daemon shows as well.
+        // Settings that ldmsd does not report, such as authentication domains, are resent too.
         assert!(top.contains(&"l2-agg auth_add none"), "{sent:?}");
         assert_eq!(world.faults_of_state(), [""; 0]);
         world.assert_converges();
@@ -371,10 +370,10 @@ fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
 
 #[test]
 fn sampler_stopped_while_maestro_was_down_is_started() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     let stop = maestro::ldmsd::Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
     world.meddle(&name("sampler-2"), &stop);
-    let sent = sent_at_return(&mut world, |_| {});
+    let sent = sent_after_restart(&mut world, |_| {});
     assert!(
         sent.contains("sampler-2 start meminfo1") && sent.iter().all(|line| line.starts_with("sampler-2 ")),
         "{sent:?}"
@@ -384,37 +383,39 @@ fn sampler_stopped_while_maestro_was_down_is_started() {
 
 #[test]
 fn lost_checkpoint_costs_only_redundant_commands() {
-    let mut world = left_alone(LdmsVersion::Main, fixture("basic-current"));
+    let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
-    let sent = sent_at_return(&mut world, |_| {});
+    let sent = sent_after_restart(&mut world, |_| {});
     let is_harmless = |line: &String| [" auth_add ", " start ", " config csv1"].iter().any(|verb| line.contains(verb));
     assert!(!sent.is_empty() && sent.iter().all(is_harmless), "{sent:?}");
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
 }
 
-/// What releases have noted of `checkpoints/cluster.yaml`, as it was in etcd.
-const NOTED: [(&str, &str); 2] = [
+/// The checkpoints that earlier releases wrote to etcd for `checkpoints/cluster.yaml`, by commit.
+const OLD_CHECKPOINTS: [(&str, &str); 2] = [
     ("8abc112", include_str!("../../fixtures/checkpoints/8abc112.json")),
     ("d606c81", include_str!("../../fixtures/checkpoints/d606c81.json")),
 ];
 
-/// A world in which a former release has done the same work and is gone.
-fn left_by(noted: &str) -> World {
-    let mut world = left_alone(LdmsVersion::Main, read(include_str!("../../fixtures/checkpoints/cluster.yaml")));
-    let here = std::mem::take(&mut world.entries);
-    for (key, value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(noted).unwrap() {
+/// Returns a converged world without a running maestro, whose checkpoint was written by an earlier release.
+fn with_old_checkpoint(checkpoint: &str) -> World {
+    let mut world =
+        converged_without_maestro(LdmsVersion::Main, read(include_str!("../../fixtures/checkpoints/cluster.yaml")));
+    let current = std::mem::take(&mut world.entries);
+    for (key, value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(checkpoint).unwrap() {
         match *key.split('/').collect::<Vec<&str>>() {
             ["daemons", daemon] => {
                 let mut entry: DaemonEntry = serde_json::from_value(value).unwrap();
-                // It was another run of the daemon.
-                let DaemonRecord { pid, cfg_cntr, .. } = here.daemons[&name(daemon)].record;
+                // The fixture was recorded with another ldmsd process, so use the current PID and configuration
+                // counter.
+                let DaemonRecord { pid, cfg_cntr, .. } = current.daemons[&name(daemon)].record;
                 entry.record = DaemonRecord { pid, cfg_cntr, ..entry.record };
                 world.entries.daemons.insert(name(daemon), entry);
             }
             ["producers", group, part] => {
-                let belonging = serde_json::from_value(value).unwrap();
-                world.entries.producers.insert((name(group), part.parse().unwrap()), belonging);
+                let producers = serde_json::from_value(value).unwrap();
+                world.entries.producers.insert((name(group), part.parse().unwrap()), producers);
             }
             _ => panic!("{key} is no entry of a checkpoint"),
         }
@@ -424,16 +425,16 @@ fn left_by(noted: &str) -> World {
 
 #[test]
 fn first_run_after_an_upgrade_only_prunes_removed_objects() {
-    for (release, noted) in NOTED {
-        let mut world = left_by(noted);
-        let mut sent = sent_at_return(&mut world, |_| {});
-        // What advertises itself is called after its host, which was another one then.
+    for (release, checkpoint) in OLD_CHECKPOINTS {
+        let mut world = with_old_checkpoint(checkpoint);
+        let mut sent = sent_after_restart(&mut world, |_| {});
+        // Advertised producers are named after their host, which was different when the fixture was recorded.
         sent.retain(|line| !line.contains(" prdcr_subscribe "));
         assert_eq!(sent, lines(&[]), "{release}");
         world.assert_converges();
 
-        let mut world = left_by(noted);
-        let mut sent = sent_at_return(&mut world, |cluster| {
+        let mut world = with_old_checkpoint(checkpoint);
+        let mut sent = sent_after_restart(&mut world, |cluster| {
             cluster.groups.get_mut(&name("top")).unwrap().stores.remove(&name("load"));
             cluster
                 .samplers

@@ -12,9 +12,9 @@ use crate::harness::clusters::fixture;
 use crate::harness::world::{SECOND_US, World};
 
 /// Samplers are probed every ten seconds.
-const NOTICED_US: u64 = 11 * SECOND_US;
+const DETECTION_US: u64 = 11 * SECOND_US;
 
-/// Whether the set of a schema of a daemon gets another sample within two intervals.
+/// Runs for two sampling intervals, and returns whether the daemon's set with this schema got a new sample.
 fn is_sampled(world: &mut World, daemon: &Name, schema: &str) -> bool {
     let sampled_us = |world: &World| {
         let sets = world.network.daemon(world.host(daemon)).unwrap().directory_sets(world.now_us());
@@ -32,10 +32,11 @@ fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
     let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
     for round in 0..3 {
         world.meddle(&sampler, &stop);
-        world.run_for(NOTICED_US);
+        world.run_for(DETECTION_US);
         assert!(is_sampled(&mut world, &sampler, "meminfo"), "stopped {} times", round + 1);
     }
-    // Who goes on so may be another maestro, and is answered once a minute; but is answered.
+    // A client that keeps interfering may be another maestro. maestro still reverts its changes, but only once a
+    // minute.
     for _ in 0..3 {
         world.meddle(&sampler, &stop);
         world.run_for(4 * SECOND_US);
@@ -45,7 +46,7 @@ fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
     assert_eq!(world.faults_of_state(), [""; 0]);
     let begin_us = world.now_us();
     world.run_for(200 * SECOND_US);
-    assert_eq!(world.history.commands_since(begin_us).count(), 0, "nothing is doubted any more");
+    assert_eq!(world.history.commands_since(begin_us).count(), 0, "maestro must stop resending");
     world.assert_converges();
 }
 
@@ -56,7 +57,7 @@ fn keep_changing_interval(world: &mut World, sampler: &Name) {
     for _ in 0..10 {
         world.meddle(sampler, &stop);
         world.meddle(sampler, &start);
-        world.run_for(NOTICED_US);
+        world.run_for(DETECTION_US);
     }
 }
 
@@ -106,7 +107,7 @@ fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
         world.meddle(&name("l1-agg-2"), &Command::new(verb).with(Attribute::Name, producer));
         world.run_for(5 * SECOND_US);
     }
-    // The level above gets nothing new from the other one.
+    // The downstream aggregator now gets no new samples of this producer from its owner, l1-agg-1.
     world.start_maestro();
     world.run_for(60 * SECOND_US);
     assert_eq!(world.history.count::<StuckSetsReconnect>(), 1);

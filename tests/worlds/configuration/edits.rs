@@ -42,7 +42,7 @@ fn reconnect_or_quota_change_re_creates_only_that_producer() {
 fn undeletable_producer_keeps_running_unchanged() {
     let mut world = calm(1, fixture("basic-current"));
     let changed = name("node-4-10002");
-    // Who starts a producer by name makes it undeletable.
+    // Starting a producer by name makes ldmsd refuse to delete it.
     let owner = name("l1-agg-2");
     let by_name = |verb| Command::new(verb).with(Attribute::Name, &changed);
     world.meddle(&owner, &by_name(Verb::PrdcrStop));
@@ -57,11 +57,11 @@ fn undeletable_producer_keeps_running_unchanged() {
     world.run_for(60 * SECOND_US);
     let found = world.producers_on(&owner).remove(&changed).unwrap();
     assert!(found.state.is_started(), "{found:?}");
-    let tries = world
+    let attempts = world
         .history
         .commands_since(begin_us)
         .filter(|sent| sent.daemon == owner && sent.command.verb == Verb::PrdcrDel);
-    assert!(tries.count() <= 5);
+    assert!(attempts.count() <= 5);
     assert_eq!(world.history.count::<CommandRejected>(), 1);
     world.skip_convergence_check();
 }

@@ -9,16 +9,16 @@ use crate::harness::clusters::fixture;
 use crate::harness::faults::without;
 use crate::harness::world::{SECOND_US, World};
 
-/// All that is told to be missing.
+/// Returns all producers that the status reports as not collected.
 fn missing(world: &World) -> Vec<Name> {
     let groups = world.status().groups.into_iter();
     groups
         .flat_map(|group| group.uncollected)
-        .flat_map(|these| these.producers.iter().cloned().collect::<Vec<_>>())
+        .flat_map(|entry| entry.producers.iter().cloned().collect::<Vec<_>>())
         .collect()
 }
 
-fn without_the_third(world: &World) -> Cluster {
+fn without_sampler_3(world: &World) -> Cluster {
     let mut cluster = (*world.cluster).clone();
     without(&mut cluster, &name("sampler-3"));
     for advertiser in cluster.samplers.values_mut().flat_map(|group| &mut group.advertisers) {
@@ -30,7 +30,7 @@ fn without_the_third(world: &World) -> Cluster {
 #[test]
 fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
     let mut world = calm(1, fixture("advertise-current"));
-    world.configure(without_the_third(&world));
+    world.configure(without_sampler_3(&world));
     world.run_for(5 * SECOND_US);
     world.kill(&name("sampler-3"));
     world.run_for(20 * SECOND_US);
@@ -47,8 +47,8 @@ fn unconfigured_node_is_reported_when_it_disappears() {
     let mut world = World::new(1, maestro::simulation::daemon::LdmsVersion::Main, full);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    // A maestro that knows nothing of the past finds it on the aggregators.
-    world.cluster = without_the_third(&world).into();
+    // A maestro without a checkpoint discovers the node's producer on the aggregators.
+    world.cluster = without_sampler_3(&world).into();
     world.entries = Default::default();
     world.start_maestro();
     world.run_for(20 * SECOND_US);

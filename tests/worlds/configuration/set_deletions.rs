@@ -11,7 +11,7 @@ use crate::failover::single_faults::{calm, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
-/// The tree with a second top, which is a group of its own and fetches everything, too.
+/// Returns [`TREE`] with a second top-level aggregator, `roof`, which forms its own group and also collects everything.
 pub(crate) fn with_two_tops() -> Cluster {
     let top = "  - { daemons: top, peers: [ { endpoints: \"agg-[1-3]-ep\", reconnect: 1s, updaters: [ { interval: 1s, offset: 400ms } ] } ] }\n";
     let endpoint =

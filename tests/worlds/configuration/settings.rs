@@ -20,8 +20,8 @@ fn nodes_with(keys: &str) -> String {
     with_keys(TREE, "\"h-[1-6]\"", keys)
 }
 
-fn running(imitation: LdmsVersion, yaml: &str) -> World {
-    let mut world = World::new(1, imitation, read(yaml));
+fn running(version: LdmsVersion, yaml: &str) -> World {
+    let mut world = World::new(1, version, read(yaml));
     world.start_maestro();
     world.run_for(30 * SECOND_US);
     world
@@ -42,7 +42,7 @@ fn meminfo_starts(world: &World, since_us: u64) -> Vec<String> {
 
 #[test]
 fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
-    let every = |interval: &str| {
+    let with_interval = |interval: &str| {
         let yaml = TREE.replace(", offset: 200ms", "").replace(", offset: 400ms", "");
         let yaml = yaml.replace("interval: 1s", "interval: '${EVERY}'");
         let environment = format!("environment: {{ EVERY: {interval} }}");
@@ -52,11 +52,11 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
         let updaters = ["agg-1", "top"].map(|daemon| world.updaters_on(&name(daemon))).into_iter().flatten();
         updaters.map(|(_, updater)| (updater.interval_us, updater.offset_us)).collect::<Vec<_>>()
     };
-    let mut world = running(LdmsVersion::V45, &every("1s"));
+    let mut world = running(LdmsVersion::V45, &with_interval("1s"));
     assert_eq!(schedules(&mut world), [(1_000_000, Some(150_000)), (1_000_000, Some(300_000))]);
 
     let begin_us = world.now_us();
-    world.configure(read(&every("2s")));
+    world.configure(read(&with_interval("2s")));
     world.run_for(30 * SECOND_US);
     assert_eq!(schedules(&mut world), [(2_000_000, Some(150_000)), (2_000_000, Some(300_000))]);
     assert_eq!(meminfo_starts(&world, begin_us), ["2000000"]);
@@ -79,8 +79,8 @@ fn service_that_is_switched_off_is_disabled() {
     let changes = predict_changes(read(&on), read(&off), None);
     assert!(matches!(&changes[..], [change] if change.consequences == [Consequence::ServiceDisabled]), "{changes:?}");
 
-    for imitation in [LdmsVersion::V44, LdmsVersion::V45] {
-        let mut world = running(imitation, &on);
+    for version in [LdmsVersion::V44, LdmsVersion::V45] {
+        let mut world = running(version, &on);
         assert!(is_enabled(&mut world, "node-1", Verb::StreamStatus));
         world.configure(read(&off));
         world.run_for(5 * SECOND_US);

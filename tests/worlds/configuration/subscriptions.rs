@@ -12,7 +12,7 @@ use crate::failover::single_faults::{calm, name, sent};
 use crate::harness::clusters::fixture;
 use crate::harness::world::{SECOND_US, World};
 
-/// The aggregators' producers that run without the streams that they subscribed to.
+/// Returns the started producers on these aggregators that do not receive their subscribed streams.
 pub(crate) fn without_streams(world: &mut World, aggregators: &[&str]) -> Vec<Name> {
     let mut without = Vec::new();
     for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
@@ -49,10 +49,10 @@ fn subscription_is_restored_after_a_daemon_returns_without_services() {
         assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), BTreeSet::new(), "a new maestro leaves connections alone");
         world.assert_converges();
     }
-    assert!((1..8).contains(&reconnected), "only one that connected too early connects again: {reconnected} of 8");
+    assert!((1..8).contains(&reconnected), "only producers that connected too early reconnect: {reconnected} of 8");
 }
 
-/// The aggregators' producers that run without the messages that they subscribed to.
+/// Describes each started producer on these aggregators whose active message tags differ from its subscriptions.
 pub(crate) fn without_messages(world: &mut World, aggregators: &[&str]) -> Vec<String> {
     let mut without = Vec::new();
     for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
@@ -70,7 +70,7 @@ pub(crate) fn without_messages(world: &mut World, aggregators: &[&str]) -> Vec<S
     without
 }
 
-/// The cluster before anybody subscribed to anything.
+/// Returns the `streams-current` cluster without subscriptions, and with the stream and message services unset.
 fn without_subscriptions() -> Cluster {
     let mut cluster = fixture("streams-current");
     cluster.groups.get_mut(&name("l1-agg-[1-2]")).unwrap().subscriptions.clear();
@@ -91,7 +91,7 @@ fn subscription_added_while_maestro_was_down_takes_effect() {
     assert_eq!(world.faults_of_state(), [""; 0]);
     assert_eq!(without_streams(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
     assert_eq!(without_messages(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
-    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop).len(), 4, "each is connected anew, once");
+    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop).len(), 4, "each producer reconnects once");
     let begin_us = world.now_us();
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -107,15 +107,15 @@ fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
         world.run_for(3 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         let settled_us = world.now_us();
-        // Before anybody would have asked the samplers again, and long after.
-        for rest in [SECOND_US, 60 * SECOND_US] {
-            world.run_for(rest);
+        // Restart maestro once before the next probe of the samplers, and once long after it.
+        for delay_us in [SECOND_US, 60 * SECOND_US] {
+            world.run_for(delay_us);
             world.start_maestro();
             world.run_for(3 * SECOND_US);
         }
         let sent: Vec<String> = world.history.commands_since(settled_us).map(|sent| sent.command.to_string()).collect();
         assert_eq!(sent, [""; 0], "seed {seed}");
-        // A new connection counts again.
+        // After a failover, the new connections subscribe again, which increments the samplers' configuration counters.
         world.kill(&name("l1-agg-1"));
         world.run_for(20 * SECOND_US);
         let to_samplers = |world: &World| -> Vec<String> {
@@ -127,7 +127,10 @@ fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
         world.meddle(&name("sampler-2"), &stop);
         world.run_for(20 * SECOND_US);
         let sent = to_samplers(&world);
-        assert!(sent.iter().any(|line| line.starts_with("start name=meminfo1")), "somebody else is noticed: {sent:?}");
+        assert!(
+            sent.iter().any(|line| line.starts_with("start name=meminfo1")),
+            "a foreign command must be detected: {sent:?}"
+        );
         world.assert_converges();
     }
 }
@@ -137,21 +140,21 @@ fn removed_subscription_is_reported_once() {
     let mut world = calm(1, fixture("streams-current"));
     world.configure(without_subscriptions());
     world.run_for(20 * SECOND_US);
-    let told = |world: &World| -> Vec<(Name, String)> {
+    let reported_removals = |world: &World| -> Vec<(Name, String)> {
         let removals = world.history.reported::<RemovalNeedsRestart>();
         removals.iter().map(|removal| (removal.daemon.clone(), removal.subject.clone())).collect()
     };
-    let first = told(&world);
+    let first = reported_removals(&world);
     assert_eq!(first.len(), 2 * 3, "{first:#?}");
     let expected = (name("l1-agg-2"), "subscription stream kokkos-perf-data .*".to_owned());
     assert!(first.contains(&expected), "{first:#?}");
     world.run_for(100 * SECOND_US);
-    assert_eq!(told(&world), first);
-    // What comes back is not complained of any more, and sent again for those who have come meanwhile.
+    assert_eq!(reported_removals(&world), first);
+    // Restored subscriptions cause no further report. They are resent for producers that were added in the meantime.
     world.configure(fixture("streams-current"));
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
-    assert_eq!(told(&world), first);
+    assert_eq!(reported_removals(&world), first);
     world.assert_converges();
 }
 
@@ -165,7 +168,7 @@ fn subscription_added_to_the_configuration_takes_effect() {
     assert_eq!(without_streams(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
     assert_eq!(without_messages(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
     assert_eq!(sent(&world, begin_us, Verb::PrdcrStop).len(), 4);
-    // What goes on with the services on is left alone.
+    // Removing some subscriptions while the services stay enabled reconnects no producer.
     let begin_us = world.now_us();
     world.configure({
         let mut cluster = fixture("streams-current");

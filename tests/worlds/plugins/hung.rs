@@ -16,13 +16,13 @@ use crate::harness::world::{SECOND_US, World};
 
 const ALL_VERSIONS: [LdmsVersion; 3] = [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44];
 
-/// [`TREE`] with a thread of its own for loadavg.
+/// Returns [`TREE`] with a dedicated thread for loadavg.
 fn exclusive() -> String {
     TREE.replace("name: loadavg,", "name: loadavg, exclusive_thread: true,")
 }
 
-fn running(imitation: LdmsVersion, yaml: &str) -> World {
-    let mut world = World::new(1, imitation, read(yaml));
+fn running(version: LdmsVersion, yaml: &str) -> World {
+    let mut world = World::new(1, version, read(yaml));
     world.start_maestro();
     world.run_for(40 * SECOND_US);
     world
@@ -59,8 +59,8 @@ fn assert_only_loadavg_is_missing(world: &World, since_us: u64) {
 
 #[test]
 fn hung_plugin_is_reported_and_other_plugins_lose_no_samples() {
-    for imitation in [LdmsVersion::V45, LdmsVersion::Main] {
-        let mut world = running(imitation, &exclusive());
+    for version in [LdmsVersion::V45, LdmsVersion::Main] {
+        let mut world = running(version, &exclusive());
         let begin_us = world.now_us();
         hang_loadavg(&mut world, Hang::InTransaction);
         world.run_for(120 * SECOND_US);
@@ -80,14 +80,14 @@ fn hung_plugin_is_reported_and_other_plugins_lose_no_samples() {
 
 #[test]
 fn plugin_sharing_a_thread_with_a_hung_one_is_not_reported_as_stopped() {
-    for imitation in ALL_VERSIONS {
-        let mut world = running(imitation, TREE);
+    for version in ALL_VERSIONS {
+        let mut world = running(version, TREE);
         hang_loadavg(&mut world, Hang::InTransaction);
         world.run_for(120 * SECOND_US);
         assert_eq!(
             problems(&world),
             [problem(PluginBlocked::CODE, "meminfo", "node-2"), loadavg_hangs()],
-            "{imitation:?}"
+            "{version:?}"
         );
         assert_eq!(world.history.count::<PluginStopped>(), 0);
         assert_eq!(recoveries(&world).len(), 0);
@@ -120,7 +120,7 @@ fn plugin_that_hangs_before_its_transaction_is_not_stopped_on_4_5() {
     world.assert_converges();
 }
 
-/// Its metric set looks like that of a hung plugin.
+/// The metric set of such a plugin looks like that of a hung plugin.
 #[test]
 fn plugin_that_fails_in_its_transaction_is_restarted_on_4_5() {
     let mut world = running(LdmsVersion::V45, TREE);
@@ -143,9 +143,9 @@ fn configuration_change_waits_until_the_plugin_no_longer_hangs() {
         ("[ meminfo, loadavg ]", "[ meminfo ]"),
     ];
     // After 1.1 s, maestro has usually not seen the hang yet.
-    for (imitation, after_us) in [(LdmsVersion::V45, 1_100_000), (LdmsVersion::Main, 30 * SECOND_US)] {
+    for (version, after_us) in [(LdmsVersion::V45, 1_100_000), (LdmsVersion::Main, 30 * SECOND_US)] {
         for (old, new) in edits {
-            let mut world = running(imitation, &exclusive());
+            let mut world = running(version, &exclusive());
             hang_loadavg(&mut world, Hang::InTransaction);
             world.run_for(after_us);
             let changed_us = world.now_us();
@@ -166,15 +166,15 @@ fn configuration_change_waits_until_the_plugin_no_longer_hangs() {
 
 #[test]
 fn maestro_started_with_a_new_configuration_detects_the_hang_first() {
-    for imitation in ALL_VERSIONS {
-        let mut world = running(imitation, TREE);
+    for version in ALL_VERSIONS {
+        let mut world = running(version, TREE);
         world.stop_maestro();
         hang_loadavg(&mut world, Hang::InTransaction);
         world.run_for(5 * SECOND_US);
         world.configure(read(&TREE.replace("schema: loadavg", "schema: load")));
         world.start_maestro();
         world.run_for(40 * SECOND_US);
-        assert!(problems(&world).contains(&loadavg_hangs()), "{imitation:?}: {:?}", problems(&world));
+        assert!(problems(&world).contains(&loadavg_hangs()), "{version:?}: {:?}", problems(&world));
         assert_change_is_withheld(&mut world);
         recover(&mut world);
         world.assert_converges();

@@ -12,7 +12,7 @@ use crate::failover::single_faults::{calm, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
-/// What identifies a condition, apart from its text.
+/// The fields that identify a condition, without its text.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Problem {
     code: Code,
@@ -38,13 +38,14 @@ pub(crate) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
     events.filter(|event| event.is_resolved && codes.contains(&event.code)).collect()
 }
 
-fn with_failing(world: &mut World, daemon: &Name, plugins: &[&str]) {
+fn set_failing_plugins(world: &mut World, daemon: &Name, plugins: &[&str]) {
     let failing_plugins = plugins.iter().map(ToString::to_string).collect();
     world.set_conditions(daemon, Conditions { failing_plugins, ..Conditions::default() });
 }
 
-/// The samples that the stopped plugin cost are told once, and as many as are missing.
-fn assert_lost(world: &World, since_us: u64) {
+/// Asserts that exactly one recovery is reported, and that its count of lost samples matches the samples that are
+/// missing.
+fn assert_loss_reported(world: &World, since_us: u64) {
     let recovered = recoveries(world);
     let [recovery] = recovered[..] else { panic!("{recovered:?}") };
     assert_eq!(recovery.details.get::<PluginStopped>().unwrap().plugin, "loadavg");
@@ -59,13 +60,13 @@ fn plugin_stopped_by_an_error_is_restarted_soon() {
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
     let begin_us = world.now_us();
-    with_failing(&mut world, &node, &["loadavg"]);
-    with_failing(&mut world, &node, &[]);
+    set_failing_plugins(&mut world, &node, &["loadavg"]);
+    set_failing_plugins(&mut world, &node, &[]);
     world.run_for(60 * SECOND_US);
     let missing = world.samples_missing(begin_us + 20 * SECOND_US);
     assert_eq!((missing, problems(&world)), (vec![], vec![]));
     assert_eq!(world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::Term).count(), 0);
-    assert_lost(&world, begin_us);
+    assert_loss_reported(&world, begin_us);
     world.assert_converges();
 }
 
@@ -75,8 +76,8 @@ fn sampler_plugin_on_an_aggregator_is_restarted_equally_soon() {
     let mut world = calm(1, read(&TREE.replace("samplers: [ ", samplers)));
     let aggregator = name("agg-1");
     world.run_for(20 * SECOND_US);
-    with_failing(&mut world, &aggregator, &["loadavg"]);
-    with_failing(&mut world, &aggregator, &[]);
+    set_failing_plugins(&mut world, &aggregator, &["loadavg"]);
+    set_failing_plugins(&mut world, &aggregator, &[]);
     world.run_for(20 * SECOND_US);
     let now_us = world.now_us();
     let sets = world.network.daemon(world.host(&aggregator)).unwrap().directory_sets(now_us);
@@ -91,7 +92,7 @@ fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
     let begin_us = world.now_us();
-    with_failing(&mut world, &node, &["loadavg"]);
+    set_failing_plugins(&mut world, &node, &["loadavg"]);
     world.run_for(20 * SECOND_US);
     assert_eq!(problems(&world), [problem(PluginStopped::CODE, "loadavg", "node-2")]);
     assert_eq!(world.verdict(), (Verdict::Critical, "1 metric set does not arrive".to_owned()));
@@ -99,10 +100,10 @@ fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
     let sent = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
     assert_eq!((sent(Verb::Term), problems(&world).len()), (1, 1));
     assert!(sent(Verb::Start) < 8, "{}", sent(Verb::Start));
-    with_failing(&mut world, &node, &[]);
+    set_failing_plugins(&mut world, &node, &[]);
     world.run_for(200 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
-    assert_lost(&world, begin_us);
+    assert_loss_reported(&world, begin_us);
     world.assert_converges();
 }
 
@@ -130,13 +131,13 @@ fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
             "plugins:\n",
             "plugins:\n  other: { name: meminfo, interval: 1s, config: [ { schema: meminfo, metrics: \"MemFree,MemTotal\" } ] }\n",
         );
-    for imitation in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
-        let mut world = World::new(1, imitation, read(&two_kinds));
+    for version in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
+        let mut world = World::new(1, version, read(&two_kinds));
         world.start_maestro();
         world.run_for(60 * SECOND_US);
         let conditions = world.status().findings;
-        let [condition] = &conditions[..] else { panic!("{imitation:?}: {conditions:?}") };
-        assert_eq!(condition.code, SchemaMismatch::CODE, "{imitation:?}");
+        let [condition] = &conditions[..] else { panic!("{version:?}: {conditions:?}") };
+        assert_eq!(condition.code, SchemaMismatch::CODE, "{version:?}");
         assert_eq!(condition.details.get::<SchemaMismatch>().unwrap().site.aggregator, "top");
         let verdict = world.verdict();
         assert!(verdict.0 == Verdict::Critical && verdict.1.ends_with("metric sets are not stored"), "{verdict:?}");
@@ -146,8 +147,8 @@ fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
 
 #[test]
 fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
-    for imitation in [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44] {
-        let mut world = World::new(1, imitation, read(TREE));
+    for version in [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44] {
+        let mut world = World::new(1, version, read(TREE));
         world.start_maestro();
         world.run_for(30 * SECOND_US);
         let (node, begin_us) = (name("node-2"), world.now_us());
@@ -162,9 +163,9 @@ fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
         }
 
         verdicts.dedup();
-        assert_eq!(verdicts, [Verdict::Ok, Verdict::Critical, Verdict::Ok], "{imitation:?}");
+        assert_eq!(verdicts, [Verdict::Ok, Verdict::Critical, Verdict::Ok], "{version:?}");
         let sent = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
-        assert_eq!((sent(Verb::Start), sent(Verb::Term), recoveries(&world).len()), (2, 1, 1), "{imitation:?}");
+        assert_eq!((sent(Verb::Start), sent(Verb::Term), recoveries(&world).len()), (2, 1, 1), "{version:?}");
         world.assert_converges();
     }
 }
@@ -180,8 +181,8 @@ fn plugin_that_fails_before_it_is_classified_is_restarted() {
         if restarts_maestro {
             world.stop_maestro();
         }
-        with_failing(&mut world, &name("node-2"), &["loadavg"]);
-        with_failing(&mut world, &name("node-2"), &[]);
+        set_failing_plugins(&mut world, &name("node-2"), &["loadavg"]);
+        set_failing_plugins(&mut world, &name("node-2"), &[]);
         if restarts_maestro {
             world.start_maestro();
         }

@@ -15,16 +15,16 @@ use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the status of all running instances, as operators see it.
 fn joined_status(world: &mut World) -> Status {
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for instance in world.instances() {
         world.switch_to(instance);
         if world.controller_here().is_some() {
-            answers.push(PeerStatus { maestro: name("other"), status: Ok(world.status()) });
+            responses.push(PeerStatus { maestro: name("other"), status: Ok(world.status()) });
         }
     }
-    let first = answers.remove(0).status.unwrap();
+    let first = responses.remove(0).status.unwrap();
     let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
-    Status { maestros: vec![maestro], ..first }.join(answers, &world.cluster)
+    Status { maestros: vec![maestro], ..first }.join(responses, &world.cluster)
 }
 
 /// Returns since when a daemon has been down; `None` if it is up, or if the time of its failure is unknown.
@@ -96,11 +96,11 @@ fn down_since_survives_a_restart_and_is_cleared_when_the_daemon_is_up() {
 #[test]
 fn down_since_survives_a_change_of_leader() {
     let mut world = with_three_instances(World::new(1, LdmsVersion::Main, fixture("basic-current")));
-    // Each instance has one of these samplers.
+    // Each instance manages one of these samplers.
     let daemons = ["sampler-1", "sampler-4", "sampler-8", "l1-agg-2"].map(name);
     for daemon in &daemons {
         world.kill(daemon);
-        // The status gives one time to samplers that fail together.
+        // The status reports a single time for samplers that fail close together.
         world.run_for(2 * TOGETHER_MS * MS_US);
     }
     world.run_for(30 * SECOND_US);
@@ -147,7 +147,7 @@ fn drained_advertiser_that_is_off_raises_no_alert_after_a_restart() {
 
 #[test]
 fn drained_advertiser_that_is_off_raises_no_alert_after_a_change_of_leader() {
-    // Each instance has one of these samplers.
+    // Each instance manages one of these samplers.
     for sampler in ["sampler-1", "sampler-3", "sampler-6"].map(name) {
         let mut world = with_three_instances(advertising_under_other_names());
         world.drain(&sampler);

@@ -17,11 +17,11 @@ use crate::harness::clusters::{fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
 use crate::harness::world::{SECOND_US, World};
 
-/// A finding is told when it has lasted for ten seconds, and aggregators are probed each second.
-const TOLD_WITHIN_US: u64 = 25 * SECOND_US;
+/// A finding is reported after it has lasted for ten seconds, and aggregators are probed every second.
+const REPORTED_WITHIN_US: u64 = 25 * SECOND_US;
 
 /// Returns the codes of all findings so far, and excuses them, because these tests cause them on purpose.
-fn found(world: &mut World) -> Vec<Code> {
+fn reported_codes(world: &mut World) -> Vec<Code> {
     for code in &FINDINGS {
         world.history.excuse_findings(code);
     }
@@ -29,7 +29,7 @@ fn found(world: &mut World) -> Vec<Code> {
     started.map(|(_, event)| event.code.clone()).filter(|code| FINDINGS.contains(code)).collect()
 }
 
-fn lasting(world: &World) -> usize {
+fn active_findings(world: &World) -> usize {
     world.status().findings.len()
 }
 
@@ -51,14 +51,14 @@ fn idle_storage_policy_is_reported_once_per_configuration() {
     let mut world = World::new(1, LdmsVersion::Main, with_schema("laodavg"));
     world.start_maestro();
     world.run_for(300 * SECOND_US);
-    assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE]);
-    assert_eq!(lasting(&world), 1);
+    assert_eq!(reported_codes(&mut world), [StoragePolicyMatchesNothing::CODE]);
+    assert_eq!(active_findings(&world), 1);
     world.configure(with_schema("loadavg"));
     world.run_for(60 * SECOND_US);
-    assert_eq!((found(&mut world).len(), lasting(&world)), (1, 0));
+    assert_eq!((reported_codes(&mut world).len(), active_findings(&world)), (1, 0));
     world.configure(with_schema("laodavg"));
     world.run_for(60 * SECOND_US);
-    assert_eq!(found(&mut world), [StoragePolicyMatchesNothing::CODE; 2]);
+    assert_eq!(reported_codes(&mut world), [StoragePolicyMatchesNothing::CODE; 2]);
     for StoragePolicyMatchesNothing { groups, policy, mismatch, .. } in world.history.reported() {
         assert_eq!((groups.folded().as_str(), policy.as_str()), ("l2-agg", "csv-loadavg"));
         assert_eq!((mismatch.field, mismatch.pattern.as_str()), (MatchedField::Schema, "laodavg"));
@@ -72,15 +72,19 @@ fn idle_storage_policy_is_reported_once_per_configuration() {
 fn updater_offset_conflict_is_reported_while_it_lasts() {
     let mut world = World::new(1, LdmsVersion::Main, read(&written("basic-current")));
     world.start_maestro();
-    world.run_for(TOLD_WITHIN_US);
-    assert_eq!(found(&mut world), [UpdaterOffsetConflict::CODE]);
+    world.run_for(REPORTED_WITHIN_US);
+    assert_eq!(reported_codes(&mut world), [UpdaterOffsetConflict::CODE]);
     assert_eq!(world.history.reported::<UpdaterOffsetConflict>()[0].groups.folded(), "l1-agg-[1-3],l2-agg");
     world.kill(&name("sampler-3"));
     world.run_for(300 * SECOND_US);
-    assert_eq!((found(&mut world).len(), lasting(&world)), (1, 1), "it lasts, and is told once");
+    assert_eq!(
+        (reported_codes(&mut world).len(), active_findings(&world)),
+        (1, 1),
+        "the finding stays active and is reported once"
+    );
     world.configure(fixture("basic-current"));
-    world.run_for(TOLD_WITHIN_US);
-    assert_eq!((found(&mut world).len(), lasting(&world)), (1, 0));
+    world.run_for(REPORTED_WITHIN_US);
+    assert_eq!((reported_codes(&mut world).len(), active_findings(&world)), (1, 0));
     world.assert_converges();
 }
 
@@ -94,7 +98,7 @@ fn restart_of_all_samplers_causes_no_configuration_warning() {
     world.run_for(100 * SECOND_US);
     samplers.iter().for_each(|sampler| world.restart(sampler));
     world.run_for(100 * SECOND_US);
-    assert_eq!(found(&mut world), []);
+    assert_eq!(reported_codes(&mut world), []);
     world.assert_converges();
 }
 
@@ -113,8 +117,8 @@ fn manually_added_objects_are_reported_once_and_kept() {
     for aggregator in &aggregators {
         updater("mine").iter().for_each(|command| world.meddle(aggregator, command));
     }
-    world.run_for(TOLD_WITHIN_US);
-    assert_eq!(found(&mut world), [DuplicateUpdaters::CODE]);
+    world.run_for(REPORTED_WITHIN_US);
+    assert_eq!(reported_codes(&mut world), [DuplicateUpdaters::CODE]);
     let duplicates = world.history.reported::<DuplicateUpdaters>()[0];
     assert_eq!([duplicates.aggregators.folded(), duplicates.updaters.folded()], ["l1-agg-[1-3]", "mine"]);
 
@@ -122,23 +126,23 @@ fn manually_added_objects_are_reported_once_and_kept() {
     let twin = twin.with(Attribute::Host, "node-5").with(Attribute::Port, 10002).with(Attribute::Interval, 1_000_000);
     let start = Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, "^twin$");
     [twin, start].iter().chain(&updater("other")).for_each(|command| world.meddle(&aggregators[0], command));
-    world.run_for(TOLD_WITHIN_US);
-    let told = found(&mut world);
-    assert_eq!(told, [DuplicateUpdaters::CODE, DuplicateProducers::CODE]);
+    world.run_for(REPORTED_WITHIN_US);
+    let reports = reported_codes(&mut world);
+    assert_eq!(reports, [DuplicateUpdaters::CODE, DuplicateProducers::CODE]);
     let duplicates = world.history.reported::<DuplicateProducers>()[0];
     assert_eq!([duplicates.aggregators.folded(), duplicates.producers.folded()], ["l1-agg-1", "twin"]);
     world.run_for(300 * SECOND_US);
-    assert_eq!(found(&mut world), told);
+    assert_eq!(reported_codes(&mut world), reports);
     let updaters: BTreeSet<_> = world.updaters_on(&aggregators[0]).into_keys().collect();
     assert!(updaters.contains(&name("mine")) && updaters.contains(&name("other")), "{updaters:?}");
     assert!(world.producers_on(&aggregators[0])[&name("twin")].state.is_started());
 
-    // The commands that the operator was told.
-    for (verb, stranger) in [(Verb::UpdtrStop, "mine"), (Verb::UpdtrDel, "mine"), (Verb::PrdcrStop, "twin")] {
-        aggregators.iter().for_each(|aggregator| world.meddle(aggregator, &command(verb, stranger)));
+    // Run the commands that the findings recommend.
+    for (verb, object) in [(Verb::UpdtrStop, "mine"), (Verb::UpdtrDel, "mine"), (Verb::PrdcrStop, "twin")] {
+        aggregators.iter().for_each(|aggregator| world.meddle(aggregator, &command(verb, object)));
     }
-    world.run_for(TOLD_WITHIN_US);
-    assert_eq!(lasting(&world), 1, "the updater `other` is left");
+    world.run_for(REPORTED_WITHIN_US);
+    assert_eq!(active_findings(&world), 1, "the updater `other` is left");
     world.skip_convergence_check();
 }
 
@@ -152,7 +156,7 @@ fn objects_created_by_maestro_are_not_reported_as_foreign() {
         world.meddle(&aggregator, &command(Verb::UpdtrPrdcrAdd).with(Attribute::Regex, ".*"));
         world.meddle(&aggregator, &command(Verb::UpdtrStart));
     }
-    world.run_for(TOLD_WITHIN_US);
+    world.run_for(REPORTED_WITHIN_US);
     let mut renamed = fixture("basic-current");
     let group = renamed.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
     let mut producer = group.producers.remove(&name("node-5-10002")).unwrap();
@@ -160,7 +164,7 @@ fn objects_created_by_maestro_are_not_reported_as_foreign() {
     group.producers.insert(producer.name.clone(), producer);
     world.configure(renamed);
     world.run_for(100 * SECOND_US);
-    assert_eq!(found(&mut world), []);
+    assert_eq!(reported_codes(&mut world), []);
     world.assert_converges();
 }
 
@@ -177,7 +181,7 @@ fn set_names_that_a_restart_would_change_are_reported_in_advance() {
     }
     world.start_maestro();
     world.run_for(60 * SECOND_US);
-    assert_eq!(found(&mut world), [SetNamesWillChange::CODE]);
+    assert_eq!(reported_codes(&mut world), [SetNamesWillChange::CODE]);
     let SetNamesWillChange { daemons, plugin, current, future } = world.history.reported::<SetNamesWillChange>()[0];
     assert_eq!((daemons.folded().as_str(), plugin.as_str()), ("sampler-[1-4]", "meminfo1"));
     assert_eq!([current, future], ["n1/meminfo", "sampler-1/meminfo1"]);
@@ -191,8 +195,8 @@ fn set_names_that_a_restart_would_change_are_reported_in_advance() {
         world.restart(sampler);
     }
     world.run_for(60 * SECOND_US);
-    assert_eq!(sets(&world, 1), ["sampler-1/meminfo1"], "as it was told");
-    assert_eq!((found(&mut world).len(), world.status().findings.len()), (1, 0));
+    assert_eq!(sets(&world, 1), ["sampler-1/meminfo1"], "the name must change as predicted");
+    assert_eq!((reported_codes(&mut world).len(), world.status().findings.len()), (1, 0));
     world.assert_converges();
 }
 
@@ -206,14 +210,14 @@ fn group_is_reported_as_balanced_when_its_data_arrives() {
         for (group, aggregators) in
             [("l1-agg-[1-3]", vec!["node-11", "node-12", "node-13"]), ("l2-agg", vec!["node-15"])]
         {
-            let told = balanced(&world, group);
-            assert_eq!(told.len(), 1, "{told:?}");
+            let reports = balanced(&world, group);
+            assert_eq!(reports.len(), 1, "{reports:?}");
             for host in aggregators {
                 let series = world.history.series.iter().filter(|((collector, _), _)| collector == host);
                 let first_us = series.filter_map(|(_, sampled)| sampled.first()).min().unwrap();
                 assert!(
-                    told[0].0 + 2 * SECOND_US > *first_us && told[0].0 > begin_us + SECOND_US / 2,
-                    "{group}: {told:?}"
+                    reports[0].0 + 2 * SECOND_US > *first_us && reports[0].0 > begin_us + SECOND_US / 2,
+                    "{group}: {reports:?}"
                 );
             }
         }
@@ -228,8 +232,8 @@ fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
     world.refuse(&name("sampler-7"), Verb::Load);
     world.start_maestro();
     world.run_for(30 * SECOND_US);
-    let told = balanced(&world, "l1-agg-[1-3]");
-    let [(_, GroupBalanced { loads, not_connected, without_sets, .. })] = told[..] else { panic!("{told:?}") };
+    let reports = balanced(&world, "l1-agg-[1-3]");
+    let [(_, GroupBalanced { loads, not_connected, without_sets, .. })] = reports[..] else { panic!("{reports:?}") };
     let loads: Vec<(&str, usize)> = loads.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
     assert_eq!(loads, [("l1-agg-1", 3), ("l1-agg-2", 3), ("l1-agg-3", 2)]);
     assert_eq!([not_connected.folded(), without_sets.folded()], ["node-3-10002", "node-7-10002"]);
@@ -239,19 +243,19 @@ fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
 
 #[test]
 fn ineffective_log_settings_are_reported_once() {
-    for (imitation, told) in [(LdmsVersion::Main, 0), (LdmsVersion::V44, 1)] {
+    for (version, expected_reports) in [(LdmsVersion::Main, 0), (LdmsVersion::V44, 1)] {
         let mut cluster = fixture("basic-current");
         let options = [("log_levels", "store=DEBUG"), ("log_rotation", "1m")];
         let mut daemons = cluster.daemons.clone();
         let sampler = daemons.get_mut(&name("sampler-1")).unwrap();
         sampler.options = options.map(|(option, value)| (option.to_owned(), value.to_owned())).into();
         cluster.daemons = daemons;
-        let mut world = World::new(1, imitation, cluster);
+        let mut world = World::new(1, version, cluster);
         world.start_maestro();
         world.run_for(200 * SECOND_US);
         assert_eq!(world.history.count::<LogRotationIneffective>(), 1);
         let unsupported = world.history.reported::<SettingUnsupported>();
-        assert_eq!(unsupported.iter().filter(|each| each.setting == Unsupported::LogLevels).count(), told);
+        assert_eq!(unsupported.iter().filter(|each| each.setting == Unsupported::LogLevels).count(), expected_reports);
         assert_eq!(world.status().refusals, []);
         world.assert_converges();
     }

@@ -26,7 +26,7 @@ use crate::harness::world::{SECOND_US, World};
 #[allow(unreachable_pub, reason = "other tests include it, too")]
 mod compare;
 
-/// The cluster after some edits of its YAML.
+/// Returns [`TREE`] with four samplers, after applying these replacements to its YAML.
 fn cluster(edits: &[(&str, &str)]) -> Cluster {
     let yaml = edits.iter().fold(TREE.replace("-[1-6]", "-[1-4]"), |yaml, (old, new)| {
         assert!(yaml.contains(old), "{old}");
@@ -36,8 +36,8 @@ fn cluster(edits: &[(&str, &str)]) -> Cluster {
     cluster.unwrap_or_else(|| panic!("{diagnostics:?}"))
 }
 
-/// What was told, as the operator reads it: the severity, the code, the text and the names.
-fn line(event: &ClusterEvent) -> String {
+/// Formats an event as the operator reads it: the severity, the code, the text and the names.
+fn format_event(event: &ClusterEvent) -> String {
     let event = LoggedEvent::from(event);
     let moves = event.moves.iter().map(|one| format!("{} -> {}: {}", one.from, one.to, one.producers.folded()));
     let names = [event.daemons.folded()].into_iter().chain(moves).chain([event.uncollected.folded()]);
@@ -48,76 +48,80 @@ fn line(event: &ClusterEvent) -> String {
     format!("{severity}  {}{resolved}  {}{names}", event.code, event.text)
 }
 
-/// A world, and what its operators have been told.
-struct Scene {
+/// A world, and a transcript of the output that its operators see.
+struct Scenario {
     world: World,
     begin_us: u64,
-    seen: String,
-    /// How many facts have been written.
-    written: usize,
+    transcript: String,
+    /// The number of events that are already in the transcript or were skipped.
+    recorded_events: usize,
 }
 
-impl Scene {
-    fn new(imitation: LdmsVersion, cluster: Cluster) -> Scene {
-        let mut world = World::new(1, imitation, cluster);
-        // The end of a scene is nothing that users read.
+impl Scenario {
+    fn new(version: LdmsVersion, cluster: Cluster) -> Scenario {
+        let mut world = World::new(1, version, cluster);
+        // Only the transcript matters, so a scenario may end in any state.
         world.skip_convergence_check();
-        Scene { begin_us: world.now_us(), world, seen: String::new(), written: 0 }
+        Scenario { begin_us: world.now_us(), world, transcript: String::new(), recorded_events: 0 }
     }
 
-    /// A world in which maestro has done its work, which need not be told.
-    fn calm(cluster: Cluster) -> Scene {
-        let mut scene = Scene::new(LdmsVersion::Main, cluster);
-        scene.world.start_maestro();
-        scene.world.run_for(30 * SECOND_US);
-        scene.written = scene.world.history.events.len();
-        scene
+    /// Returns a scenario in which maestro has already configured the cluster. The startup events are not recorded.
+    fn calm(cluster: Cluster) -> Scenario {
+        let mut scenario = Scenario::new(LdmsVersion::Main, cluster);
+        scenario.world.start_maestro();
+        scenario.world.run_for(30 * SECOND_US);
+        scenario.recorded_events = scenario.world.history.events.len();
+        scenario
     }
 
-    /// Something happens, and then so many seconds pass.
-    fn then(&mut self, what: &str, seconds: u64, happen: impl FnOnce(&mut World)) {
+    /// Runs `action`, advances the time by `seconds`, and records the new events under the heading `what`.
+    fn then(&mut self, what: &str, seconds: u64, action: impl FnOnce(&mut World)) {
         let second = |at_us: u64| (at_us - self.begin_us) / SECOND_US;
-        writeln!(self.seen, "\n=== {} s: {what}", second(self.world.now_us())).unwrap();
-        happen(&mut self.world);
+        writeln!(self.transcript, "\n=== {} s: {what}", second(self.world.now_us())).unwrap();
+        action(&mut self.world);
         self.world.run_for(seconds * SECOND_US);
-        for (at_us, event) in &self.world.history.events[self.written..] {
-            writeln!(self.seen, "{:4} s  {}", second(*at_us), line(event)).unwrap();
+        for (at_us, event) in &self.world.history.events[self.recorded_events..] {
+            writeln!(self.transcript, "{:4} s  {}", second(*at_us), format_event(event)).unwrap();
         }
-        self.written = self.world.history.events.len();
+        self.recorded_events = self.world.history.events.len();
     }
 
-    /// The status that the only maestro of the cluster tells.
+    /// Returns the status as reported by the cluster's only maestro instance.
     fn status(&self) -> Status {
         let maestro = Maestro { name: name("adm-1"), is_alive: true, leads: true, suspended: None, silent: None };
         Status { cluster: "orion".into(), maestros: vec![maestro], ..self.world.status() }
     }
 
-    /// What `maestro_ctrl status` prints, and `maestro_ctrl status NAME` for some names.
-    fn look(&mut self, names: &[&str]) {
+    /// Records the output of `maestro_ctrl status`, and of `maestro_ctrl status NAME` for each of `names`.
+    fn record_status(&mut self, names: &[&str]) {
         let cluster = self.world.controller_here().unwrap().cluster();
         let status = self.status().join(Vec::new(), cluster);
-        writeln!(self.seen, "\n$ maestro_ctrl status\n{}", overview(&status, None, status.verdict(0))).unwrap();
-        for asked in names {
-            let daemon_details = daemon_details(cluster, &Relations::of(cluster), &status, asked).unwrap();
-            writeln!(self.seen, "$ maestro_ctrl status {asked}\n{}", format_daemon_details(&daemon_details, &status))
-                .unwrap();
+        writeln!(self.transcript, "\n$ maestro_ctrl status\n{}", overview(&status, None, status.verdict(0))).unwrap();
+        for requested in names {
+            let daemon_details = daemon_details(cluster, &Relations::of(cluster), &status, requested).unwrap();
+            writeln!(
+                self.transcript,
+                "$ maestro_ctrl status {requested}\n{}",
+                format_daemon_details(&daemon_details, &status)
+            )
+            .unwrap();
         }
     }
 
     fn compare(self, file: &str) {
-        compare::compare(&format!("worlds/{file}"), self.seen.trim_start());
+        compare::compare(&format!("worlds/{file}"), self.transcript.trim_start());
     }
 }
 
-/// Rounds times in milliseconds down to seconds: a message that takes another way changes the rest.
-fn in_seconds(json: &mut Value) {
+/// Rounds `*_ms` fields down to whole seconds, because the milliseconds vary with simulated message latency.
+fn round_to_seconds(json: &mut Value) {
     match json {
-        Value::Array(values) => values.iter_mut().for_each(in_seconds),
+        Value::Array(values) => values.iter_mut().for_each(round_to_seconds),
         Value::Object(fields) => {
             for (key, value) in fields {
                 match value.as_u64().filter(|_| key.ends_with("_ms")) {
                     Some(ms) => *value = (ms / 1_000 * 1_000).into(),
-                    None => in_seconds(value),
+                    None => round_to_seconds(value),
                 }
             }
         }
@@ -127,191 +131,192 @@ fn in_seconds(json: &mut Value) {
 
 #[test]
 fn losses() {
-    let mut scene = Scene::new(LdmsVersion::Main, cluster(&[]));
-    scene.then("maestro starts", 0, World::start_maestro);
-    scene.look(&["node-1"]);
-    scene.then("a few seconds later", 20, |_| {});
-    scene.look(&["node-[1-2]", "agg-1"]);
-    scene.then("agg-1 is killed", 10, |world| world.kill(&name("agg-1")));
-    scene.look(&["agg-1", "node-1"]);
-    scene.then("agg-1 is back", 2, |world| world.restart(&name("agg-1")));
-    scene.look(&["agg-1"]);
-    scene.then("a moment later", 4, |_| {});
-    scene.look(&[]);
-    scene.then("all is as before", 20, |_| {});
-    scene.then("a sampler is killed", 30, |world| world.kill(&name("node-2")));
-    scene.look(&["node-2", "node-[1-4]"]);
-    scene.then("the sampler is back", 20, |world| world.restart(&name("node-2")));
-    scene.then("two aggregators are killed", 10, |world| {
+    let mut scenario = Scenario::new(LdmsVersion::Main, cluster(&[]));
+    scenario.then("maestro starts", 0, World::start_maestro);
+    scenario.record_status(&["node-1"]);
+    scenario.then("a few seconds later", 20, |_| {});
+    scenario.record_status(&["node-[1-2]", "agg-1"]);
+    scenario.then("agg-1 is killed", 10, |world| world.kill(&name("agg-1")));
+    scenario.record_status(&["agg-1", "node-1"]);
+    scenario.then("agg-1 is back", 2, |world| world.restart(&name("agg-1")));
+    scenario.record_status(&["agg-1"]);
+    scenario.then("a moment later", 4, |_| {});
+    scenario.record_status(&[]);
+    scenario.then("all is as before", 20, |_| {});
+    scenario.then("a sampler is killed", 30, |world| world.kill(&name("node-2")));
+    scenario.record_status(&["node-2", "node-[1-4]"]);
+    scenario.then("the sampler is back", 20, |world| world.restart(&name("node-2")));
+    scenario.then("two aggregators are killed", 10, |world| {
         ["agg-1", "agg-2"].iter().for_each(|one| world.kill(&name(one)));
     });
-    scene.look(&[]);
-    scene.then("the last one is killed", 20, |world| world.kill(&name("agg-3")));
-    scene.look(&["node-1"]);
-    scene.then("one of them is back", 20, |world| world.restart(&name("agg-2")));
-    scene.compare("losses.txt");
+    scenario.record_status(&[]);
+    scenario.then("the last one is killed", 20, |world| world.kill(&name("agg-3")));
+    scenario.record_status(&["node-1"]);
+    scenario.then("one of them is back", 20, |world| world.restart(&name("agg-2")));
+    scenario.compare("losses.txt");
 }
 
 #[test]
 fn silences() {
-    let mut scene = Scene::calm(cluster(&[]));
+    let mut scenario = Scenario::calm(cluster(&[]));
     let two = ["agg-1", "agg-2"].map(name);
-    scene.then("maestro is cut off from two aggregators", 2, |world| two.iter().for_each(|one| world.cut(one, false)));
-    scene.then("nobody has taken over", 20, |_| {});
-    scene.look(&["agg-1", "node-1"]);
-    scene.then("maestro reaches them again", 30, |world| two.iter().for_each(|one| world.heal(one)));
-    scene.then("top and two aggregators hang", 10, |world| {
+    scenario
+        .then("maestro is cut off from two aggregators", 2, |world| two.iter().for_each(|one| world.cut(one, false)));
+    scenario.then("nobody has taken over", 20, |_| {});
+    scenario.record_status(&["agg-1", "node-1"]);
+    scenario.then("maestro reaches them again", 30, |world| two.iter().for_each(|one| world.heal(one)));
+    scenario.then("top and two aggregators hang", 10, |world| {
         ["top", "agg-1", "agg-2"].iter().for_each(|one| world.hang(&name(one)));
     });
-    scene.look(&["node-[1-4]"]);
-    scene.then("nobody can tell whether they work", 30, |_| {});
-    scene.then("they go on", 60, |world| ["top", "agg-1", "agg-2"].iter().for_each(|one| world.resume(&name(one))));
-    scene.then("an aggregator hangs", 10, |world| world.hang(&name("agg-3")));
-    scene.then("it goes on", 60, |world| world.resume(&name("agg-3")));
-    scene.then("a sampler hangs", 20, |world| world.hang(&name("node-3")));
-    scene.look(&["node-3"]);
-    scene.compare("silences.txt");
+    scenario.record_status(&["node-[1-4]"]);
+    scenario.then("nobody can tell whether they work", 30, |_| {});
+    scenario.then("they go on", 60, |world| ["top", "agg-1", "agg-2"].iter().for_each(|one| world.resume(&name(one))));
+    scenario.then("an aggregator hangs", 10, |world| world.hang(&name("agg-3")));
+    scenario.then("it goes on", 60, |world| world.resume(&name("agg-3")));
+    scenario.then("a sampler hangs", 20, |world| world.hang(&name("node-3")));
+    scenario.record_status(&["node-3"]);
+    scenario.compare("silences.txt");
 }
 
 #[test]
 fn drains() {
-    let mut scene = Scene::calm(cluster(&[]));
-    scene.then("agg-1 is drained", 1, |world| world.drain(&name("agg-1")));
-    scene.look(&["agg-1"]);
-    scene.then("its producers are handed over", 20, |_| {});
-    scene.look(&[]);
-    scene.then("it is taken out of service", 10, |world| world.kill(&name("agg-1")));
-    scene.look(&[]);
-    scene.then("it is back", 10, |world| world.restart(&name("agg-1")));
-    scene.then("maestro restarts", 10, World::start_maestro);
-    scene.then("the others are drained, too", 10, |world| {
+    let mut scenario = Scenario::calm(cluster(&[]));
+    scenario.then("agg-1 is drained", 1, |world| world.drain(&name("agg-1")));
+    scenario.record_status(&["agg-1"]);
+    scenario.then("its producers are handed over", 20, |_| {});
+    scenario.record_status(&[]);
+    scenario.then("it is taken out of service", 10, |world| world.kill(&name("agg-1")));
+    scenario.record_status(&[]);
+    scenario.then("it is back", 10, |world| world.restart(&name("agg-1")));
+    scenario.then("maestro restarts", 10, World::start_maestro);
+    scenario.then("the others are drained, too", 10, |world| {
         ["agg-2", "agg-3"].iter().for_each(|one| world.drain(&name(one)));
     });
-    scene.look(&[]);
-    scene.then("none is drained any more", 20, |world| {
+    scenario.record_status(&[]);
+    scenario.then("none is drained any more", 20, |world| {
         ["agg-1", "agg-2", "agg-3"].iter().for_each(|one| world.undrain(&name(one)));
     });
-    scene.then("the configuration drains agg-3", 20, |world| {
+    scenario.then("the configuration drains agg-3", 20, |world| {
         let mut cluster = cluster(&[]);
         cluster.daemons.get_mut(&name("agg-3")).unwrap().drained = true;
         world.configure(cluster);
     });
-    scene.look(&[]);
-    scene.compare("drains.txt");
+    scenario.record_status(&[]);
+    scenario.compare("drains.txt");
 }
 
 #[test]
 fn refusals() {
-    let mut scene = Scene::new(LdmsVersion::Main, cluster(&[]));
-    scene.then("node-1 refuses plugins, top refuses storage policies, node-4 is down", 40, |world| {
+    let mut scenario = Scenario::new(LdmsVersion::Main, cluster(&[]));
+    scenario.then("node-1 refuses plugins, top refuses storage policies, node-4 is down", 40, |world| {
         world.refuse(&name("node-1"), Verb::Load);
         world.refuse(&name("top"), Verb::StrgpAdd);
         world.kill(&name("node-4"));
         world.start_maestro();
     });
-    scene.look(&["node-1", "top"]);
-    scene.then("they accept everything", 70, |world| {
+    scenario.record_status(&["node-1", "top"]);
+    scenario.then("they accept everything", 70, |world| {
         world.accept(&name("node-1"));
         world.accept(&name("top"));
         world.restart(&name("node-4"));
     });
-    scene.then("the others have no memory when agg-1 is killed", 30, |world| {
+    scenario.then("the others have no memory when agg-1 is killed", 30, |world| {
         let little = Conditions { set_memory_bytes: Some(1), ..Conditions::default() };
         ["agg-2", "agg-3"].iter().for_each(|one| world.set_conditions(&name(one), little.clone()));
         world.kill(&name("agg-1"));
     });
-    scene.look(&["node-1"]);
-    scene.then("that lasts", 40, |_| {});
-    scene.then("they have memory", 20, |world| {
+    scenario.record_status(&["node-1"]);
+    scenario.then("that lasts", 40, |_| {});
+    scenario.then("they have memory", 20, |world| {
         ["agg-2", "agg-3"].iter().for_each(|one| world.set_conditions(&name(one), Conditions::default()));
     });
-    scene.then("agg-1 comes back without memory", 80, |world| {
+    scenario.then("agg-1 comes back without memory", 80, |world| {
         world.set_conditions(&name("agg-1"), Conditions { set_memory_bytes: Some(1), ..Conditions::default() });
         world.restart(&name("agg-1"));
     });
-    scene.look(&[]);
-    scene.then("agg-2 dies whenever it is configured", 10, |world| {
+    scenario.record_status(&[]);
+    scenario.then("agg-2 dies whenever it is configured", 10, |world| {
         for _ in 0..5 {
             world.kill(&name("agg-2"));
             world.restart(&name("agg-2"));
             world.run_for(SECOND_US);
         }
     });
-    scene.look(&["agg-2"]);
-    scene.compare("refusals.txt");
+    scenario.record_status(&["agg-2"]);
+    scenario.compare("refusals.txt");
 }
 
-/// Whatever may be in a status is in this one: programs read these keys.
+/// Pins the JSON keys of a status that has every kind of entry, because other programs read these keys.
 #[test]
 fn keys() {
     let mut mistyped = cluster(&[("schema: meminfo }\n", "schema: memifno }\n")]);
     mistyped.daemons.get_mut(&name("agg-3")).unwrap().drained = true;
-    let mut scene = Scene::new(LdmsVersion::Main, mistyped);
-    scene.then("maestro starts where much is wrong", 40, |world| {
+    let mut scenario = Scenario::new(LdmsVersion::Main, mistyped);
+    scenario.then("maestro starts where much is wrong", 40, |world| {
         world.refuse(&name("node-1"), Verb::Load);
         world.refuse(&name("top"), Verb::UpdtrAdd);
         world.kill(&name("node-4"));
         world.start_maestro();
     });
-    scene.then("aggregators are drained and killed", 1, |world| {
+    scenario.then("aggregators are drained and killed", 1, |world| {
         world.drain(&name("agg-2"));
         world.kill(&name("agg-1"));
     });
-    let mut json = serde_json::to_value(scene.status().join(Vec::new(), &scene.world.cluster)).unwrap();
-    in_seconds(&mut json);
+    let mut json = serde_json::to_value(scenario.status().join(Vec::new(), &scenario.world.cluster)).unwrap();
+    round_to_seconds(&mut json);
     compare::compare("worlds/keys.txt", &serde_json::to_string_pretty(&json).unwrap());
 }
 
 #[test]
 fn configurations() {
-    let mut scene = Scene::calm(cluster(&[]));
-    scene.then("plugins get another interval", 10, |world| {
+    let mut scenario = Scenario::calm(cluster(&[]));
+    scenario.then("plugins get another interval", 10, |world| {
         world.configure(cluster(&[("name: loadavg, interval: 1s", "name: loadavg, interval: 2s")]));
     });
-    scene.then("the same configuration again", 10, |world| world.configure((*world.cluster).clone()));
-    scene.then("an aggregator and two samplers leave", 1, |world| {
+    scenario.then("the same configuration again", 10, |world| world.configure((*world.cluster).clone()));
+    scenario.then("an aggregator and two samplers leave", 1, |world| {
         let fewer =
             [("agg-[1-3]", "agg-[1-2]"), ("a-[1-3]", "a-[1-2]"), ("node-[1-4]", "node-[1-2]"), ("h-[1-4]", "h-[1-2]")];
         world.configure(cluster(&fewer));
     });
-    scene.look(&[]);
-    scene.then("a few seconds later", 20, |_| {});
-    scene.then("node-1 gets a variable, and there is no top", 20, |world| {
+    scenario.record_status(&[]);
+    scenario.then("a few seconds later", 20, |_| {});
+    scenario.then("node-1 gets a variable, and there is no top", 20, |world| {
         let mut cluster = cluster(&[]);
         cluster.daemons.get_mut(&name("node-1")).unwrap().environment.insert("ROOM".into(), "7".into());
         cluster.groups.remove(&name("top"));
         world.configure(cluster);
     });
-    scene.then("the variable leaves, top is back", 20, |world| world.configure(cluster(&[])));
+    scenario.then("the variable leaves, top is back", 20, |world| world.configure(cluster(&[])));
     let plugin = |verb| Command::new(verb).with(Attribute::Name, "meminfo");
-    scene.then("somebody stops a plugin", 20, |world| world.meddle(&name("node-1"), &plugin(Verb::Stop)));
-    scene.then("somebody starts it otherwise again and again", 0, |world| {
+    scenario.then("somebody stops a plugin", 20, |world| world.meddle(&name("node-1"), &plugin(Verb::Stop)));
+    scenario.then("somebody starts it otherwise again and again", 0, |world| {
         for _ in 0..10 {
             world.meddle(&name("node-1"), &plugin(Verb::Stop));
             world.meddle(&name("node-1"), &plugin(Verb::Start).with(Attribute::Interval, "3000000"));
             world.run_for(11 * SECOND_US);
         }
     });
-    scene.look(&[]);
-    scene.then("the daemon dies", 10, |world| world.kill(&name("node-1")));
-    scene.compare("configurations.txt");
+    scenario.record_status(&[]);
+    scenario.then("the daemon dies", 10, |world| world.kill(&name("node-1")));
+    scenario.compare("configurations.txt");
 }
 
 #[test]
 fn replacements() {
     let push = cluster(&[("interval: 1s, offset: 400ms", "mode: push, interval: 1s")]);
-    let mut scene = Scene::new(LdmsVersion::Main, push);
-    scene.then("maestro starts with updaters that push", 20, World::start_maestro);
+    let mut scenario = Scenario::new(LdmsVersion::Main, push);
+    scenario.then("maestro starts with updaters that push", 20, World::start_maestro);
     let mut early = cluster(&[]);
     early.plugins.get_mut(&name("meminfo")).unwrap().offset = Some(Interval::from_us(-100_000));
-    let mut old = Scene::new(LdmsVersion::V44, early);
+    let mut old = Scenario::new(LdmsVersion::V44, early);
     old.then("maestro starts with samplers that are early on 4.4", 20, World::start_maestro);
-    let mut subscribing = Scene::new(LdmsVersion::Main, fixture("streams-current"));
+    let mut subscribing = Scenario::new(LdmsVersion::Main, fixture("streams-current"));
     subscribing.world.settings.standby = true;
     subscribing.then("maestro starts with standbys and subscriptions", 20, World::start_maestro);
-    subscribing.look(&[]);
-    scene.seen += &(old.seen + &subscribing.seen);
-    scene.compare("replacements.txt");
+    subscribing.record_status(&[]);
+    scenario.transcript += &(old.transcript + &subscribing.transcript);
+    scenario.compare("replacements.txt");
 }
 
 #[test]
@@ -320,9 +325,9 @@ fn findings() {
     let updaters = "interval: 1s, offset: 200ms }, { interval: 1s, sets: [ { regex: laodavg, field: schema } ] }, \
                     { interval: 1s, producers: [ { regex: \"^nod-1-ep$\" } ] }";
     let mistyped = [("schema: meminfo }\n", policies), ("interval: 1s, offset: 200ms }", updaters)];
-    let mut scene = Scene::new(LdmsVersion::Main, cluster(&mistyped));
+    let mut scenario = Scenario::new(LdmsVersion::Main, cluster(&mistyped));
     let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
-    scene.then("maestro starts where somebody has loaded a plugin", 30, |world| {
+    scenario.then("maestro starts where somebody has loaded a plugin", 30, |world| {
         for number in 1..=4 {
             let sampler = name(&format!("node-{number}"));
             let options = format!("producer=n{number} instance=n{number}/meminfo");
@@ -333,7 +338,7 @@ fn findings() {
         }
         world.start_maestro();
     });
-    scene.then("somebody makes updaters and a producer", 30, |world| {
+    scenario.then("somebody makes updaters and a producer", 30, |world| {
         let twin = command(Verb::PrdcrAdd, "twin").with(Attribute::Type, "active").with(Attribute::Xprt, "sock");
         let twin = twin.with(Attribute::Host, "h-1").with(Attribute::Port, 10001).with(Attribute::Interval, 1_000_000);
         world.meddle(&name("agg-3"), &twin);
@@ -344,35 +349,35 @@ fn findings() {
             world.meddle(&name(aggregator), &command(Verb::UpdtrStart, updater));
         }
     });
-    scene.look(&[]);
-    scene.then("somebody stops an updater again and again", 30, |world| {
+    scenario.record_status(&[]);
+    scenario.then("somebody stops an updater again and again", 30, |world| {
         let updater = world.updaters_on(&name("top")).into_keys().next().unwrap();
         for _ in 0..20 {
             world.meddle(&name("top"), &command(Verb::UpdtrStop, &updater));
             world.run_for(2 * SECOND_US);
         }
     });
-    scene.compare("findings.txt");
+    scenario.compare("findings.txt");
 }
 
 #[test]
 fn weights() {
-    let mut scene = Scene::new(LdmsVersion::Main, uneven());
-    scene.world.settings.rebalance = Rebalance::Sets;
-    scene.then("maestro starts", 30, World::start_maestro);
-    scene.look(&["big-1"]);
-    scene.then("an aggregator is killed", 20, |world| world.kill(&name("l1-agg-2")));
-    scene.then("it is back", 40, |world| world.restart(&name("l1-agg-2")));
-    scene.compare("weights.txt");
+    let mut scenario = Scenario::new(LdmsVersion::Main, uneven());
+    scenario.world.settings.rebalance = Rebalance::Sets;
+    scenario.then("maestro starts", 30, World::start_maestro);
+    scenario.record_status(&["big-1"]);
+    scenario.then("an aggregator is killed", 20, |world| world.kill(&name("l1-agg-2")));
+    scenario.then("it is back", 40, |world| world.restart(&name("l1-agg-2")));
+    scenario.compare("weights.txt");
 }
 
-/// What no world has: several instances of maestro, a source of the configuration, and the rarer reasons why producers are
-/// not collected.
+/// Covers constructed statuses that the scenarios do not produce: several maestro instances, configuration source
+/// problems, and the rarer reasons why producers are not collected.
 #[test]
 fn statuses() {
-    let mut scene = Scene::calm(cluster(&[]));
-    let cluster = Cluster::clone(&scene.world.cluster);
-    let status = scene.status();
+    let mut scenario = Scenario::calm(cluster(&[]));
+    let cluster = Cluster::clone(&scenario.world.cluster);
+    let status = scenario.status();
     let maestro = |number: usize, is_alive, suspended: Option<&str>| Maestro {
         name: name(&format!("adm-{number}")),
         is_alive,
@@ -391,7 +396,7 @@ fn statuses() {
     held_back.configuration.trouble = Some(condition.what.clone());
     held_back.configuration.condition = Some(condition);
     let silent = vec![PeerStatus { maestro: name("adm-2"), status: Err("no answer".to_owned()) }];
-    let nothing =
+    let unconfigured =
         |reason| Status { at_ms: status.at_ms, ..unconfigured_overview(Some("orion"), &name("adm-1"), reason).status };
     let mut empty = with(vec![maestro(1, true, None)]);
     (empty.configuration.daemons, empty.groups) = (0, Vec::new());
@@ -425,7 +430,7 @@ fn statuses() {
         (status.groups[0].uncollected, status.groups[0].producers) = (uncollected.collect(), 5);
         status
     };
-    for (what, status, answers, cluster) in [
+    for (what, status, responses, cluster) in [
         ("some are not collected since a moment", missing(2), vec![], &cluster),
         ("some are not collected since a minute", missing(60), vec![], &cluster),
         ("one instance is down", with(vec![maestro(1, true, None), maestro(2, false, None)]), vec![], &cluster),
@@ -436,13 +441,13 @@ fn statuses() {
         ("a configuration is held back", held_back, vec![], &cluster),
         ("a release without codes holds a configuration back", from_older_release, vec![], &cluster),
         ("there is no configuration", empty, vec![], &no_groups),
-        ("nothing is known yet", nothing("etcd does not answer"), vec![], &no_groups),
+        ("nothing is known yet", unconfigured("etcd does not answer"), vec![], &no_groups),
         ("there are no aggregators", samplers_only, vec![], &no_groups),
         ("there is one producer", one, vec![], &cluster),
         ("there is no producer", none, vec![], &cluster),
     ] {
-        let status = status.join(answers, cluster);
-        writeln!(scene.seen, "\n=== {what}\n{}", overview(&status, None, status.verdict(0))).unwrap();
+        let status = status.join(responses, cluster);
+        writeln!(scenario.transcript, "\n=== {what}\n{}", overview(&status, None, status.verdict(0))).unwrap();
     }
-    scene.compare("statuses.txt");
+    scenario.compare("statuses.txt");
 }

@@ -46,8 +46,8 @@ fn unreadable_set_that_no_updater_wants_is_no_problem() {
     world.skip_convergence_check();
 }
 
-fn with_slow_meminfo(imitation: LdmsVersion, duration_ms: u64) -> World {
-    let mut world = World::new(1, imitation, read(TREE));
+fn with_slow_meminfo(version: LdmsVersion, duration_ms: u64) -> World {
+    let mut world = World::new(1, version, read(TREE));
     let sample_durations_us = [("meminfo".to_owned(), duration_ms * MS_US)].into();
     world.set_conditions(&name("node-1"), Conditions { sample_durations_us, ..Conditions::default() });
     world.start_maestro();
@@ -57,8 +57,8 @@ fn with_slow_meminfo(imitation: LdmsVersion, duration_ms: u64) -> World {
 
 #[test]
 fn plugin_that_is_still_sampling_at_each_fetch_is_blamed_instead_of_the_store() {
-    for imitation in [LdmsVersion::V45, LdmsVersion::Main] {
-        let mut world = with_slow_meminfo(imitation, 300);
+    for version in [LdmsVersion::V45, LdmsVersion::Main] {
+        let mut world = with_slow_meminfo(version, 300);
         assert_eq!(problems(&world), [problem(PluginTooSlow::CODE, "meminfo", "node-1")]);
         assert_eq!(world.verdict().0, Verdict::Critical);
         let [report] = world.history.reported::<PluginTooSlow>()[..] else { panic!("not reported once") };

@@ -12,15 +12,15 @@ use crate::failover::single_faults::{calm, name};
 use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::world::{SECOND_US, World};
 
-/// A producer whose samples have stayed away for so long has to be told. That takes the round of questions for samples,
-/// and the time in which a late sample may still come.
-const TOLD_AFTER_S: u32 = 30;
-/// A producer whose samples have come again for so long must not be told any more.
-const FORGOTTEN_AFTER_S: u32 = 10;
-/// The samplers of these worlds sample every second.
+/// A producer must be reported once its samples have been missing for this long. The limit covers one round of sample
+/// queries and the grace period for late samples.
+const REPORTED_WITHIN_S: u32 = 30;
+/// A producer must no longer be reported once its samples have been arriving again for this long.
+const CLEARED_WITHIN_S: u32 = 10;
+/// The maximum age of a fresh sample. The samplers in these tests sample every second.
 const FRESH_US: u64 = 3 * SECOND_US;
 
-/// The producers that the lowest group does not collect, by the reason.
+/// Returns the producers that the first-level group does not collect, grouped by reason.
 fn uncollected(world: &World) -> Vec<Uncollected> {
     world.status().groups.into_iter().next().map(|group| group.uncollected).unwrap_or_default()
 }
@@ -36,8 +36,8 @@ fn failed_aggregator_is_reported_and_its_producers_fail_over() {
     world.run_for(10 * SECOND_US);
     let status = world.status();
     assert!(status.is_complete(), "{status:#?}");
-    let told = &status.groups[0].aggregators[0];
-    assert!(matches!(told.state, DaemonState::Down { .. }) && told.producers.is_empty(), "{told:?}");
+    let reported = &status.groups[0].aggregators[0];
+    assert!(matches!(reported.state, DaemonState::Down { .. }) && reported.producers.is_empty(), "{reported:?}");
     world.assert_converges();
 }
 
@@ -92,7 +92,7 @@ fn sampler_without_configured_plugins_is_missing_only_when_down() {
     let mut world = World::new(7, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    assert_eq!(uncollected(&world), [], "it may have none");
+    assert_eq!(uncollected(&world), [], "a sampler without plugins needs no sets");
     world.kill(&name("sampler-3"));
     world.run_for(5 * SECOND_US);
     let missing = uncollected(&world);
@@ -148,7 +148,7 @@ fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
     world.assert_converges();
 }
 
-/// How many seconds pass until the status is complete, or is not any more.
+/// Runs until the status's completeness equals `is_complete`, and returns the elapsed seconds, rounded up.
 fn seconds_until(world: &mut World, is_complete: bool) -> u64 {
     let begin_us = world.now_us();
     while world.status().is_complete() != is_complete {
@@ -164,7 +164,7 @@ fn node_power_loss_and_recovery_are_both_reported_soon() {
         let mut world = calm(seed, fixture("basic-current"));
         let node = name("sampler-3");
         world.power_off(&node);
-        let noticed_s = seconds_until(&mut world, false);
+        let detected_s = seconds_until(&mut world, false);
         world.run_for(20 * SECOND_US);
         world.power_on(&node);
         let begin_us = world.now_us();
@@ -175,59 +175,58 @@ fn node_power_loss_and_recovery_are_both_reported_soon() {
         while !arrives(&world) {
             world.run_for(SECOND_US / 4);
         }
-        let forgotten_s = seconds_until(&mut world, true);
-        assert!(noticed_s <= 10 && forgotten_s <= 5, "seed {seed}: {noticed_s} s, {forgotten_s} s");
+        let cleared_s = seconds_until(&mut world, true);
+        assert!(detected_s <= 10 && cleared_s <= 5, "seed {seed}: {detected_s} s, {cleared_s} s");
         world.assert_converges();
     }
 }
 
 #[test]
-fn sample_queries_have_negligible_cost() {
+fn sample_queries_cover_all_aggregators_and_change_nothing() {
     let mut world = calm(5, generated(100, 5, 1));
     let begin_us = world.now_us();
     world.run_for(65 * SECOND_US);
     let aggregators = world.status().groups[0].aggregators.clone();
     assert!(aggregators.iter().all(|aggregator| aggregator.newest.is_some()));
-    assert_eq!(world.history.commands_since(begin_us).count(), 0, "questions only");
+    assert_eq!(world.history.commands_since(begin_us).count(), 0, "maestro must send only queries");
     world.assert_converges();
 }
 
-/// For how many seconds something wrong has been told of a producer.
+/// For how many consecutive seconds a producer was wrongly reported as uncollected, or wrongly not reported.
 #[derive(Debug, Default, Clone, Copy)]
-struct Mistake {
-    told_although_it_comes_s: u32,
-    untold_although_it_stays_away_s: u32,
+struct Mismatch {
+    false_positive_s: u32,
+    false_negative_s: u32,
 }
 
-/// Compares what is told of the lowest group with the samples that its aggregators get.
-fn compare(world: &World, mistakes: &mut BTreeMap<Name, Mistake>) -> Option<String> {
+/// Compares the status of the first-level group with the samples that its aggregators receive. Call it once a second.
+/// Returns a description of the first mismatch that has lasted too long.
+fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<String> {
     let (group, status) = (world.cluster.groups.values().next()?, world.status());
     let missing = &status.groups.first()?.uncollected;
     for producer in group.producers.keys() {
         let hosts = group.aggregators.iter().map(|aggregator| world.host(aggregator).to_owned());
         let last_us = hosts.filter_map(|host| world.history.collected_us.get(&(host, producer.to_string()))).max();
-        let comes = last_us.is_some_and(|last_us| world.now_us() < last_us + FRESH_US);
-        let is_told = missing.iter().any(|missing| missing.producers.contains(producer));
-        let mistake = mistakes.entry(producer.clone()).or_default();
+        let is_arriving = last_us.is_some_and(|last_us| world.now_us() < last_us + FRESH_US);
+        let is_reported = missing.iter().any(|missing| missing.producers.contains(producer));
+        let mismatch = mismatches.entry(producer.clone()).or_default();
         let count = |is_wrong: bool, seconds: u32| if is_wrong { seconds + 1 } else { 0 };
-        *mistake = Mistake {
-            told_although_it_comes_s: count(comes && is_told, mistake.told_although_it_comes_s),
-            untold_although_it_stays_away_s: count(!comes && !is_told, mistake.untold_although_it_stays_away_s),
+        *mismatch = Mismatch {
+            false_positive_s: count(is_arriving && is_reported, mismatch.false_positive_s),
+            false_negative_s: count(!is_arriving && !is_reported, mismatch.false_negative_s),
         };
-        if mistake.told_although_it_comes_s > FORGOTTEN_AFTER_S
-            || mistake.untold_although_it_stays_away_s > TOLD_AFTER_S
-        {
-            return Some(format!("after {:.0} s, {producer}: {mistake:?}; {missing:?}", world.seconds()));
+        if mismatch.false_positive_s > CLEARED_WITHIN_S || mismatch.false_negative_s > REPORTED_WITHIN_S {
+            return Some(format!("after {:.0} s, {producer}: {mismatch:?}; {missing:?}", world.seconds()));
         }
     }
     None
 }
 
-/// Daemons die, hang and come back at random.
-fn what_is_told_is_true(seed: u64) -> Vec<String> {
+/// Kills, hangs and recovers daemons at random, and returns the first lasting mismatch in the status, if any.
+fn check_status_under_random_faults(seed: u64) -> Vec<String> {
     let mut world = calm(seed, fixture(["basic-current", "three-levels-current"][seed as usize % 2]));
     let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
-    let mut mistakes = BTreeMap::new();
+    let mut mismatches = BTreeMap::new();
     let mut failed = Vec::new();
     for _ in 0..200 {
         if world.random(0..20) == 0 {
@@ -240,8 +239,8 @@ fn what_is_told_is_true(seed: u64) -> Vec<String> {
             }
         }
         world.run_for(SECOND_US);
-        if let Some(mistake) = compare(&world, &mut mistakes) {
-            failed.push(mistake);
+        if let Some(mismatch) = compare(&world, &mut mismatches) {
+            failed.push(mismatch);
             break;
         }
     }
@@ -251,10 +250,11 @@ fn what_is_told_is_true(seed: u64) -> Vec<String> {
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
-    crate::failover::random_faults::try_all(&(0..5).collect::<Vec<_>>(), what_is_told_is_true);
+    crate::failover::random_faults::try_all(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
 }
 
-/// Two nodes that advertise themselves to some of two aggregators, which take some of them.
+/// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are
+/// YAML keys for the `prdcr_listen` and `advertise` entries.
 fn advertising(listener: &str, advertise: &str) -> World {
     let yaml = format!(
         "daemons:
@@ -296,8 +296,8 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
 fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
     let mut world = calm(1, generated(12, 3, 1));
     let samplers: Vec<Name> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
-    let below = world.status().groups[0].aggregators[0].producers.folded();
-    assert_eq!(below, "node-[1-4]-ep", "they are all that one aggregator collects");
+    let collected = world.status().groups[0].aggregators[0].producers.folded();
+    assert_eq!(collected, "node-[1-4]-ep", "they are all that one aggregator collects");
     samplers.iter().for_each(|sampler| world.kill(sampler));
     world.run_for(30 * SECOND_US);
     samplers.iter().for_each(|sampler| world.restart(sampler));
@@ -317,7 +317,7 @@ fn uncollected_since_is_not_earlier_than_the_aggregator_failure() {
     let mut since_ms = Vec::new();
     for _ in 0..2_000 {
         world.run_for(SECOND_US / 1_000);
-        since_ms.extend(uncollected(&world).iter().map(|these| these.since_ms));
+        since_ms.extend(uncollected(&world).iter().map(|entry| entry.since_ms));
     }
     assert!(since_ms.iter().min().is_some_and(|first| *first >= lost_ms), "{since_ms:?} with a loss at {lost_ms}");
     world.assert_converges();

@@ -9,7 +9,7 @@ use super::running;
 use crate::failover::single_faults::name;
 use crate::plugins::stopped::problems;
 
-/// Returns each example as a whole file: the first YAML block of the page, with the sections of a later one.
+/// Returns each example as a complete file: the page's first YAML block, merged with one of the later blocks.
 fn examples() -> Vec<String> {
     let page = include_str!("../../../src/guide/stores.md");
     let blocks = page.split("```yaml\n").skip(1).map(|rest| rest.split("```").next().unwrap());

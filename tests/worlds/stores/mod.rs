@@ -22,8 +22,8 @@ fn with_store(plugin: &str, policy_keys: &str) -> String {
         .replace("{ schema: meminfo }", "{ schema: meminfo, component_id: '[1-6]' }")
 }
 
-fn running(imitation: LdmsVersion, yaml: &str) -> World {
-    let mut world = World::new(1, imitation, read(yaml));
+fn running(version: LdmsVersion, yaml: &str) -> World {
+    let mut world = World::new(1, version, read(yaml));
     world.start_maestro();
     world.run_for(40 * SECOND_US);
     world

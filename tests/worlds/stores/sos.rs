@@ -23,8 +23,8 @@ fn with_other_metrics(yaml: &str) -> String {
 #[test]
 fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() {
     let changed = with_other_metrics(&sos(""));
-    for imitation in [LdmsVersion::V45, LdmsVersion::Main] {
-        let mut world = running(imitation, &sos(""));
+    for version in [LdmsVersion::V45, LdmsVersion::Main] {
+        let mut world = running(version, &sos(""));
         world.configure(read(&changed));
         world.run_for(30 * SECOND_US);
         let expected = [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")];

@@ -7,110 +7,113 @@ use maestro::util::Name;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::variants::{AGGREGATOR, Edition, OTHER_AGGREGATOR, SAMPLER, edition};
+use super::variants::{AGGREGATOR, ConfigVariant, OTHER_AGGREGATOR, SAMPLER, variant};
 use crate::harness::world::{SECOND_US, World};
 
-/// How long maestro works in one go: it may delete when no updater ticks, and not right after it has come.
+/// The duration of one [`Step::Pass`]. maestro deletes objects only between updater ticks, and not right after it
+/// starts.
 const PASS_US: u64 = 2 * SECOND_US;
 
-/// What decides, besides the configuration, which producers a daemon collects.
+/// The inputs, other than the configuration, that determine which producers an aggregator collects.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Placement {
     /// The aggregator that the operator has drained.
     drained: Option<&'static str>,
-    /// Whether the next maestro that is started keeps standbys.
+    /// Whether the next maestro that starts keeps standby producers.
     standby: bool,
 }
 
-/// Something that happens to the daemons.
+/// One step in the history of the daemons.
 #[derive(Debug, Clone)]
-pub(crate) enum Deed {
-    /// Somebody else sends a command.
+pub(crate) enum Step {
+    /// Another client sends a command line to the named daemon.
     Foreign(&'static str, String),
-    /// The maestro of that time works for a while. Its connection to a daemon may break in the middle of a change.
+    /// maestro runs for [`PASS_US`]. Its connection to the `interrupted` daemon breaks during the next batch of
+    /// commands.
     Pass {
-        losing: Option<&'static str>,
+        interrupted: Option<&'static str>,
     },
-    /// It is given another configuration.
-    Reconfigure(Box<Edition>, Placement),
-    /// It is started anew, and knows nothing of what it did.
-    MaestroRestarts,
-    /// It is started anew with its notes, and perhaps another configuration.
-    MaestroReturns(Box<Option<Edition>>, Placement),
-    /// A daemon is started anew, empty.
+    /// The running maestro gets a new configuration.
+    Reconfigure(Box<ConfigVariant>, Placement),
+    /// maestro restarts and has lost its checkpoint.
+    RestartWithoutCheckpoint,
+    /// maestro restarts with its checkpoint, and optionally with a new configuration.
+    RestartWithCheckpoint(Box<Option<ConfigVariant>>, Placement),
+    /// A daemon restarts and loses its configuration.
     DaemonRestarts(&'static str),
-    /// The other aggregator fails, maestro works for a while, and the aggregator is started anew.
-    OtherFails,
+    /// The other aggregator fails, and restarts after maestro has run for [`PASS_US`].
+    OtherAggregatorFails,
     Wait {
         us: u64,
     },
 }
 
-/// A past, and what the daemon is to be in the end.
+/// A history of the daemons, and the final configuration to which they must converge.
 #[derive(Debug, Clone)]
 pub(crate) struct InitialState {
-    first: (Edition, Placement),
-    deeds: Vec<Deed>,
-    last: (Edition, Placement),
+    first: (ConfigVariant, Placement),
+    steps: Vec<Step>,
+    last: (ConfigVariant, Placement),
     last_maestro: LastMaestro,
 }
 
-/// The maestro that makes the daemon right in the end.
+/// The maestro instance that applies the final configuration.
 #[derive(Debug, Clone, Copy)]
 enum LastMaestro {
-    /// That of the past.
+    /// The instance that is already running.
     Same,
-    /// Another one.
-    Other,
-    /// Another one with the notes of that of the past.
-    OtherWithNotes,
+    /// A new instance without a checkpoint.
+    NewWithoutCheckpoint,
+    /// A new instance with the checkpoint of its predecessor.
+    NewWithCheckpoint,
 }
 
-pub(crate) fn past() -> impl Strategy<Value = InitialState> {
-    let deed = prop_oneof![
-        12 => (daemon(), foreign_command()).prop_map(|(daemon, command)| Deed::Foreign(daemon, command)),
-        3 => proptest::option::of(daemon()).prop_map(|losing| Deed::Pass { losing }),
-        1 => (edition(), placement()).prop_map(|(edition, placement)| Deed::Reconfigure(Box::new(edition), placement)),
-        1 => Just(Deed::MaestroRestarts),
-        1 => return_of_maestro(),
-        1 => daemon().prop_map(Deed::DaemonRestarts),
-        1 => Just(Deed::OtherFails),
-        3 => select(vec![100, 20_000, 1_200_000]).prop_map(|us| Deed::Wait { us }),
+pub(crate) fn any_initial_state() -> impl Strategy<Value = InitialState> {
+    let step = prop_oneof![
+        12 => (daemon(), foreign_command()).prop_map(|(daemon, command)| Step::Foreign(daemon, command)),
+        3 => proptest::option::of(daemon()).prop_map(|interrupted| Step::Pass { interrupted }),
+        1 => (variant(), placement()).prop_map(|(variant, placement)| Step::Reconfigure(Box::new(variant), placement)),
+        1 => Just(Step::RestartWithoutCheckpoint),
+        1 => restart_with_checkpoint(),
+        1 => daemon().prop_map(Step::DaemonRestarts),
+        1 => Just(Step::OtherAggregatorFails),
+        3 => select(vec![100, 20_000, 1_200_000]).prop_map(|us| Step::Wait { us }),
     ];
-    let deeds = proptest::collection::vec(deed, 0..24);
-    // More often than not nobody has edited anything in the end.
-    let last = (proptest::option::weighted(0.4, edition()), placement());
-    let last_maestro = select(vec![LastMaestro::Same, LastMaestro::Other, LastMaestro::OtherWithNotes]);
-    ((edition(), placement()), deeds, last, last_maestro).prop_map(
-        |(first, deeds, (edited, placement), last_maestro)| {
+    let steps = proptest::collection::vec(step, 0..24);
+    // In 60% of the cases, the final configuration equals the first.
+    let last = (proptest::option::weighted(0.4, variant()), placement());
+    let last_maestro =
+        select(vec![LastMaestro::Same, LastMaestro::NewWithoutCheckpoint, LastMaestro::NewWithCheckpoint]);
+    ((variant(), placement()), steps, last, last_maestro).prop_map(
+        |(first, steps, (edited, placement), last_maestro)| {
             let last = (edited.unwrap_or_else(|| first.0.clone()), placement);
-            InitialState { first, deeds, last, last_maestro }
+            InitialState { first, steps, last, last_maestro }
         },
     )
 }
 
-/// Nobody but maestro has configured the daemon, and each knew what the one before had noted.
-pub(crate) fn known_past() -> impl Strategy<Value = InitialState> {
-    let deed = prop_oneof![
-        4 => proptest::option::of(daemon()).prop_map(|losing| Deed::Pass { losing }),
-        2 => (edition(), placement()).prop_map(|(edition, placement)| Deed::Reconfigure(Box::new(edition), placement)),
-        4 => return_of_maestro(),
-        1 => daemon().prop_map(Deed::DaemonRestarts),
-        1 => Just(Deed::OtherFails),
-        2 => select(vec![100, 20_000, 1_200_000]).prop_map(|us| Deed::Wait { us }),
+/// Generates histories in which only maestro configures the daemons and the checkpoint is never lost.
+pub(crate) fn maestro_only_state() -> impl Strategy<Value = InitialState> {
+    let step = prop_oneof![
+        4 => proptest::option::of(daemon()).prop_map(|interrupted| Step::Pass { interrupted }),
+        2 => (variant(), placement()).prop_map(|(variant, placement)| Step::Reconfigure(Box::new(variant), placement)),
+        4 => restart_with_checkpoint(),
+        1 => daemon().prop_map(Step::DaemonRestarts),
+        1 => Just(Step::OtherAggregatorFails),
+        2 => select(vec![100, 20_000, 1_200_000]).prop_map(|us| Step::Wait { us }),
     ];
-    let last_maestro = select(vec![LastMaestro::Same, LastMaestro::OtherWithNotes]);
-    ((edition(), placement()), proptest::collection::vec(deed, 0..12), (edition(), placement()), last_maestro)
-        .prop_map(|(first, deeds, last, last_maestro)| InitialState { first, deeds, last, last_maestro })
+    let last_maestro = select(vec![LastMaestro::Same, LastMaestro::NewWithCheckpoint]);
+    ((variant(), placement()), proptest::collection::vec(step, 0..12), (variant(), placement()), last_maestro)
+        .prop_map(|(first, steps, last, last_maestro)| InitialState { first, steps, last, last_maestro })
 }
 
 fn daemon() -> impl Strategy<Value = &'static str> {
     select(vec![AGGREGATOR, SAMPLER])
 }
 
-fn return_of_maestro() -> impl Strategy<Value = Deed> {
-    (proptest::option::of(edition()), placement())
-        .prop_map(|(edition, placement)| Deed::MaestroReturns(Box::new(edition), placement))
+fn restart_with_checkpoint() -> impl Strategy<Value = Step> {
+    (proptest::option::of(variant()), placement())
+        .prop_map(|(variant, placement)| Step::RestartWithCheckpoint(Box::new(variant), placement))
 }
 
 fn placement() -> impl Strategy<Value = Placement> {
@@ -119,46 +122,46 @@ fn placement() -> impl Strategy<Value = Placement> {
 }
 
 impl InitialState {
-    /// A world that has lived through it, up to the moment at which maestro has its last configuration.
-    pub(crate) fn live(&self, imitation: LdmsVersion) -> World {
-        let mut world = World::new(1, imitation, self.first.0.cluster());
+    /// Replays the history in a new world, up to the moment when maestro gets the final configuration.
+    pub(crate) fn replay(&self, version: LdmsVersion) -> World {
+        let mut world = World::new(1, version, self.first.0.cluster());
         world.begin(&self.first);
-        for deed in &self.deeds {
-            match deed {
-                Deed::Foreign(daemon, line) => {
+        for step in &self.steps {
+            match step {
+                Step::Foreign(daemon, line) => {
                     world.meddle(&Name::from(*daemon), &Command::from_words(line.split(' ')).unwrap());
                 }
-                Deed::Pass { losing } => {
-                    losing.iter().for_each(|daemon| world.break_next_batch(&Name::from(*daemon)));
+                Step::Pass { interrupted } => {
+                    interrupted.iter().for_each(|daemon| world.break_next_batch(&Name::from(*daemon)));
                     world.run_for(PASS_US);
                 }
-                Deed::Reconfigure(edition, placement) => world.edit(edition, *placement),
-                Deed::MaestroReturns(edition, placement) => {
+                Step::Reconfigure(variant, placement) => world.edit(variant, *placement),
+                Step::RestartWithCheckpoint(variant, placement) => {
                     world.stop_maestro();
-                    edition.iter().for_each(|edition| world.configure(edition.cluster()));
-                    world.return_with(*placement);
+                    variant.iter().for_each(|variant| world.configure(variant.cluster()));
+                    world.start_with_placement(*placement);
                 }
-                Deed::MaestroRestarts => {
+                Step::RestartWithoutCheckpoint => {
                     world.entries = CheckpointEntries::default();
                     world.start_maestro();
                 }
-                Deed::DaemonRestarts(daemon) => {
+                Step::DaemonRestarts(daemon) => {
                     world.kill(&Name::from(*daemon));
                     world.restart(&Name::from(*daemon));
                 }
-                Deed::OtherFails => {
+                Step::OtherAggregatorFails => {
                     world.kill(&Name::from(OTHER_AGGREGATOR));
                     world.run_for(PASS_US);
                     world.restart(&Name::from(OTHER_AGGREGATOR));
                 }
-                Deed::Wait { us } => world.run_for(*us),
+                Step::Wait { us } => world.run_for(*us),
             }
         }
         match self.last_maestro {
             LastMaestro::Same => world.edit(&self.last.0, self.last.1),
-            LastMaestro::Other | LastMaestro::OtherWithNotes => {
+            LastMaestro::NewWithoutCheckpoint | LastMaestro::NewWithCheckpoint => {
                 world.stop_maestro();
-                if matches!(self.last_maestro, LastMaestro::Other) {
+                if matches!(self.last_maestro, LastMaestro::NewWithoutCheckpoint) {
                     world.entries = CheckpointEntries::default();
                 }
                 world.begin(&self.last);
@@ -169,19 +172,19 @@ impl InitialState {
 }
 
 impl World {
-    /// The operator loads another configuration, and drains other aggregators.
-    fn edit(&mut self, edition: &Edition, placement: Placement) {
+    /// Loads another configuration and changes which aggregator is drained.
+    fn edit(&mut self, variant: &ConfigVariant, placement: Placement) {
         self.place(placement);
-        self.configure(edition.cluster());
+        self.configure(variant.cluster());
     }
 
-    /// A maestro starts with this configuration.
-    fn begin(&mut self, (edition, placement): &(Edition, Placement)) {
-        self.configure(edition.cluster());
-        self.return_with(*placement);
+    /// Starts maestro with this configuration and placement.
+    fn begin(&mut self, (variant, placement): &(ConfigVariant, Placement)) {
+        self.configure(variant.cluster());
+        self.start_with_placement(*placement);
     }
 
-    fn return_with(&mut self, placement: Placement) {
+    fn start_with_placement(&mut self, placement: Placement) {
         self.settings.standby = placement.standby;
         self.place(placement);
         self.start_maestro();
@@ -196,7 +199,7 @@ impl World {
     }
 }
 
-/// A command of an operator, of the Python maestro, or of an earlier maestro with another configuration.
+/// Generates a command from an operator, the Python maestro, or an earlier maestro with another configuration.
 fn foreign_command() -> impl Strategy<Value = String> {
     let producer = || select(vec!["node-1-ep", "node-2-ep", "node-3-ep", "op-prdcr", "adv"]);
     let names = || select(vec![".*", "^node-1-ep$", "^(node-1-ep|node-2-ep)$", "^op-", "node"]);

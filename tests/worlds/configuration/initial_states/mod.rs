@@ -19,37 +19,40 @@ use proptest::prelude::*;
 
 use crate::harness::drift_check::{Looked, given_otherwise, misconfigured, of_others};
 use crate::harness::world::{SECOND_US, World};
-use daemon_history::{InitialState, known_past, past};
+use daemon_history::{InitialState, any_initial_state, maestro_only_state};
 use variants::{AGGREGATOR, SAMPLER};
 
-/// By then producers are handed over, with temporary updaters, unless the new owner cannot collect them. Maestro gives up
+/// The time for a handover of producers with temporary updaters. If the new owner cannot collect them, maestro gives up
 /// after a minute.
 const MOVE_US: u64 = 30 * SECOND_US;
-/// How often that may be waited for again: one move may follow another.
+/// How many more times to wait for [`MOVE_US`], because one handover may follow another.
 const MOVES: usize = 6;
-/// How long maestro may then take to make daemons right that it has had for itself, and those that others have changed:
-/// what they may have undone unseen is sent again within a minute from the beginning.
-const MAKING_RIGHT_US: u64 = 10 * SECOND_US;
-const MAKING_RIGHT_AFTER_OTHERS_US: u64 = 70 * SECOND_US;
-/// Long enough for a look at everything, and for one more try of what is refused.
-const AT_REST_US: u64 = 75 * SECOND_US;
-/// How many pasts the usual run tries on each line of development.
-const PASTS: u32 = 7;
+/// The time to converge after the handovers, if only maestro has configured the daemons.
+const CONVERGENCE_US: u64 = 10 * SECOND_US;
+/// The same if other clients have changed the daemons. Settings that they may have undone undetectably are resent
+/// within a minute of the start.
+const CONVERGENCE_AFTER_DRIFT_US: u64 = 70 * SECOND_US;
+/// Long enough for a full probe of every daemon, and for one more retry of rejected commands.
+const STEADY_STATE_US: u64 = 75 * SECOND_US;
+/// The default number of cases for each LDMS version.
+const DEFAULT_CASES: u32 = 7;
 
-/// So many pasts unless `PROPTEST_CASES` says otherwise. A file of failures would be written among the sources.
+/// Runs [`DEFAULT_CASES`] cases unless `PROPTEST_CASES` is set. Failures are not persisted, because proptest would
+/// write them into the source tree.
 fn proptest_config() -> ProptestConfig {
     let default = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-    let is_told = std::env::var_os("PROPTEST_CASES").is_some();
-    if is_told { default } else { ProptestConfig { cases: PASTS, ..default } }
+    let is_overridden = std::env::var_os("PROPTEST_CASES").is_some();
+    if is_overridden { default } else { ProptestConfig { cases: DEFAULT_CASES, ..default } }
 }
 
-fn converges(past: &InitialState, imitation: LdmsVersion) -> Result<(), TestCaseError> {
-    made_right(past, imitation, MAKING_RIGHT_AFTER_OTHERS_US).map(drop)
+fn converges(state: &InitialState, version: LdmsVersion) -> Result<(), TestCaseError> {
+    run_to_convergence(state, version, CONVERGENCE_AFTER_DRIFT_US).map(drop)
 }
 
-/// Of daemons that only maestro has configured, even what they do not show is right.
-fn converges_in_all(past: &InitialState, imitation: LdmsVersion) -> Result<(), TestCaseError> {
-    let mut world = made_right(past, imitation, MAKING_RIGHT_US)?;
+/// Also checks the settings that ldmsd does not report. They must be correct if only maestro has configured the
+/// daemons.
+fn converges_completely(state: &InitialState, version: LdmsVersion) -> Result<(), TestCaseError> {
+    let mut world = run_to_convergence(state, version, CONVERGENCE_US)?;
     for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
         let config = world.wanted(&world.site(), &daemon);
         let mut at = Looked { world: &mut world, daemon: &daemon };
@@ -60,47 +63,48 @@ fn converges_in_all(past: &InitialState, imitation: LdmsVersion) -> Result<(), T
     Ok(())
 }
 
-fn made_right(past: &InitialState, imitation: LdmsVersion, within_us: u64) -> Result<World, TestCaseError> {
-    let mut world = past.live(imitation);
+fn run_to_convergence(state: &InitialState, version: LdmsVersion, within_us: u64) -> Result<World, TestCaseError> {
+    let mut world = state.replay(version);
     world.skip_convergence_check();
-    let before = made_by_others(&mut world);
+    let before = foreign_objects(&mut world);
     for _ in 0..=MOVES {
         world.run_for(MOVE_US);
-        if !hands_over(&world) {
+        if !is_handing_over(&world) {
             break;
         }
     }
-    prop_assert!(!hands_over(&world), "producers are handed over for ever");
+    prop_assert!(!is_handing_over(&world), "producers are still being handed over");
     world.run_for(within_us);
     if world.history.count::<AggregatorShared>() > 0 {
-        // Without notes, maestro may take what its predecessor left for another cluster's, and leaves that alone.
+        // Without a checkpoint, maestro may attribute its predecessor's objects to another cluster, and then leaves
+        // them unchanged.
         return Err(TestCaseError::reject("taken for another cluster"));
     }
 
     let begin_us = world.now_us();
-    world.run_for(AT_REST_US);
+    world.run_for(STEADY_STATE_US);
     for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
         let refused = refused(&world, &daemon);
         let sent = world.history.commands_since(begin_us).filter(|sent| sent.daemon == daemon && !sent.refused);
-        let needless = sent.map(|sent| &sent.command).filter(|command| {
+        let redundant = sent.map(|sent| &sent.command).filter(|command| {
             let names = [Attribute::Name, Attribute::Regex].map(|attribute| command.get(attribute).unwrap_or_default());
             !refused.iter().any(|refused| names.iter().any(|name| name.contains(refused)))
         });
-        let needless: Vec<String> = needless.map(ToString::to_string).collect();
-        prop_assert!(needless.is_empty(), "{daemon} is right, and is sent {needless:#?}");
+        let redundant: Vec<String> = redundant.map(ToString::to_string).collect();
+        prop_assert!(redundant.is_empty(), "{daemon} has converged, but still receives {redundant:#?}");
         let mut faults = world.faults_of(&world.site(), &daemon);
         faults.retain(|(name, _)| !refused.contains(name));
-        prop_assert!(faults.is_empty(), "{daemon} is not right, and has refused nothing of it: {faults:#?}");
+        prop_assert!(faults.is_empty(), "{daemon} has faults that no rejected command explains: {faults:#?}");
     }
-    prop_assert_eq!(made_by_others(&mut world), before, "what others made");
+    prop_assert_eq!(foreign_objects(&mut world), before, "objects of other clients must be unchanged");
     Ok(world)
 }
 
-fn hands_over(world: &World) -> bool {
+fn is_handing_over(world: &World) -> bool {
     world.status().groups.iter().any(|group| !group.moving.is_empty())
 }
 
-/// The names in what a daemon has refused, and of the producers there that cannot be deleted.
+/// Returns the names in the commands that a daemon has rejected, and the names of its undeletable producers.
 fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
     let refusals = world.status().refusals.into_iter().filter(|refusal| refusal.daemons.contains(daemon));
     let words = refusals.flat_map(|refusal| refusal.subject.split([' ', ':']).map(str::to_owned).collect::<Vec<_>>());
@@ -111,7 +115,7 @@ fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
     words.chain(kept.map(|name| name.to_string())).collect()
 }
 
-fn made_by_others(world: &mut World) -> Vec<(String, String)> {
+fn foreign_objects(world: &mut World) -> Vec<(String, String)> {
     let daemons = [AGGREGATOR, SAMPLER].map(Name::from);
     daemons.iter().flat_map(|daemon| of_others(&mut Looked { world, daemon })).collect()
 }
@@ -120,25 +124,25 @@ proptest! {
     #![proptest_config(proptest_config())]
 
     #[test]
-    fn daemons_of_the_development_branch_converge(past in past()) {
-        converges(&past, LdmsVersion::Main)?;
+    fn daemons_of_the_development_branch_converge(state in any_initial_state()) {
+        converges(&state, LdmsVersion::Main)?;
     }
 
     #[test]
-    fn daemons_of_4_5_converge(past in past()) {
-        converges(&past, LdmsVersion::V45)?;
+    fn daemons_of_4_5_converge(state in any_initial_state()) {
+        converges(&state, LdmsVersion::V45)?;
     }
 
     #[test]
-    fn daemons_of_4_4_converge(past in past()) {
-        converges(&past, LdmsVersion::V44)?;
+    fn daemons_of_4_4_converge(state in any_initial_state()) {
+        converges(&state, LdmsVersion::V44)?;
     }
 
     #[test]
     fn daemons_configured_only_by_maestro_converge_completely(
-        past in known_past(),
-        imitation in proptest::sample::select(vec![LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44]),
+        state in maestro_only_state(),
+        version in proptest::sample::select(vec![LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44]),
     ) {
-        converges_in_all(&past, imitation)?;
+        converges_completely(&state, version)?;
     }
 }

@@ -9,21 +9,21 @@ use proptest::sample::select;
 
 use crate::harness::clusters::read;
 
-/// What an operator may edit.
+/// One combination of the settings that an operator can edit.
 #[derive(Debug, Clone)]
-pub(crate) struct Edition {
+pub(crate) struct ConfigVariant {
     peers: usize,
     /// Whether the last of the peers has an entry of its own, with an updater of its own.
-    parts_last: bool,
+    splits_last_peer: bool,
     port: u16,
     reconnect: &'static str,
     rail: Option<u32>,
-    /// What no daemon shows of a producer.
-    unshown: &'static str,
-    updaters: Vec<UpdaterEdition>,
+    /// A producer option, in YAML, that ldmsd does not report in its status.
+    unreported_option: &'static str,
+    updaters: Vec<UpdaterVariant>,
     subscribes: bool,
     listener: Option<Option<&'static str>>,
-    store: Option<StoreEdition>,
+    store: Option<StoreVariant>,
     /// The library, the interval and the offset of the instances `mem` and `net`.
     plugins: Vec<(&'static str, &'static str, &'static str)>,
     schema: &'static str,
@@ -33,7 +33,7 @@ pub(crate) struct Edition {
 }
 
 #[derive(Debug, Clone)]
-struct UpdaterEdition {
+struct UpdaterVariant {
     interval: &'static str,
     offset: Option<&'static str>,
     mode: &'static str,
@@ -43,7 +43,7 @@ struct UpdaterEdition {
 }
 
 #[derive(Debug, Clone)]
-struct StoreEdition {
+struct StoreVariant {
     library: &'static str,
     container: Option<&'static str>,
     selection: &'static str,
@@ -52,16 +52,15 @@ struct StoreEdition {
     path: &'static str,
 }
 
-/// The options of a plugin: as a mapping, as a line, and as a line that no sampler takes, since it does not say whose the
-/// sets are.
+/// Plugin options as a mapping, as a line, and as a line that samplers reject because it names no producer.
 const CONFIGS: [&str; 5] =
     ["{ schema : SCHEMA }", "{ schema : SCHEMA }", "'schema=SCHEMA'", "'schema=SCHEMA'", "'instance=x schema=SCHEMA'"];
-/// Two aggregators share the producers; one of them is looked at, and one of the samplers.
+/// Two aggregators share the producers. The tests inspect this aggregator and [`SAMPLER`].
 pub(crate) const AGGREGATOR: &str = "aggregator-1";
 pub(crate) const OTHER_AGGREGATOR: &str = "aggregator-2";
 pub(crate) const SAMPLER: &str = "sampler-1";
 
-pub(crate) fn edition() -> impl Strategy<Value = Edition> {
+pub(crate) fn variant() -> impl Strategy<Value = ConfigVariant> {
     let updater = (
         select(vec!["1s", "2s"]),
         select(vec![None, Some("0s"), Some("100ms")]),
@@ -75,7 +74,7 @@ pub(crate) fn edition() -> impl Strategy<Value = Edition> {
         perm(),
         select(vec![None, None, Some("node-[2-3]-ep"), Some(".*-[13]-ep$")]),
     );
-    let updater = updater.prop_map(|(interval, offset, mode, sets, perm, producers)| UpdaterEdition {
+    let updater = updater.prop_map(|(interval, offset, mode, sets, perm, producers)| UpdaterVariant {
         interval,
         offset,
         mode,
@@ -91,7 +90,7 @@ pub(crate) fn edition() -> impl Strategy<Value = Edition> {
         select(vec!["/one", "/two"]),
         perm(),
     );
-    let store = store.prop_map(|(library, container, selection, flush, path, perm)| StoreEdition {
+    let store = store.prop_map(|(library, container, selection, flush, path, perm)| StoreVariant {
         library,
         container,
         selection: selection.trim_start_matches("{ ").trim_end_matches(" }"),
@@ -120,7 +119,7 @@ pub(crate) fn edition() -> impl Strategy<Value = Edition> {
     )
         .prop_map(
             |(
-                (peers, parts_last, port, reconnect, rail, unshown),
+                (peers, splits_last_peer, port, reconnect, rail, unreported_option),
                 updaters,
                 subscribes,
                 listener,
@@ -129,13 +128,13 @@ pub(crate) fn edition() -> impl Strategy<Value = Edition> {
                 (schema, config),
                 advertises,
                 environment,
-            )| Edition {
+            )| ConfigVariant {
                 peers,
-                parts_last,
+                splits_last_peer,
                 port,
                 reconnect,
                 rail,
-                unshown,
+                unreported_option,
                 updaters,
                 subscribes,
                 listener,
@@ -153,7 +152,7 @@ fn perm() -> impl Strategy<Value = Option<&'static str>> {
     select(vec![None, Some("0750"), Some("0770")])
 }
 
-impl Edition {
+impl ConfigVariant {
     pub(crate) fn cluster(&self) -> Cluster {
         read(&self.yaml())
     }
@@ -175,7 +174,7 @@ impl Edition {
             )
             .unwrap();
         }
-        let (peers, reconnect) = (self.peers - usize::from(self.parts_last), self.reconnect);
+        let (peers, reconnect) = (self.peers - usize::from(self.splits_last_peer), self.reconnect);
         write!(
             yaml,
             r#"aggregators :
@@ -189,7 +188,7 @@ impl Edition {
         updaters :
 "#,
             self.rail.map(|rail| format!("        rail : {rail}\n")).unwrap_or_default(),
-            self.unshown
+            self.unreported_option
         )
         .unwrap();
         for updater in &self.updaters {
@@ -205,7 +204,7 @@ impl Edition {
             )
             .unwrap();
         }
-        if self.parts_last {
+        if self.splits_last_peer {
             let last = self.peers;
             writeln!(yaml, "      - {{ endpoints : 'node-{last}-ep', updaters : [ {{ interval : 4s }} ] }}").unwrap();
         }
@@ -233,7 +232,7 @@ impl Edition {
             .unwrap();
         }
         if let Some(store) = &self.store {
-            let StoreEdition { library, path, selection, .. } = store;
+            let StoreVariant { library, path, selection, .. } = store;
             let container = store.container.map(|container| format!("    container : {container}\n"));
             let flush = store.flush.map(|flush| format!("    flush : {flush}\n"));
             let perm = store.perm.map(|perm| format!("    perm : '{perm}'\n"));
