@@ -31,7 +31,7 @@ fn dump(case: &str, version: &str) -> Tree {
     dump.into_iter().filter_map(|(key, value)| Some((relative(key), value?))).collect()
 }
 
-/// Lines of what one tree has and the other has not.
+/// A diff of two trees: `+` marks entries that only `ours` has, and `-` entries that only `theirs` has.
 fn differences(ours: &Tree, theirs: &Tree) -> Vec<String> {
     let lines = |sign: &'static str, tree: &Tree, other: &Tree| -> Vec<String> {
         let extra = tree.iter().filter(|(key, value)| other.get(*key) != Some(value));
@@ -48,11 +48,11 @@ fn keys_match_current_python_maestro_except_aggregator_state() {
     }
 }
 
-/// Turns one rule of our layout back to what a Python program does.
-type TurnBack = fn(Tree) -> Tree;
+/// Reverts one rule of our layout to the behavior of the Python maestro.
+type Revert = fn(Tree) -> Tree;
 
-/// The rules of the current layout that differ from those of 2024; with all of them turned back, every key is the same.
-const OTHERWISE_THAN_2024: [(&str, TurnBack); 4] = [
+/// The layout rules that differ from the 2024 version. With all of them reverted, the keys are identical.
+const CHANGES_SINCE_2024: [(&str, Revert); 4] = [
     ("an aggregator has its name, not a state that stays `stopped` while it runs", states_of_aggregators),
     (
         "daemons lie directly below `daemons`, so that a daemon has one key however it was named",
@@ -66,13 +66,13 @@ const OTHERWISE_THAN_2024: [(&str, TurnBack); 4] = [
 ];
 
 fn states_of_aggregators(tree: Tree) -> Tree {
-    let turn_back = |(key, text): (String, String)| match key.split('/').collect::<Vec<_>>()[..] {
+    let revert = |(key, text): (String, String)| match key.split('/').collect::<Vec<_>>()[..] {
         ["aggregators", group, aggregator, "name"] => {
             (format!("aggregators/{group}/{aggregator}/state"), "stopped".into())
         }
         _ => (key, text),
     };
-    tree.into_iter().map(turn_back).collect()
+    tree.into_iter().map(revert).collect()
 }
 
 fn daemons_below_hostlists(tree: Tree) -> Tree {
@@ -91,14 +91,14 @@ fn daemons_below_hostlists(tree: Tree) -> Tree {
 fn plugins_in_place(mut tree: Tree) -> Tree {
     let definitions: Tree = tree.extract_if("plugins/".to_owned().., |key, _| key.starts_with("plugins/")).collect();
     let is_use = |key: &str| {
-        let steps: Vec<&str> = key.split('/').collect();
-        matches!(steps[..], ["samplers", _, "plugins", _] | ["stores", _, _, "plugin"])
+        let components: Vec<&str> = key.split('/').collect();
+        matches!(components[..], ["samplers", _, "plugins", _] | ["stores", _, _, "plugin"])
     };
     let uses: Vec<_> = tree.extract_if(.., |key, _| is_use(key)).collect();
     for (place, plugin) in uses {
         let definition = definitions.iter().filter_map(|(key, text)| {
             let rest = key.strip_prefix(&format!("plugins/{plugin}/"))?;
-            // The instance is part of the name there.
+            // In the 2024 layout, the instance is part of the name.
             (rest != "instance").then(|| (format!("{place}/{rest}"), text.clone()))
         });
         tree.extend(definition);
@@ -114,11 +114,11 @@ fn regexes_of_producers(tree: Tree) -> Tree {
     tree.into_iter().map(|(key, text)| (regex(&key), text)).collect()
 }
 
-/// The differences to what the program of 2024 wrote, all rules but one turned back.
+/// The differences from the keys of the 2024 version, after reverting every rule except `left_out`.
 fn differences_to_2024(case: &str, left_out: Option<usize>) -> Vec<String> {
     let ours = layout::write(&reference(case));
-    let rules = OTHERWISE_THAN_2024.iter().enumerate().filter(|(index, _)| Some(*index) != left_out);
-    differences(&rules.fold(ours, |tree, (_, (_, turn_back))| turn_back(tree)), &dump(case, "2024"))
+    let rules = CHANGES_SINCE_2024.iter().enumerate().filter(|(index, _)| Some(*index) != left_out);
+    differences(&rules.fold(ours, |tree, (_, (_, revert))| revert(tree)), &dump(case, "2024"))
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn keys_match_2024_python_maestro_except_for_four_rules() {
     for case in OF_2024 {
         assert_eq!(differences_to_2024(case, None), Vec::<String>::new(), "{case}");
     }
-    for (index, (rule, _)) in OTHERWISE_THAN_2024.iter().enumerate() {
+    for (index, (rule, _)) in CHANGES_SINCE_2024.iter().enumerate() {
         let needed = OF_2024.iter().any(|case| !differences_to_2024(case, Some(index)).is_empty());
         assert!(needed, "nothing differs without the rule: {rule}");
     }
@@ -142,7 +142,7 @@ fn keys_from_python_maestro_parse_like_their_yaml() {
     }
 }
 
-/// Every tree that there is of the cases.
+/// The recorded trees of all cases, and the trees of the unusual cluster and the user example.
 fn trees() -> Vec<Tree> {
     let current = CURRENT.map(|case| (case, "current"));
     let of_2024 = OF_2024.map(|case| (case, "2024"));
@@ -150,13 +150,13 @@ fn trees() -> Vec<Tree> {
     theirs.chain([layout::write(&unusual()), layout::write(&users_example())]).collect()
 }
 
-/// The first steps of the keys in which two trees differ.
+/// The first path components of the keys that differ between two trees.
 fn differing_sections(before: &Tree, after: &Tree) -> BTreeSet<String> {
     let keys = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
     keys.map(|key| key.split('/').next().unwrap_or(key).to_owned()).collect()
 }
 
-/// Edits of a tree: which key, and the key whose value it gets; without that, it is deleted.
+/// Each edit is a key to change, and the key whose value it receives. `None` deletes the key.
 type Edits = Vec<(prop::sample::Index, Option<prop::sample::Index>)>;
 
 fn edit(tree: &Tree, edits: &Edits) -> Tree {
@@ -175,7 +175,7 @@ fn edit(tree: &Tree, edits: &Edits) -> Tree {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
-    /// It does not matter what was read before, and whether it was any good.
+    /// The result must not depend on earlier reads, even if they failed.
     #[test]
     fn incremental_read_matches_full_read(
         tree in any::<prop::sample::Index>(),
@@ -208,7 +208,7 @@ fn slash_in_the_name_of_an_endpoint_is_escaped() {
     assert_eq!(tree["daemons/sampler-3/endpoints/node-3-10002%2Frdma/xprt"], "rdma");
 }
 
-/// A cluster with everything that the layout has no place for in the Python program.
+/// A cluster that uses every setting that the Python maestro's layout cannot represent.
 pub(crate) const UNUSUAL: &str = "
 daemons:
   - names: s-[1-4]
@@ -267,7 +267,7 @@ fn missing_key_is_reported_or_leaves_a_valid_cluster() {
     for key in tree.keys() {
         let mut damaged = tree.clone();
         damaged.remove(key);
-        // There is an answer and no panic, whatever is missing.
+        // Reading must not panic, whichever key is missing.
         errors += usize::from(layout::read(&damaged).is_err());
     }
     assert!(errors > 40, "{errors} of {}", tree.len());
@@ -301,15 +301,15 @@ fn wide_hostlists_in_etcd_are_rejected_before_using_memory() {
     let mut tree = layout::write(&reference("advertise-current"));
     let group = tree.keys().find_map(|key| key.strip_prefix("samplers/")?.split('/').next()).unwrap().to_owned();
     tree.retain(|key, _| !key.starts_with(&format!("samplers/{group}/advertise/")));
-    // Each is within bounds, but not both.
+    // Each hostlist is within the limit, but together they exceed it.
     for (entry, hosts) in [("000000", "x[1-500000]".to_owned()), ("000001", "x".repeat(600) + "[1-1000000]")] {
         for (key, value) in [("names", "own"), ("hosts", &hosts), ("port", "1")] {
             tree.insert(format!("samplers/{group}/advertise/{entry}/{key}"), value.to_owned());
         }
     }
-    let mut told = String::new();
-    let bytes = allocation_counter::measure(|| told = layout::read(&tree).unwrap_err().to_string()).bytes_max;
-    assert!(told.contains("/000001/hosts`") && told.contains("`xxx"), "{told}");
-    crate::compare::compare("files/etcd-layout-hostlists.txt", &format!("{told}\n"));
+    let mut message = String::new();
+    let bytes = allocation_counter::measure(|| message = layout::read(&tree).unwrap_err().to_string()).bytes_max;
+    assert!(message.contains("/000001/hosts`") && message.contains("`xxx"), "{message}");
+    crate::compare::compare("files/etcd-layout-hostlists.txt", &format!("{message}\n"));
     assert!(bytes < 300 << 20, "{} MB", bytes >> 20);
 }

@@ -15,7 +15,7 @@ pub(crate) fn yaml() -> impl Strategy<Value = String> {
     prop_oneof![edited, document().prop_map(|document| document.to_string())]
 }
 
-/// A plugin by name, or defined where it is used; so few differ that many share their names.
+/// A plugin reference or an inline definition. There are few variants, so names often collide.
 fn plugin() -> impl Strategy<Value = Value> {
     let inline = (select(vec!["meminfo", "loadavg"]), 1..4).prop_map(|(name, seconds)| {
         json!({ "name": name, "interval": format!("{seconds}s"), "config": [{ "schema": name, "perm": "0644" }] })
@@ -24,7 +24,7 @@ fn plugin() -> impl Strategy<Value = Value> {
 }
 
 fn plugins() -> impl Strategy<Value = Vec<Value>> {
-    // A plugin may be there only once.
+    // A list may contain each plugin only once.
     vec(plugin(), 0..3).prop_map(|plugins| {
         let mut different: Vec<Value> = Vec::new();
         plugins.into_iter().for_each(|plugin| {
@@ -46,7 +46,7 @@ fn updaters() -> impl Strategy<Value = Vec<Value>> {
     vec(updater, 0..3)
 }
 
-/// An entry of a group of aggregators, with what it collects. Endpoints may be in several entries.
+/// An `aggregators` entry with its peers. An endpoint may appear in several entries.
 fn aggregators(group: &'static str) -> impl Strategy<Value = Value> {
     let endpoints = subsequence(vec!["s-1-ep", "s-2-ep", "s-3-ep", "s-4-ep"], 1..=4);
     let peers = (endpoints, updaters())
@@ -60,7 +60,7 @@ fn samplers() -> impl Strategy<Value = Value> {
         .prop_map(|(daemons, plugins)| json!({ "daemons": daemons, "plugins": plugins }))
 }
 
-/// A store of the same name for each group, with plugins of the same name that differ.
+/// One store per group. All stores have the same name, and their plugins share a name but differ in configuration.
 fn stores(groups: &[Value]) -> Vec<Value> {
     let mut names: Vec<&Value> = groups.iter().map(|group| &group["daemons"]).collect();
     names.sort_by_key(|name| name.to_string());
@@ -72,10 +72,11 @@ fn stores(groups: &[Value]) -> Vec<Value> {
     names.into_iter().enumerate().map(store).collect()
 }
 
-/// As JSON, which is YAML too: groups in several entries, updaters and plugins in every place that may have them.
+/// A configuration as JSON, which is valid YAML. Groups span several entries, and updaters and plugins appear wherever
+/// they are allowed.
 fn document() -> impl Strategy<Value = Value> {
     let aggregators = vec(prop_oneof![aggregators("a-[1-2]"), aggregators("b"), aggregators("c")], 0..6);
-    // The group of `c` may be the only one that listens, with updaters of its own.
+    // Only group `c` may have a `prdcr_listen` entry, which has its own updaters.
     let listening = option::of(updaters());
     (aggregators, listening, samplers(), samplers(), any::<bool>()).prop_map(|(mut groups, listening, one, other, last)| {
         if let Some(updaters) = listening {

@@ -29,25 +29,25 @@ use std::path::Path;
 use maestro::config::model::Cluster;
 use maestro::config::parse::{self, read_cluster_with};
 
-/// The text of a file of the repository.
+/// Reads a file, given its path relative to the repository root.
 fn text_of(path: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path))
         .unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// Reads a YAML as on a host that has all the secret files.
+/// Parses a YAML file, assuming that all secret files exist.
 #[track_caller]
 fn read(name: &str, yaml: &str) -> Cluster {
     let (cluster, diagnostics) = read_cluster_with(name, yaml, &|_| true);
     cluster.unwrap_or_else(|| panic!("{}\n{yaml}", parse::report(&diagnostics)))
 }
 
-/// The cluster of a configuration that a user has sent.
+/// Parses the example configuration that a user contributed.
 fn users_example() -> Cluster {
     read("ldms.yaml", &text_of("tests/fixtures/user-example/ldms.yaml"))
 }
 
-/// The names of the configurations of which there are recordings of the Python program.
+/// The names of the reference configurations, which have recorded output from the Python maestro.
 fn references() -> Vec<String> {
     let folder = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/reference")).unwrap();
     let folders = folder.map(Result::unwrap).filter(|entry| entry.path().is_dir());
@@ -56,7 +56,7 @@ fn references() -> Vec<String> {
     names
 }
 
-/// The cluster of one of them.
+/// Parses the reference configuration with this name.
 #[track_caller]
 fn reference(name: &str) -> Cluster {
     read(name, &text_of(&format!("tests/fixtures/reference/{name}/input.yaml")))

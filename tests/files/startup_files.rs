@@ -11,7 +11,7 @@ use maestro::util::{Interval, Name, hostlist};
 
 use crate::{reference, references};
 
-/// A command as ldmsd understands it: words of the same number are one, times are microseconds.
+/// A normalized command: attribute names with the same protocol ID are merged, and times are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Line {
     verb: String,
@@ -37,7 +37,7 @@ impl Line {
             }
         });
         let mut attributes: BTreeMap<String, String> = attributes.collect();
-        // No offset is one of zero.
+        // An offset of zero is equivalent to no offset.
         if attributes.get("offset").is_some_and(|offset| offset == "0") {
             attributes.remove("offset");
         }
@@ -67,13 +67,13 @@ impl Files {
         lines.extend(all);
     }
 
-    /// The names that commands of ours with this verb have.
+    /// The `name` attributes of our commands with this verb.
     fn our_names(&self, verb: &str) -> BTreeSet<String> {
         self.ours.iter().filter(|line| line.is(verb)).map(|line| line.get("name").to_owned()).collect()
     }
 }
 
-/// Makes the two files equal where they differ in one respect.
+/// Removes one intended difference between the two files.
 type Undo = fn(&mut Files);
 
 /// The differences from the current Python program, and why.
@@ -185,7 +185,7 @@ fn commands(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// The Python program's files of a case, by daemon; that of 2024 has one for all samplers of a group.
+/// The Python maestro's files for a case, by daemon. The 2024 version writes one file for all samplers of a group.
 fn python_files(case: &str, version: &str) -> BTreeMap<Name, BTreeSet<Line>> {
     let mut files = BTreeMap::new();
     let folder = format!("{}/tests/fixtures/reference/{case}/conf-{version}", env!("CARGO_MANIFEST_DIR"));
@@ -199,7 +199,7 @@ fn python_files(case: &str, version: &str) -> BTreeMap<Name, BTreeSet<Line>> {
     files
 }
 
-/// Compares the files of all cases of a version, with the differences that are meant undone.
+/// Compares the files of all cases for a version, after removing the intended differences.
 fn compare(version: &str, differences: &[(&str, Undo)]) {
     let mut seen = BTreeSet::new();
     for case in references().into_iter().filter(|case| case.ends_with(&format!("-{version}"))) {
@@ -207,7 +207,7 @@ fn compare(version: &str, differences: &[(&str, Undo)]) {
         let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone())).unwrap();
         let python = python_files(&case, version);
         let missing: Vec<&Name> = cluster.daemons.keys().filter(|daemon| !python.contains_key(*daemon)).collect();
-        // Without `stores` the program of 2024 ends behind its first aggregator.
+        // Without `stores`, the 2024 version exits after the first aggregator.
         let expected: &[&str] = if case == "streams-2024" { &["l1-agg-2"] } else { &[] };
         assert_eq!(missing, expected, "{case}");
         for (daemon, python) in python {
@@ -224,7 +224,7 @@ fn compare(version: &str, differences: &[(&str, Undo)]) {
         }
     }
     let reasons: BTreeSet<&str> = differences.iter().map(|(reason, _)| *reason).collect();
-    assert_eq!(seen, reasons, "a difference that is none any more");
+    assert_eq!(seen, reasons, "a listed difference no longer occurs");
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn files_match_current_python_maestro_except_listed_differences() {
 
 #[test]
 fn files_match_2024_python_maestro_except_listed_differences() {
-    // It knew nothing of advertising and took no domain apart.
+    // The 2024 version had no advertising and no separate handling of authentication domains.
     let [mode, policy, component, ..] = DIFFERENCES;
     let differences: Vec<(&str, Undo)> = [mode, policy, component].into_iter().chain(DIFFERENCES_OF_2024).collect();
     compare("2024", &differences);

@@ -8,12 +8,12 @@ use proptest::prelude::*;
 
 use crate::{etcd_layout, generated, read, references, text_of, yaml_keys};
 
-/// Writes the cluster as YAML and as keys in etcd, and reads it again.
+/// Asserts that the cluster round-trips through both YAML and etcd keys.
 #[track_caller]
-fn assert_kept(cluster: &Cluster, name: &str) {
+fn assert_round_trips(cluster: &Cluster, name: &str) {
     let (written, keys) = (parse::write(cluster), layout::write(cluster));
     let again = read(name, &written);
-    // By parts, since a difference in the whole is hard to see.
+    // Compare section by section, which makes a difference easier to find.
     assert_eq!(again.plugins, cluster.plugins, "{name}\n{written}");
     assert_eq!(again.daemons, cluster.daemons, "{name}\n{written}");
     assert_eq!(again.samplers, cluster.samplers, "{name}\n{written}");
@@ -33,19 +33,19 @@ fn files() -> Vec<(String, String)> {
 #[test]
 fn every_file_round_trips_with_same_keys() {
     for (name, yaml) in files() {
-        assert_kept(&read(&name, &yaml), &name);
+        assert_round_trips(&read(&name, &yaml), &name);
     }
-    assert_kept(&read("etcd_layout.yaml", etcd_layout::UNUSUAL), "etcd_layout.yaml");
+    assert_round_trips(&read("etcd_layout.yaml", etcd_layout::UNUSUAL), "etcd_layout.yaml");
 }
 
-/// A key that is forgotten in the YAML or in etcd is missed here.
+/// Fails if the YAML writer or the etcd layout omits a key.
 #[test]
 fn each_key_round_trips() {
     for case in yaml_keys::CASES {
         let name = format!("{:?}", case.key);
-        assert_kept(&read(&name, &case.applied_to(yaml_keys::CLUSTER)), &name);
+        assert_round_trips(&read(&name, &case.applied_to(yaml_keys::CLUSTER)), &name);
     }
-    // Those without a command have no case.
+    // Keys that produce no command have no case, so one of the `UNUSUAL` clusters must use them.
     for (key, _) in yaml_keys::table().iter().filter(|(_, commands)| commands.is_empty()) {
         assert!([UNUSUAL, etcd_layout::UNUSUAL].concat().contains(&format!("{}:", key.1)), "nothing here uses {key:?}");
     }
@@ -83,11 +83,11 @@ proptest! {
     fn arbitrary_file_round_trips_with_same_keys(yaml in generated::yaml()) {
         let (cluster, _) = read_cluster_with("generated.yaml", &yaml, &|_| true);
         prop_assume!(cluster.is_some());
-        assert_kept(&cluster.unwrap(), "generated.yaml");
+        assert_round_trips(&cluster.unwrap(), "generated.yaml");
     }
 }
 
-/// Names and values that YAML has other ideas of.
+/// Names and values that YAML would reinterpret unless they are quoted.
 const UNUSUAL: &str = r##"
 daemons:
   - names: "rack-[1-2]-[01-02]"
@@ -108,15 +108,15 @@ plugins:
 #[test]
 fn values_that_yaml_would_reinterpret_are_preserved() {
     let cluster = read("unusual.yaml", UNUSUAL);
-    assert_kept(&cluster, "unusual.yaml");
-    // Also for readers that go by YAML 1.1.
+    assert_round_trips(&cluster, "unusual.yaml");
+    // The quoting must also suit YAML 1.1 parsers.
     let written = parse::write(&cluster);
     for line in ["WORD: \"on\"", "NUMBER: '0777'", "VERSION: '1.10'", "NOTHING: '~'", "TIME: \"12:30\""] {
         assert!(written.contains(line), "{line}\n{written}");
     }
 }
 
-/// Variables with a value for each daemon, one of which no run of numbers can hold.
+/// Variables with per-daemon values. `ODD` cannot be written as a numeric range.
 const BY_NODE: &str = r#"
 daemons:
   - names: "n-[1-4]"
@@ -128,7 +128,7 @@ daemons:
 #[test]
 fn sequentially_numbered_variables_stay_in_one_entry() {
     let cluster = read("by_node.yaml", BY_NODE);
-    assert_kept(&cluster, "by_node.yaml");
+    assert_round_trips(&cluster, "by_node.yaml");
     let written = parse::write(&cluster);
     for line in ["ID: '[1-4]'", "RACK: rack-[1-2]", "ODD: x[7],x5,x7,x9", "SAME: x"] {
         assert!(written.contains(line), "{line}\n{written}");

@@ -16,7 +16,7 @@ const CASES: [(&str, &str); 7] = [
 ];
 
 /// Runs the shell in `$1` on a terminal. Types each line of the file `keys` after a prompt.
-const TYPIST: &str = r#"
+const TERMINAL_DRIVER: &str = r#"
 zmodload zsh/zpty
 zpty shell "$1"
 while IFS= read -r line; do
@@ -36,7 +36,7 @@ fn assert_completes_names_as_text(shell: &str, setup: &str) {
     sandbox.write("glob-file", "");
     sandbox.stub("maestro_ctrl", r#"if [ "$1" = names ]; then cat names; else shift; echo "$#:$*" >> received; fi"#);
     sandbox.write("setup", setup);
-    sandbox.write("typist", TYPIST);
+    sandbox.write("typist", TERMINAL_DRIVER);
     let commands = CASES.map(|(prefix, _)| format!("maestro_ctrl drain {prefix}\t\n")).concat();
     sandbox.write("keys", commands + "echo FINI''SHED\n");
     let outcome = sandbox.run(&format!("HOME=$PWD TERM=dumb timeout 60 zsh -f typist '{shell}'"));

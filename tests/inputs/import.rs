@@ -107,7 +107,7 @@ fn remarks_escape_control_characters() {
     assert_no_control_characters(&outcome.stderr);
 }
 
-/// Each input must exceed its limit at a place that begins as given, and produce no YAML.
+/// Asserts that each input exceeds its limit, is reported with the given location prefix, and produces no YAML.
 #[track_caller]
 fn assert_refused(cases: &[(String, &str, Limit)]) {
     for (content, place, limit) in cases {

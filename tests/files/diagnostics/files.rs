@@ -2,12 +2,12 @@
 
 use maestro::config::parse::{Diagnostic, DiagnosticLevel, decode};
 
-use super::{assert_cases, said_of};
+use super::{assert_cases, diagnostics_of};
 
 #[test]
 fn non_configuration_text_is_reported_once() {
     let errors = |text: &str| -> Vec<Diagnostic> {
-        said_of(text).into_iter().filter(|diagnostic| diagnostic.severity == DiagnosticLevel::Error).collect()
+        diagnostics_of(text).into_iter().filter(|diagnostic| diagnostic.severity == DiagnosticLevel::Error).collect()
     };
     assert_cases(
         "files/no-configuration",
@@ -27,13 +27,13 @@ fn non_configuration_text_is_reported_once() {
 #[test]
 fn sections_may_be_empty() {
     let daemons = "daemons:\n  - { names: a, hosts: b, endpoints: [ { names: c, ports: 1 } ] }\n";
-    assert_eq!(said_of(daemons), []);
+    assert_eq!(diagnostics_of(daemons), []);
     for nothing in ["", " ~", " []", " {}"] {
         let sections =
             ["aggregators", "samplers", "plugins", "stores"].map(|name| format!("{name}:{nothing}\n")).concat();
-        let printed = said_of(&format!("{daemons}{sections}"));
+        let printed = diagnostics_of(&format!("{daemons}{sections}"));
         if nothing == " {}" {
-            // An entry of a list without its keys.
+            // In the two list sections, `{}` is read as an entry that lacks its required keys.
             assert_eq!(printed.len(), 2, "{printed:?}");
         } else {
             assert_eq!(printed, [], "{nothing}");

@@ -50,16 +50,16 @@ stores:
   s: { daemons: *aggs, plugin: csv, schema: meminfo, container: c }
 ";
 
-/// Reads the cluster with one text replaced, and gives what is said of it.
+/// Returns the diagnostics for [`CLUSTER`] with the first `old` replaced by `new`.
 #[track_caller]
 fn diagnostics(old: &str, new: &str) -> Vec<Diagnostic> {
     assert!(CLUSTER.contains(old), "{old}");
     let text = CLUSTER.replacen(old, new, 1);
-    said_of(&text)
+    diagnostics_of(&text)
 }
 
-/// The diagnostics of a whole text.
-fn said_of(text: &str) -> Vec<Diagnostic> {
+/// Returns the diagnostics for a complete file.
+fn diagnostics_of(text: &str) -> Vec<Diagnostic> {
     let (cluster, diagnostics) = read_cluster_with("ldms.yaml", text, &|_| true);
     let errors = diagnostics.iter().any(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
     assert_eq!(cluster.is_none(), errors);
@@ -84,7 +84,7 @@ pub(crate) fn assert_wording(golden: &str, diagnostics: &[Diagnostic]) {
     compare(&format!("files/{golden}.txt"), &text.join("\n"));
 }
 
-/// The diagnostics of a file, then the place and the names that [`assert_diagnostic`] expects of the only one.
+/// The diagnostics of a file (exactly one is expected), then the `place` and `names` for [`assert_diagnostic`].
 type Case<'a> = (Vec<Diagnostic>, &'a str, &'a [&'a str]);
 
 #[track_caller]
@@ -97,13 +97,13 @@ fn assert_cases(golden: &str, cases: &[Case<'_>]) {
     }
 }
 
-/// A text of [`CLUSTER`] and its replacement, then the place and the names as in a [`Case`].
-type Mistake<'a> = (&'a str, &'a str, &'a str, &'a [&'a str]);
+/// A substring of [`CLUSTER`] and its replacement, then `place` and `names` as in [`Case`].
+type EditCase<'a> = (&'a str, &'a str, &'a str, &'a [&'a str]);
 
 #[track_caller]
-fn assert_each_is_told_once(golden: &str, mistakes: &[Mistake<'_>]) {
+fn assert_each_reported_once(golden: &str, edits: &[EditCase<'_>]) {
     let cases: Vec<Case<'_>> =
-        mistakes.iter().map(|&(old, new, place, names)| (diagnostics(old, new), place, names)).collect();
+        edits.iter().map(|&(old, new, place, names)| (diagnostics(old, new), place, names)).collect();
     assert_cases(golden, &cases);
 }
 
@@ -129,12 +129,15 @@ fn diagnostic_shows_position_and_fix() {
 fn ambiguous_authentication_domain_is_a_warning() {
     let auths = "maestro_comm: true\n        auth: { name: x, plugin: munge }\n      \
                  - { names: 'o-[1-4]', ports: 2, auth: { name: x, plugin: naive } }";
-    assert_each_is_told_once("ambiguous-domain", &[("maestro_comm: true", auths, "9:18: warning", &["`x`", "line 5"])]);
+    assert_each_reported_once(
+        "ambiguous-domain",
+        &[("maestro_comm: true", auths, "9:18: warning", &["`x`", "line 5"])],
+    );
 }
 
 #[test]
 fn plugin_without_interval_is_only_a_warning() {
-    assert_each_is_told_once(
+    assert_each_reported_once(
         "no-interval",
         &[("name: meminfo, interval: 1s", "name: meminfo", "23:16: warning", &["`meminfo1`", "`interval`"])],
     );

@@ -1,11 +1,11 @@
 //! Tests the diagnostics for names: invalid hostlists, mismatched counts and duplicates.
 
-use super::assert_each_is_told_once;
+use super::assert_each_reported_once;
 
 #[test]
 #[rustfmt::skip]
 fn invalid_hostlist_is_reported_once_despite_aliases() {
-    assert_each_is_told_once("names/hostlists", &[
+    assert_each_reported_once("names/hostlists", &[
         ("&aggs agg-[1-2]", "&aggs agg-[1-x]", "8:25: error", &["`x`", "`agg-[1-x]`"]),
         ("&aggs agg-[1-2]", "&aggs agg 1", "8:21: error", &["`agg 1`"]),
         ("hosts: node-9", "hosts: node-[9", "9:17: error", &["`]`"]),
@@ -21,7 +21,7 @@ fn invalid_hostlist_is_reported_once_despite_aliases() {
 #[test]
 #[rustfmt::skip]
 fn endpoint_cannot_be_named_like_a_sampler_share() {
-    assert_each_is_told_once("names/reserved", &[
+    assert_each_reported_once("names/reserved", &[
         ("names: agg-[1-2]-ep", "names: 'agg~[1-2]'", "11:16: error", &["`agg~1`", "`NAME~1`"]),
     ]);
 }
@@ -29,7 +29,7 @@ fn endpoint_cannot_be_named_like_a_sampler_share() {
 #[test]
 #[rustfmt::skip]
 fn counts_that_do_not_divide_show_both_expansions() {
-    assert_each_is_told_once("names/counts", &[
+    assert_each_reported_once("names/counts", &[
         ("hosts: node-[1-4]", "hosts: node-[1-3]", "3:12: error", &["`sampler-4`", "`node-1`", "`node-2`", "`node-3`"]),
         ("'[10101-10102]'", "'[10101-10103]'", "12:16: error", &["`agg-1-ep`", "`agg-2-ep`", "`10101`", "`10102`", "`10103`"]),
         ("ports: '[10101-10102]'", "ports: '[10101-10102]'\n        hosts: x-[1-3]", "13:16: error", &["`x-1`", "`x-2`", "`x-3`"]),
@@ -41,7 +41,7 @@ fn counts_that_do_not_divide_show_both_expansions() {
 #[test]
 #[rustfmt::skip]
 fn duplicate_names_are_rejected() {
-    assert_each_is_told_once("names/duplicates", &[
+    assert_each_reported_once("names/duplicates", &[
         ("&aggs agg-[1-2]", "&aggs agg-1,agg-1", "8:12: error", &["`agg-1`", "line 8"]),
         ("names: agg-[1-2]-ep", "names: sampler-[1-2]-ep", "11:16: error", &["`sampler-1-ep`", "`sampler-2-ep`", "line 5"]),
         ("  csv:", "  meminfo1: { name: meminfo, interval: 2s }\n  csv:", "26:3: error", &["`meminfo1`", "line 25"]),
@@ -57,7 +57,7 @@ fn duplicate_names_are_rejected() {
 #[test]
 #[rustfmt::skip]
 fn two_daemons_cannot_share_a_port() {
-    assert_each_is_told_once("names/shared-port", &[
+    assert_each_reported_once("names/shared-port", &[
         ("ports: '[10101-10102]'", "ports: 10101", "11:16: error", &["`agg-2-ep`", "`agg-1-ep`", "`node-9`", "`agg-1`", "`agg-2`"]),
     ]);
 }

@@ -6,15 +6,15 @@ use maestro::util::{Interval, ParseError, hostlist, regex};
 use super::CLUSTER;
 use crate::compare::compare;
 
-/// Each case is a text, the byte offset of its mistake, and the part of the text that the message names, if any.
+/// Each case is an input, the byte offset of its error, and the substring that the message must quote, if any.
 #[track_caller]
-fn assert_mistakes(golden: &str, parse: fn(&str) -> Option<ParseError>, cases: &[(&str, usize, Option<&str>)]) {
+fn assert_parse_errors(golden: &str, parse: fn(&str) -> Option<ParseError>, cases: &[(&str, usize, Option<&str>)]) {
     let mut wording = String::new();
     for &(text, offset, name) in cases {
-        let mistake = parse(text).unwrap_or_else(|| panic!("`{text}` is accepted"));
-        assert_eq!(mistake.offset, offset, "{text}: {mistake}");
-        assert!(name.is_none_or(|name| mistake.message.contains(name)), "{text}: {mistake}");
-        wording.push_str(&format!("`{text}`\n  {mistake}\n  help: {}\n", mistake.help));
+        let error = parse(text).unwrap_or_else(|| panic!("`{text}` is accepted"));
+        assert_eq!(error.offset, offset, "{text}: {error}");
+        assert!(name.is_none_or(|name| error.message.contains(name)), "{text}: {error}");
+        wording.push_str(&format!("`{text}`\n  {error}\n  help: {}\n", error.help));
     }
     compare(&format!("files/notation/{golden}.txt"), &wording);
 }
@@ -36,7 +36,7 @@ fn malformed_hostlists_are_rejected_at_the_error_position() {
         ("a[1-2-3]", 4, Some("`2-3`")),
         ("ä[8-1]", 3, Some("8-1")),
     ];
-    assert_mistakes("hostlists", |text| hostlist::expand(text).err(), &cases);
+    assert_parse_errors("hostlists", |text| hostlist::expand(text).err(), &cases);
     assert!(hostlist::expand("a[8-1]").unwrap_err().help.contains("`[1-8]`"));
 }
 
@@ -54,7 +54,7 @@ fn malformed_regular_expressions_are_rejected_at_the_error_position() {
         ("[[:alpha:]", 0, Some("`[`")),
         ("a\\", 1, None),
     ];
-    assert_mistakes("regexes", |text| regex::check(text).err(), &cases);
+    assert_parse_errors("regexes", |text| regex::check(text).err(), &cases);
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn malformed_durations_are_rejected() {
         ("1.5", 0, Some("`1.5`")),
         ("106751992d", 0, Some("`106751992d`")),
     ];
-    assert_mistakes("durations", |text| Interval::parse(text).err(), &cases);
+    assert_parse_errors("durations", |text| Interval::parse(text).err(), &cases);
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Tests references to names that are undefined or of the wrong kind.
 
-use super::assert_each_is_told_once;
+use super::assert_each_reported_once;
 
 #[test]
 #[rustfmt::skip]
 fn undefined_name_is_reported_with_defined_names() {
-    assert_each_is_told_once("references/unknown-names", &[
+    assert_each_reported_once("references/unknown-names", &[
         ("- daemons: *aggs\n", "- daemons: agg-[1-3]\n", "15:14: error", &["`agg-3`", "`agg-[1-2]`"]),
         ("daemons: *samplers", "daemons: smapler-1", "22:14: error", &["`smapler-1`", "`sampler-1`"]),
         ("daemons: *samplers", "daemons: sampler-[1-5]", "22:14: error", &["`sampler-5`", "`sampler-[1-4]`"]),
@@ -24,7 +24,7 @@ fn undefined_name_is_reported_with_defined_names() {
 #[test]
 #[rustfmt::skip]
 fn name_of_wrong_kind_is_reported() {
-    assert_each_is_told_once("references/wrong-kind", &[
+    assert_each_reported_once("references/wrong-kind", &[
         ("s: { daemons: *aggs", "s: { daemons: *samplers", "28:17: error", &["`sampler-1`"]),
         ("s: { daemons: *aggs", "s: { daemons: agg-1", "28:17: error", &["`agg-2`", "`daemons: \"agg-[1-2]\"`"]),
         ("endpoints: *eps", "endpoints: agg-1-ep", "17:20: error", &["`agg-1-ep`"]),

@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use maestro::config::parse::{Diagnostic, DiagnosticLevel, report};
 
-use super::{assert_diagnostic, assert_wording, said_of};
+use super::{assert_diagnostic, assert_wording, diagnostics_of};
 
-/// The time that this thread has worked, which no other work on the machine changes.
-fn worked() -> Duration {
+/// The CPU time of this thread, which does not depend on the load of the machine.
+fn cpu_time() -> Duration {
     let spent = fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(spent.split(' ').next().unwrap().parse().unwrap())
 }
 
-/// One error, and with little work even without optimisation.
+/// Asserts that parsing yields exactly one short error and uses little CPU time, even in a debug build.
 #[track_caller]
 fn only_error(text: &str) -> Diagnostic {
-    let begin = worked();
-    let mut diagnostics = said_of(text);
-    let elapsed = worked() - begin;
+    let begin = cpu_time();
+    let mut diagnostics = diagnostics_of(text);
+    let elapsed = cpu_time() - begin;
     assert_eq!(diagnostics.len(), 1, "{:.2000}", report(&diagnostics));
     let error = diagnostics.remove(0);
     assert_eq!(error.severity, DiagnosticLevel::Error, "{error}");
@@ -65,8 +65,8 @@ fn wide_ranges() {
         DAEMON.replace("names: a", &names)
     };
     let too_much = only_error(&format!("daemons:\n{}", daemons("a", 100_000)));
-    // Each is within bounds, but not both together.
-    let printed = said_of(&format!("daemons:\n{}{}", daemons("a", 4_500), daemons("b", 4_500)));
+    // Each entry is within the limit, but together they exceed it.
+    let printed = diagnostics_of(&format!("daemons:\n{}{}", daemons("a", 4_500), daemons("b", 4_500)));
     assert!(
         printed.iter().any(|error| error.position.line == 3 && error.message == too_much.message),
         "{}",
@@ -86,7 +86,7 @@ fn many_wide_ranges_are_rejected_before_using_memory() {
     let text = format!("daemons:\n{}", (0..40).map(entry).collect::<String>());
     assert!(text.len() < 5_000);
     let mut printed = Vec::new();
-    let bytes = allocation_counter::measure(|| printed = said_of(&text)).bytes_max;
+    let bytes = allocation_counter::measure(|| printed = diagnostics_of(&text)).bytes_max;
     assert_wording("bounds/many-ranges", &printed);
     assert_diagnostic(&printed[0], "2:14: error", &["line 2"]);
     assert_eq!(printed.len(), 1);
@@ -121,10 +121,10 @@ fn long_lines() {
 #[test]
 fn many_errors() {
     let daemon = "  - { nmaes: a, hosts: b, endpoints: [ { names: c, ports: 1 } ] }\n";
-    let begin = worked();
-    let printed = said_of(&format!("daemons:\n{}", daemon.repeat(20_000)));
+    let begin = cpu_time();
+    let printed = diagnostics_of(&format!("daemons:\n{}", daemon.repeat(20_000)));
     assert_eq!(printed.len(), 1_001);
     assert_wording("bounds/many-errors", &printed[999..]);
     assert_diagnostic(&printed[1_000], "336:7: error", &["1000"]);
-    assert!(worked() - begin < Duration::from_secs(20), "{:?}", worked() - begin);
+    assert!(cpu_time() - begin < Duration::from_secs(20), "{:?}", cpu_time() - begin);
 }

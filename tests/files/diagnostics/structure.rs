@@ -1,11 +1,11 @@
 //! Tests sections and entries with the wrong structure: keys, lists and mappings.
 
-use super::{assert_cases, assert_each_is_told_once, said_of};
+use super::{assert_cases, assert_each_reported_once, diagnostics_of};
 
 #[test]
 #[rustfmt::skip]
 fn misspelled_key_is_reported_without_follow_up_errors() {
-    assert_each_is_told_once("shape/misspelt-keys", &[
+    assert_each_reported_once("shape/misspelt-keys", &[
         ("daemons:\n  -", "daemon:\n  -", "1:1: error", &["`daemon`", "`daemons`"]),
         ("aggregators:", "agregators:", "14:1: error", &["`agregators`", "`aggregators`"]),
         ("samplers:\n", "sampler:\n", "21:1: error", &["`sampler`", "`samplers`"]),
@@ -23,7 +23,7 @@ fn misspelled_key_is_reported_without_follow_up_errors() {
 #[test]
 #[rustfmt::skip]
 fn unknown_key_is_a_warning() {
-    assert_each_is_told_once("shape/unknown-keys", &[
+    assert_each_reported_once("shape/unknown-keys", &[
         ("stores:", "storage:", "27:1: warning", &["`storage`"]),
         ("reconnect: 1s", "reconnect: 1s\n        colour: red", "19:9: warning", &["`colour`"]),
     ]);
@@ -32,7 +32,7 @@ fn unknown_key_is_a_warning() {
 #[test]
 #[rustfmt::skip]
 fn missing_required_keys_are_reported() {
-    assert_each_is_told_once("shape/missing-keys", &[
+    assert_each_reported_once("shape/missing-keys", &[
         ("    hosts: node-9\n", "", "8:5: error", &["`hosts`", "`hosts: …`"]),
         ("        ports: 10002\n", "", "5:9: error", &["`ports`", "`ports: …`"]),
         ("- endpoints: *eps\n        reconnect", "- reconnect", "17:9: error", &["`endpoints`"]),
@@ -52,12 +52,12 @@ fn missing_required_keys_are_reported() {
 #[test]
 #[rustfmt::skip]
 fn mapping_instead_of_list_is_reported() {
-    assert_each_is_told_once("shape/mapping-for-list", &[
+    assert_each_reported_once("shape/mapping-for-list", &[
         ("  - daemons: *samplers\n    plugins: [ meminfo1 ]", "  samplers-[1-4]: { plugins: [ meminfo1 ] }", "22:3: error", &["`samplers`", "`- `"]),
         ("[ meminfo1 ]", "{ meminfo1: { interval: 1s } }", "23:16: error", &["`plugins`", "`meminfo1:`"]),
         ("- interval: 1s", "u1: { interval: 1s }", "20:11: error", &["`updaters`", "`u1:`"]),
     ]);
-    let printed = said_of(
+    let printed = diagnostics_of(
         "daemons:\n  a:\n    hosts: b\n    endpoints: [ { names: a, ports: 1 } ]\naggregators: [ { daemons: a } ]\n",
     );
     assert_cases("shape/daemons-mapping", &[(printed, "2:3: error", &["`daemons`", "`a:`"])]);
@@ -66,7 +66,7 @@ fn mapping_instead_of_list_is_reported() {
 #[test]
 #[rustfmt::skip]
 fn names_before_list_entries_are_reported() {
-    assert_each_is_told_once("shape/named-items", &[
+    assert_each_reported_once("shape/named-items", &[
         ("[ meminfo1 ]", "\n      - vmstat: { interval: 1s }", "24:9: error", &["`name`", "`name: vmstat`"]),
         ("plugins:\n  meminfo1: {", "plugins:\n  x: y\n  meminfo1: {", "25:6: error", &["`key: value`"]),
         ("  - names: &aggs", "  - agg-9\n  - names: &aggs", "8:5: error", &["`key: value`"]),
@@ -76,7 +76,7 @@ fn names_before_list_entries_are_reported() {
 #[test]
 #[rustfmt::skip]
 fn list_or_mapping_instead_of_scalar_is_reported() {
-    assert_each_is_told_once("shape/single-values", &[
+    assert_each_reported_once("shape/single-values", &[
         ("name: meminfo,", "name: [ meminfo ],", "25:21: error", &["`name`"]),
         ("container: c", "container: { path: c }", "28:65: error", &["`container`"]),
         ("[ 'path=/data/${STORE}' ]", "[ { path: { a: b } } ]", "26:45: error", &["`path`"]),
@@ -86,7 +86,7 @@ fn list_or_mapping_instead_of_scalar_is_reported() {
 #[test]
 #[rustfmt::skip]
 fn mutually_exclusive_keys_are_reported() {
-    assert_each_is_told_once("shape/conflicts", &[
+    assert_each_reported_once("shape/conflicts", &[
         ("schema: meminfo", "schema: meminfo, regex: mem.*, decomposition: /d", "28:61: error", &["`s`", "`schema`", "`regex`"]),
         ("schema: meminfo", "regex: mem.*", "28:44: error", &["`s`", "`regex`", "`decomposition`"]),
         ("schema: meminfo", "schema: meminfo, decomposition: /d, metrics: MemFree", "28:82: error", &["`s`", "`metrics`"]),

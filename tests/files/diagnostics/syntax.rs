@@ -1,11 +1,11 @@
 //! Tests YAML syntax errors.
 
-use super::{CLUSTER, assert_cases, assert_each_is_told_once, said_of};
+use super::{CLUSTER, assert_cases, assert_each_reported_once, diagnostics_of};
 
 #[test]
 #[rustfmt::skip]
 fn wrong_indentation_is_reported_with_correct_indentation() {
-    assert_each_is_told_once("syntax/indentation", &[
+    assert_each_reported_once("syntax/indentation", &[
         ("    hosts: node-9\n", "   hosts: node-9\n", "9:4: error", &["line 8", "3 spaces", "4 spaces"]),
         ("        ports: 10002\n", "       ports: 10002\n", "6:8: error", &["line 5", "7 spaces", "8 spaces"]),
         ("        reconnect: 1s\n", "      reconnect: 1s\n", "18:7: error", &["8 spaces"]),
@@ -17,7 +17,7 @@ fn wrong_indentation_is_reported_with_correct_indentation() {
 #[test]
 #[rustfmt::skip]
 fn tabs_are_reported_with_position() {
-    assert_each_is_told_once("syntax/tabs", &[
+    assert_each_reported_once("syntax/tabs", &[
         ("    hosts: node-9\n", "\thosts: node-9\n", "9:1: error", &[]),
         ("        ports: 10002\n", "    \tports: 10002\n", "6:5: error", &[]),
     ]);
@@ -26,7 +26,7 @@ fn tabs_are_reported_with_position() {
 #[test]
 #[rustfmt::skip]
 fn missing_colon_is_reported_with_position() {
-    assert_each_is_told_once("syntax/colons", &[
+    assert_each_reported_once("syntax/colons", &[
         ("    hosts: node-9\n", "    hosts node-9\n", "9:5: error", &["`hosts`", "`hosts: …`"]),
         ("hosts: node-9", "hosts:node-9", "9:5: error", &["`hosts:`", "`hosts: …`"]),
         ("        maestro_comm: true\n  - names: &aggs", "        maestro_comm true\n  - names: &aggs", "7:9: error", &["`maestro_comm`", "`maestro_comm: …`"]),
@@ -38,7 +38,7 @@ fn missing_colon_is_reported_with_position() {
 #[test]
 #[rustfmt::skip]
 fn unknown_anchor_is_reported_by_name() {
-    assert_each_is_told_once("syntax/anchors", &[
+    assert_each_reported_once("syntax/anchors", &[
         ("endpoints: *eps", "endpoints: *epz", "17:20: error", &["`&epz`", "`*eps`"]),
         ("- daemons: *aggs\n", "- daemons: *agg\n", "15:14: error", &["`&agg`", "`*aggs`"]),
         ("endpoints: *eps", "endpoints: *everything", "17:20: error", &["`&everything`"]),
@@ -49,7 +49,7 @@ fn unknown_anchor_is_reported_by_name() {
 #[test]
 #[rustfmt::skip]
 fn unclosed_brackets_and_quotes_are_errors() {
-    assert_each_is_told_once("syntax/brackets", &[
+    assert_each_reported_once("syntax/brackets", &[
         ("[ 'path=/data/${STORE}' ] }", "[ 'path=/data/${STORE}' ]", "26:8: error", &["`{`", "`}`"]),
         ("[ meminfo1 ]", "[ meminfo1", "23:14: error", &["`[`", "`]`"]),
         ("'[10101-10102]'", "'[10101-10102]", "12:16: error", &[]),
@@ -60,10 +60,10 @@ fn unclosed_brackets_and_quotes_are_errors() {
 }
 
 #[test]
-fn second_document_is_not_part_of_the_configuration() {
+fn second_document_is_an_error() {
     assert_cases(
         "syntax/second-document",
-        &[(said_of(&format!("{CLUSTER}---\n{CLUSTER}")), "29:1: error", &["`---`"])],
+        &[(diagnostics_of(&format!("{CLUSTER}---\n{CLUSTER}")), "29:1: error", &["`---`"])],
     );
 }
 
@@ -71,13 +71,16 @@ fn second_document_is_not_part_of_the_configuration() {
 fn unsupported_yaml_constructs_are_errors() {
     assert_cases(
         "syntax/constructs",
-        &[(said_of("a: &a [*a]"), "1:8: error", &[]), (said_of("[a]: 1"), "1:1: error", &["`key: value`"])],
+        &[
+            (diagnostics_of("a: &a [*a]"), "1:8: error", &[]),
+            (diagnostics_of("[a]: 1"), "1:1: error", &["`key: value`"]),
+        ],
     );
 }
 
 #[test]
-fn files_of_other_systems_are_read() {
-    assert_eq!(said_of(&CLUSTER.replace('\n', "\r\n")), []);
-    assert_eq!(said_of(&format!("\u{feff}{CLUSTER}")), []);
-    assert_eq!(said_of(&format!("%YAML 1.2\n---\n{CLUSTER}...\n")), []);
+fn crlf_byte_order_mark_and_document_markers_are_accepted() {
+    assert_eq!(diagnostics_of(&CLUSTER.replace('\n', "\r\n")), []);
+    assert_eq!(diagnostics_of(&format!("\u{feff}{CLUSTER}")), []);
+    assert_eq!(diagnostics_of(&format!("%YAML 1.2\n---\n{CLUSTER}...\n")), []);
 }

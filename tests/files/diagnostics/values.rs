@@ -1,11 +1,11 @@
 //! Tests invalid values: durations, ports, permissions, keywords and regular expressions.
 
-use super::{assert_each_is_told_once, diagnostics};
+use super::{assert_each_reported_once, diagnostics};
 
 #[test]
 #[rustfmt::skip]
 fn durations() {
-    assert_each_is_told_once("values/durations", &[
+    assert_each_reported_once("values/durations", &[
         ("- interval: 1s", "- interval: 1 sec", "20:23: error", &["`interval`", "`sec`", "`1.5s`"]),
         ("- interval: 1s", "- interval: '1,5s'", "20:23: error", &["`interval`", "`,5s`", "`1.5s`"]),
         ("- interval: 1s", "- interval: soon", "20:23: error", &["`interval`", "`soon`", "`1.5s`"]),
@@ -27,7 +27,7 @@ fn durations() {
 #[test]
 #[rustfmt::skip]
 fn ports_and_transports() {
-    assert_each_is_told_once("values/ports", &[
+    assert_each_reported_once("values/ports", &[
         ("ports: 10002", "ports: 70000", "6:16: error", &["`70000`"]),
         ("ports: 10002", "ports: 0", "6:16: error", &["`0`"]),
         ("ports: 10002", "ports: http", "6:16: error", &["`http`"]),
@@ -40,7 +40,7 @@ fn ports_and_transports() {
 #[test]
 #[rustfmt::skip]
 fn options_of_ldmsd() {
-    assert_each_is_told_once("values/ldmsd-options", &[
+    assert_each_reported_once("values/ldmsd-options", &[
         ("    endpoints:\n", "    default_quota: lots\n    endpoints:\n", "4:20: error", &["`default_quota`", "`lots`"]),
         ("    endpoints:\n", "    log_levels: { store: loud }\n    endpoints:\n", "4:17: error", &["`log_levels`", "`store=loud`"]),
     ]);
@@ -49,14 +49,14 @@ fn options_of_ldmsd() {
 #[test]
 #[rustfmt::skip]
 fn values_with_spaces() {
-    assert_each_is_told_once("values/spaces", &[
+    assert_each_reported_once("values/spaces", &[
         ("[ 'path=/data/${STORE}' ]", "[ { path: /the data } ]", "26:45: error", &["`path`", "`/the data`"]),
         ("    endpoints:\n", "    environment: { SITE: the lab }\n    endpoints:\n", "4:26: warning", &["`SITE=the lab`"]),
     ]);
 }
 
 #[test]
-fn keywords_are_case_sensitive() {
+fn keywords_are_case_insensitive() {
     let clean = diagnostics("ports: 10002", "ports: 10002\n        xprt: Sock\n        auth: None");
     assert_eq!(clean, diagnostics("ports: 10002", "ports: 10002"));
     for (old, new) in [
@@ -70,7 +70,7 @@ fn keywords_are_case_sensitive() {
 #[test]
 #[rustfmt::skip]
 fn permissions() {
-    assert_each_is_told_once("values/permissions", &[
+    assert_each_reported_once("values/permissions", &[
         ("reconnect: 1s", "reconnect: 1s\n        perm: rwx", "19:15: error", &["`perm`", "`rwx`", "`rw-r-----`"]),
         ("reconnect: 1s", "reconnect: 1s\n        perm: rw-rw-rwz", "19:15: error", &["`perm`", "`rw-rw-rwz`", "`rw-r-----`"]),
         ("reconnect: 1s", "reconnect: 1s\n        perm: 0888", "19:15: error", &["`perm`", "`0888`", "`rw-r-----`"]),
@@ -81,7 +81,7 @@ fn permissions() {
 #[test]
 #[rustfmt::skip]
 fn keywords() {
-    assert_each_is_told_once("values/keywords", &[
+    assert_each_reported_once("values/keywords", &[
         ("maestro_comm: true", "maestro_comm: maybe", "7:23: error", &["`maestro_comm`", "`true`"]),
         ("reconnect: 1s", "reconnect: 1s\n        cache_ip: always", "19:19: error", &["`cache_ip`", "`true`"]),
         ("reconnect: 1s", "reconnect: 1s\n        type: actve", "19:15: error", &["`actve`", "`active`"]),
@@ -98,7 +98,7 @@ fn keywords() {
 #[test]
 #[rustfmt::skip]
 fn regular_expressions() {
-    assert_each_is_told_once("values/regexes", &[
+    assert_each_reported_once("values/regexes", &[
         ("- interval: 1s", "- interval: 1s\n            producers: 'node-(1|2'", "21:30: error", &["`node-(1|2`", "`)`"]),
         ("- interval: 1s", "- interval: 1s\n            sets: [ { regex: 'mem[a-z', field: inst } ]", "21:34: error", &["`]`"]),
         ("    peers:\n", "    subscribe: [ { stream: s, regex: '*' } ]\n    peers:\n", "16:39: error", &["`*`", "`.*`"]),
@@ -110,7 +110,7 @@ fn regular_expressions() {
 #[test]
 #[rustfmt::skip]
 fn weights_and_drains() {
-    assert_each_is_told_once("values/weights", &[
+    assert_each_reported_once("values/weights", &[
         ("hosts: node-9", "hosts: node-9\n    weight: 0", "10:13: error", &["`weight`", "`0`"]),
         ("hosts: node-9", "hosts: node-9\n    weight: half", "10:13: error", &["`weight`", "`half`"]),
         ("hosts: node-9", "hosts: node-9\n    drained: agg-[2-3]", "10:14: error", &["`drained`", "`agg-3`", "`true`", "`agg-[1-2]`"]),

@@ -1,11 +1,11 @@
 //! Tests the warnings for settings that are valid but probably unintended. Such files still load.
 
-use super::{CLUSTER, assert_cases, assert_each_is_told_once, diagnostics, said_of};
+use super::{CLUSTER, assert_cases, assert_each_reported_once, diagnostics, diagnostics_of};
 
 #[test]
 #[rustfmt::skip]
 fn implausible_durations() {
-    assert_each_is_told_once("doubts/unlikely-durations", &[
+    assert_each_reported_once("doubts/unlikely-durations", &[
         ("interval: 1s }", "interval: 1000 }", "25:40: warning", &["`interval: 1000`", "`1s`", "1000 microseconds"]),
         ("reconnect: 1s", "reconnect: 5", "18:20: warning", &["`reconnect: 5`", "`5s`", "5 microseconds"]),
         ("- interval: 1s", "- interval: 1s\n            offset: 200", "21:21: warning", &["`offset: 200`", "`200ms`", "200 microseconds"]),
@@ -17,7 +17,7 @@ fn implausible_durations() {
 #[test]
 #[rustfmt::skip]
 fn levels_that_update_simultaneously() {
-    assert_each_is_told_once("doubts/offsets", &[
+    assert_each_reported_once("doubts/offsets", &[
         ("- interval: 1s", "- interval: 1s\n            offset: 0ms", "21:21: warning", &["`offset`"]),
         ("- interval: 1s", "- interval: 1s\n            offset: 50ms", "21:21: warning", &["`offset`", "50 ms"]),
     ]);
@@ -27,7 +27,7 @@ fn levels_that_update_simultaneously() {
 #[test]
 #[rustfmt::skip]
 fn metric_sets_with_same_name() {
-    assert_each_is_told_once("doubts/set-names", &[
+    assert_each_reported_once("doubts/set-names", &[
         ("name: meminfo, interval: 1s", "name: meminfo, interval: 1s, config: { instance: site/meminfo }", "23:16: warning", &["`site/meminfo`", "`instance`", "4 daemons"]),
     ]);
     for instance in ["'${HOSTNAME}/meminfo'", "'node-[1-4]/meminfo'"] {
@@ -39,7 +39,7 @@ fn metric_sets_with_same_name() {
 #[test]
 #[rustfmt::skip]
 fn options_with_a_value_for_each_daemon() {
-    assert_each_is_told_once("doubts/ranges", &[
+    assert_each_reported_once("doubts/ranges", &[
         ("name: meminfo, interval: 1s", "name: meminfo, interval: 1s, config: { port: '[1-4]' }", "23:16: warning", &["`port=[1-4]`", "`environment: { MEMINFO1_PORT: \"[1-4]\" }`", "4 daemons"]),
     ]);
     assert_eq!(
@@ -51,7 +51,7 @@ fn options_with_a_value_for_each_daemon() {
 #[test]
 #[rustfmt::skip]
 fn unused_daemons() {
-    assert_each_is_told_once("doubts/forgotten-daemons", &[
+    assert_each_reported_once("doubts/forgotten-daemons", &[
         ("endpoints: *eps", "endpoints: sampler-[1-3]-ep", "22:14: warning", &["`sampler-4`", "`peers`"]),
         ("\n        updaters:\n          - interval: 1s", "", "17:7: warning", &["`agg-[1-2]`", "`updaters: [ { interval: 1s } ]`"]),
         ("hosts: node-[1-4]\n    endpoints:\n      - names: &eps sampler-[1-4]-ep\n        ports: 10002", "hosts: localhost\n    endpoints:\n      - names: &eps sampler-[1-4]-ep\n        ports: '[1-4]'", "17:7: warning", &["`agg-1`", "`sampler-[1-4]`", "node-9"]),
@@ -62,24 +62,24 @@ fn unused_daemons() {
 #[test]
 #[rustfmt::skip]
 fn updaters_and_stores_that_match_nothing() {
-    assert_each_is_told_once("doubts/no-match", &[
+    assert_each_reported_once("doubts/no-match", &[
         ("- interval: 1s", "- interval: 1s\n            producers: node-.*", "21:24: warning", &["`producers`", "`sampler-[1-4]-ep`"]),
         ("- interval: 1s", "- interval: 1s\n            sets: [ { regex: memifno, field: schema } ]", "21:19: warning", &["`sets`", "`meminfo`"]),
         ("- interval: 1s", "- interval: 1s\n            sets: [ { regex: /meminfo$, field: inst } ]", "21:19: warning", &["`sets`", "`sampler-1/meminfo1`"]),
         ("schema: meminfo", "schema: memifno", "28:45: warning", &["`memifno`", "`meminfo`"]),
     ]);
     let unknown = CLUSTER.replace("name: meminfo,", "name: site_special,").replace("schema: meminfo", "schema: power");
-    assert_eq!(said_of(&unknown), [], "nobody knows what the plugin makes");
+    assert_eq!(diagnostics_of(&unknown), [], "the schema of an unknown plugin cannot be checked");
 }
 
 #[test]
 #[rustfmt::skip]
 fn stores_that_cannot_store_all_data() {
-    assert_each_is_told_once("doubts/store-producers", &[
+    assert_each_reported_once("doubts/store-producers", &[
         ("schema: meminfo,", "schema: meminfo, producers: 'nid[1-2]',", "28:45: warning", &["`producers`", "`sampler-[1-4]-ep`"]),
     ]);
     let named = CLUSTER.replace("schema: meminfo,", "schema: meminfo, producers: 'sampler-[1-2]',");
-    assert_eq!(said_of(&named), [], "the names of the daemons do, too");
+    assert_eq!(diagnostics_of(&named), [], "daemon names also match");
 
     let with_lists = CLUSTER.replace("name: meminfo", "name: coretemp").replace("schema: meminfo", "schema: coretemp");
     let two_kinds = CLUSTER
@@ -88,12 +88,12 @@ fn stores_that_cannot_store_all_data() {
     assert_cases(
         "doubts/decomposition",
         &[
-            (said_of(&with_lists), "28:45: warning", &["`coretemp`", "`decomposition`", "`as_is`"]),
-            (said_of(&two_kinds), "29:45: warning", &["`meminfo`", "`decomposition`", "`schema`"]),
+            (diagnostics_of(&with_lists), "28:45: warning", &["`coretemp`", "`decomposition`", "`as_is`"]),
+            (diagnostics_of(&two_kinds), "29:45: warning", &["`meminfo`", "`decomposition`", "`schema`"]),
         ],
     );
     for text in [with_lists, two_kinds] {
-        let mut remaining = said_of(&text.replace("container: c", "container: c, decomposition: /d.json"));
+        let mut remaining = diagnostics_of(&text.replace("container: c", "container: c, decomposition: /d.json"));
         remaining.retain(|warning| !warning.message.contains("`component_id`"));
         assert_eq!(remaining, []);
     }
@@ -102,14 +102,14 @@ fn stores_that_cannot_store_all_data() {
 #[test]
 #[rustfmt::skip]
 fn unstored_garbled_or_duplicated_data() {
-    assert_each_is_told_once("doubts/stored-data", &[
+    assert_each_reported_once("doubts/stored-data", &[
         ("plugins: [ meminfo1 ]", "plugins: [ meminfo1, { name: vmstat, interval: 1s } ]", "22:14: warning", &["`vmstat`", "`sampler-[1-4]`", "`schema: vmstat`", "`stores`"]),
         ("${STORE}", "all", "28:45: warning", &["`agg-[1-2]`", "`/data/all`", "`path: /data/all/${STORE}`", "`environment: { STORE: \"store-[1-2]\" }`"]),
         ("plugins:\n", "  - { daemons: 'sampler-[4-4]', plugins: [ { name: meminfo, interval: 9s } ] }\nplugins:\n", "24:16: warning", &["`sampler-4`", "`meminfo`"]),
     ]);
     let apart = |path: &str| {
         let text = CLUSTER.replace("hosts: node-9\n", "hosts: node-[8-9]\n").replace("/data/${STORE}", path);
-        said_of(&text).len()
+        diagnostics_of(&text).len()
     };
     assert_eq!([apart("/data"), apart("/lustre/data")], [0, 1], "a file system may be shared, too");
 }
@@ -123,13 +123,16 @@ fn data_stored_at_two_levels() {
              aggregators:\n  - { daemons: top, peers: [ { daemons: *aggs, updaters: [ { interval: 1s } ] } ] }\n",
         )
         .replace("stores:\n", "stores:\n  t: { daemons: top, plugin: csv, schema: meminfo, container: c }\n");
-    assert_cases("doubts/two-levels", &[(said_of(&text), "30:43: warning", &["`meminfo`", "`s`", "`agg-[1-2]`"])]);
+    assert_cases(
+        "doubts/two-levels",
+        &[(diagnostics_of(&text), "30:43: warning", &["`meminfo`", "`s`", "`agg-[1-2]`"])],
+    );
 }
 
 #[test]
 #[rustfmt::skip]
 fn value_counts_that_do_not_match_the_daemons() {
-    assert_each_is_told_once("doubts/value-counts", &[
+    assert_each_reported_once("doubts/value-counts", &[
         ("interval: 1s }", "interval: 1s, config: { component_id: '[1-3]' } }", "23:16: error", &["`component_id`", "`[1-4]`", "3 values", "4 daemons"]),
         ("hosts: node-[1-4]", "hosts: node-[1-4]\n    environment: { LDMS_COMPONENT_ID: '[1-5]' }", "4:39: error", &["`LDMS_COMPONENT_ID`", "`[1-4]`", "5 values", "4 daemons"]),
     ]);

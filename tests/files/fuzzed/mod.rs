@@ -16,36 +16,36 @@ use serde_json::Value;
 
 use crate::{read, references, text_of, yaml_keys};
 
-/// Words that operators' files are full of, and that parsers stumble over.
+/// Tokens that are common in configuration files and often trip up parsers.
 #[rustfmt::skip]
-const WORDS: [&str; 32] = [
+const TOKENS: [&str; 32] = [
     "[", "]", "{", "}", "- ", ": ", ",", "&a ", "*a", "<<: *a", "\n", "  ", "\t", "\"", "'", "|",
     ">", "#", "---\n", "%", "/", "..", "[1-3]", "[0-9999999]", "1s", "-1", "~", "null", "${X}", "\u{feff}", "é", "\0",
 ];
 
-/// Longer inputs show no more, and take long.
-const MOST_BYTES: usize = 20_000;
+/// Longer seeds are skipped: they are slow and add no coverage.
+const MAX_SEED_BYTES: usize = 20_000;
 
-/// Runs a target with each of the seeds as it is, and with `cases` damaged ones.
-fn attack(target: fn(&[u8]), seeds: &[Vec<u8>], cases: u64) {
-    let seeds: Vec<&Vec<u8>> = seeds.iter().filter(|seed| (1..=MOST_BYTES).contains(&seed.len())).collect();
+/// Runs a target on each unmodified seed, then on `cases` mutated seeds.
+fn fuzz(target: fn(&[u8]), seeds: &[Vec<u8>], cases: u64) {
+    let seeds: Vec<&Vec<u8>> = seeds.iter().filter(|seed| (1..=MAX_SEED_BYTES).contains(&seed.len())).collect();
     assert!(!seeds.is_empty());
     seeds.iter().for_each(|seed| target(seed));
     for case in 0..cases {
         let mut random = StdRng::seed_from_u64(case);
         let mut data = seeds[random.random_range(0..seeds.len())].clone();
         for _ in 0..random.random_range(1..6) {
-            damage(&mut data, seeds[random.random_range(0..seeds.len())], &mut random);
+            mutate(&mut data, seeds[random.random_range(0..seeds.len())], &mut random);
         }
         let outcome = std::panic::catch_unwind(|| target(&data));
         assert!(outcome.is_ok(), "case {case}: {}", data.escape_ascii());
     }
 }
 
-fn damage(data: &mut Vec<u8>, other: &[u8], random: &mut StdRng) {
+fn mutate(data: &mut Vec<u8>, other: &[u8], random: &mut StdRng) {
     let at = random.random_range(0..=data.len());
     let end = (at + random.random_range(0..=40)).min(data.len());
-    let word = WORDS[random.random_range(0..WORDS.len())].bytes();
+    let word = TOKENS[random.random_range(0..TOKENS.len())].bytes();
     match random.random_range(0..9) {
         0 => data.truncate(at),
         1 => drop(data.drain(at..end)),
@@ -57,7 +57,7 @@ fn damage(data: &mut Vec<u8>, other: &[u8], random: &mut StdRng) {
             drop(data.splice(at..end, other[from..].iter().take(200).copied()));
         }
         _ => {
-            // Lengths and types are where a decoder can go wrong, and they are small numbers or none.
+            // Decoders tend to mishandle length and type fields, so prefer small and boundary values.
             let value = [0, 1, 2, 0x7f, 0x80, 0xff, random.random()][random.random_range(0..7)];
             data.get_mut(at).into_iter().for_each(|byte| *byte = value);
         }
@@ -75,20 +75,20 @@ fn fixtures(paths: impl IntoIterator<Item = String>) -> Vec<Vec<u8>> {
 #[test]
 fn hostlists() {
     let seeds = ["node-[1-8]", "a[01-10,7]-[10001-10002],b", " a , b[ 1 - 2 ] ", "l2-agg", "[10002]"];
-    attack(files::hostlist, &texts(&seeds), 5_000);
+    fuzz(files::hostlist, &texts(&seeds), 5_000);
 }
 
 #[test]
 fn intervals_and_permissions() {
     let seeds = ["1.5s", "0ms", "-100us", "${I}", "1000000", "0777", "rw-r--r--", "3 microseconds"];
-    attack(files::interval, &texts(&seeds), 5_000);
+    fuzz(files::interval, &texts(&seeds), 5_000);
 }
 
 #[test]
 fn ldms_yaml() {
     let references = references().into_iter().map(|case| format!("tests/fixtures/reference/{case}/input.yaml"));
     let seeds = fixtures(references.chain(["tests/fixtures/user-example/ldms.yaml".to_owned()]));
-    attack(files::ldms_yaml, &seeds, 1_500);
+    fuzz(files::ldms_yaml, &seeds, 1_500);
 }
 
 #[test]
@@ -100,16 +100,16 @@ fn scripts() {
         "node-[1-3]: ldmsd -x sock:411 -c f\nnode-4: gone\n",
         "prdcr_add name=a host=${H} port=411\ninclude f\nconfig name=m a=\"b c\" d=`e` # g\n",
     ];
-    attack(files::script, &texts(&seeds), 3_000);
+    fuzz(files::script, &texts(&seeds), 3_000);
 }
 
 #[test]
 fn etcd_yaml() {
     let paths = ["tests/fixtures/user-example/etcd.yaml", "config/etcd.yaml"].map(str::to_owned);
-    attack(files::etcd_yaml, &fixtures(paths), 3_000);
+    fuzz(files::etcd_yaml, &fixtures(paths), 3_000);
 }
 
-/// The keys that the Python program wrote, and those of each key of the YAML.
+/// The seeds are the etcd keys that the Python maestro wrote, and those for each `yaml_keys` case.
 #[test]
 fn trees() {
     let lines =
@@ -127,28 +127,28 @@ fn trees() {
     }
     let cluster = |case: &yaml_keys::Case| read("keys.yaml", &case.applied_to(yaml_keys::CLUSTER));
     seeds.extend(yaml_keys::CASES.iter().map(|case| lines(&layout::write(&cluster(case)))));
-    attack(files::tree, &seeds, 3_000);
+    fuzz(files::tree, &seeds, 3_000);
 }
 
-/// The number of damaged inputs for each target of the wire.
-const OF_THE_WIRE: u64 = 3_000;
+/// The number of mutated inputs for each wire protocol target.
+const WIRE_CASES: u64 = 3_000;
 
 fn entries() -> Vec<Entry> {
     let all = Recording::all().into_iter().flat_map(|recording| recording.entries);
     all.filter(|entry| !entry.bytes.is_empty()).collect()
 }
 
-/// Each side of each recording, as these bytes and its own.
-fn sides<B: IntoIterator<Item = u8>>(before: &[u8], bytes: impl Fn(&Entry) -> B) -> Vec<Vec<u8>> {
+/// One seed per direction of each recording: `prefix`, followed by the `bytes` of each entry.
+fn seeds_per_direction<B: IntoIterator<Item = u8>>(prefix: &[u8], bytes: impl Fn(&Entry) -> B) -> Vec<Vec<u8>> {
     let side =
-        |recording: &Recording, from| before.iter().copied().chain(recording.of(from).flat_map(&bytes)).collect();
+        |recording: &Recording, from| prefix.iter().copied().chain(recording.of(from).flat_map(&bytes)).collect();
     let all = Recording::all();
     all.iter().flat_map(|recording| [From::Server, From::Client].map(|from| side(recording, from))).collect()
 }
 
 #[test]
 fn streams() {
-    attack(wire::zap, &sides(&[9], |entry| entry.bytes.clone()), OF_THE_WIRE);
+    fuzz(wire::zap, &seeds_per_direction(&[9], |entry| entry.bytes.clone()), WIRE_CASES);
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn messages() {
         FrameBody::Connect(data) | FrameBody::Accepted(data) | FrameBody::SendRecv(data) => Some(data),
         FrameBody::Rejected(_) | FrameBody::AckAccepted => None,
     };
-    attack(wire::transport, &entries().into_iter().filter_map(payload).collect::<Vec<_>>(), OF_THE_WIRE);
+    fuzz(wire::transport, &entries().into_iter().filter_map(payload).collect::<Vec<_>>(), WIRE_CASES);
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn records() {
         let record = entry.record().unwrap_or_default();
         u16::try_from(record.len()).map(|length| [&length.to_be_bytes()[..], &record].concat()).unwrap_or_default()
     };
-    attack(wire::records, &sides(&[], framed), OF_THE_WIRE);
+    fuzz(wire::records, &seeds_per_direction(&[], framed), WIRE_CASES);
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn answers() {
         seeds.extend(recording.directory());
         seeds.extend(recording.exchanges().iter().map(|exchange| exchange.response.text().as_bytes().to_vec()));
     }
-    attack(wire::status, &seeds, OF_THE_WIRE);
+    fuzz(wire::status, &seeds, WIRE_CASES);
 }
 
 #[test]
@@ -186,12 +186,12 @@ fn connections() {
         let plugin = recording.client().and_then(|client| plugins.iter().position(|name| *name == client.auth_plugin));
         [&[plugin.unwrap_or_default() as u8, 30][..], &recording.server_bytes()].concat()
     };
-    attack(wire::session, &Recording::all().iter().map(seed).collect::<Vec<_>>(), OF_THE_WIRE);
+    fuzz(wire::session, &Recording::all().iter().map(seed).collect::<Vec<_>>(), WIRE_CASES);
 }
 
 #[test]
 fn authentication() {
     let mut seeds: Vec<_> = entries().iter().filter_map(Entry::auth).collect();
     seeds.push(b"# comment\nsecretword=correct-horse # comment\n".to_vec());
-    attack(wire::auth, &seeds, OF_THE_WIRE);
+    fuzz(wire::auth, &seeds, WIRE_CASES);
 }

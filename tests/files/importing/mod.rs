@@ -14,7 +14,7 @@ use maestro::import::{ConfigurationFile, Remark, import};
 
 use crate::{read, references, text_of};
 
-/// The files with which the daemons start without maestro, without their heading.
+/// The generated ldmsd configuration files, without their header comment.
 fn startup_files(cluster: &Cluster) -> BTreeMap<String, String> {
     let cluster = Arc::new(cluster.clone());
     let files = StartupFiles::of(&cluster).unwrap();
@@ -24,22 +24,22 @@ fn startup_files(cluster: &Cluster) -> BTreeMap<String, String> {
     cluster.daemons.keys().map(|name| (format!("{}.conf", name.file_stem()), file(name))).collect()
 }
 
-/// The YAML of files, with the remarks.
+/// Imports all `files`, and returns the YAML and the remarks.
 fn imported(files: &[(&str, &str)]) -> (String, Vec<Remark>) {
     imported_from(files, &files.iter().map(|(path, _)| *path).collect::<Vec<_>>())
 }
 
-/// The YAML of the files at `given`, which may name others of `files`.
+/// Imports the paths in `given`, which may refer to other entries of `files`.
 fn imported_from(files: &[(&str, &str)], given: &[&str]) -> (String, Vec<Remark>) {
     let file = |(path, text): &(&str, &str)| ConfigurationFile { path: (*path).into(), text: (*text).into() };
     let find = |path: &str, _: &str| {
         let path = path.trim_start_matches("./");
-        let (begins, ends) = path.split_once('*').unwrap_or((path, ""));
-        let is_meant = |other: &str| match path.contains('*') {
-            true => other.starts_with(begins) && other.ends_with(ends),
+        let (prefix, suffix) = path.split_once('*').unwrap_or((path, ""));
+        let is_match = |other: &str| match path.contains('*') {
+            true => other.starts_with(prefix) && other.ends_with(suffix),
             false => other == path,
         };
-        let found: Vec<ConfigurationFile> = files.iter().filter(|(other, _)| is_meant(other)).map(file).collect();
+        let found: Vec<ConfigurationFile> = files.iter().filter(|(other, _)| is_match(other)).map(file).collect();
         if found.is_empty() { Err(format!("{path} was not found")) } else { Ok(found) }
     };
     let given: Vec<ConfigurationFile> = files.iter().filter(|(path, _)| given.contains(path)).map(file).collect();
@@ -69,7 +69,7 @@ fn assert_has_remark(remarks: &[Remark], places: &str, kind: RemarkKind, names: 
     assert!(is_found, "expected {places} {kind:?} {names:?} in {remarks:#?}");
 }
 
-/// The file without the offsets of updaters that had none before: maestro gives them one.
+/// Removes the offsets that maestro added to updaters that have none in `before`.
 fn without_new_offsets(file: &str, before: &str) -> String {
     let line = |line: &str| match line.rsplit_once(" offset=") {
         Some((rest, _)) if line.starts_with("updtr_add ") && before.lines().any(|line| line == rest) => rest.to_owned(),
@@ -96,7 +96,7 @@ fn generated_files_round_trip_through_import() {
     }
 }
 
-/// A sampler as the quick start of LDMS shows it; its port is on the command line.
+/// A sampler configuration as in the LDMS quick start guide. Its port is on the command line.
 fn sampler(number: usize) -> (String, String) {
     let text = format!(
         "# Meminfo Sampler Plugin using 1 second sampling interval
@@ -109,7 +109,7 @@ start name=meminfo interval=1000000 offset=0
     (format!("etc/sampler-{number}.conf"), text)
 }
 
-/// An aggregator of ten hosts, in the spelling of 4.3.
+/// An aggregator of ten hosts, in LDMS 4.3 syntax.
 fn aggregator(number: usize) -> (String, String) {
     let producers = (number * 10 - 9..=number * 10).map(|host| {
         format!("prdcr_add name=host{host} host=host{host} type=active xprt=sock port=10444 interval=20000000\nprdcr_start name=host{host}\n")
@@ -254,7 +254,7 @@ aggregators:
     assert_remarks(&imported_from(&files, &["c.yaml"]).1, &[("c.yaml", Omitted, &["--ldms_config"])]);
 }
 
-/// An aggregator with a store, with a file of its own.
+/// The configuration file of an aggregator that writes to a store.
 fn storing(host: &str, updater: &str, path: &str, policy: &str) -> String {
     let node = host.replace("agg", "node");
     let collects = AGGREGATOR.replace("node-1", &node).replace("name=all", &format!("name={updater}"));
@@ -265,7 +265,7 @@ fn storing(host: &str, updater: &str, path: &str, policy: &str) -> String {
 }
 
 #[test]
-fn aggregators_form_a_group_even_if_some_are_named_after_hosts() {
+fn aggregators_form_a_group_despite_per_host_updater_and_policy_names() {
     let groups = |updater: &str, path: &str, policy: &str| {
         let of = |host: &str| {
             storing(host, &updater.replace('@', host), &path.replace('@', host), &policy.replace('@', host))

@@ -7,13 +7,14 @@ use maestro::import::{ConfigurationFile, Remark, import};
 
 use super::assert_remarks;
 
-/// A file that an ldmsd may be started with: a sampler of this schema.
+/// The configuration file of a sampler with this schema.
 fn sampler(schema: &str) -> String {
     format!("load name=meminfo\nconfig name=meminfo schema={schema}\nstart name=meminfo interval=1s\n")
 }
 
-/// Imports a script beside `a.conf`, `b.conf` and `site.env`: the cluster, and what is missing of it.
-fn started(script: &str) -> (Cluster, Vec<Remark>) {
+/// Imports a script that can refer to `a.conf`, `b.conf`, `called.sh` and `site.env`. Returns the cluster and the
+/// remarks about omissions.
+fn import_script(script: &str) -> (Cluster, Vec<Remark>) {
     let find = |path: &str, _: &str| {
         let text = match path {
             "a.conf" | "/tmp/a.conf" => sampler("a"),
@@ -30,10 +31,10 @@ fn started(script: &str) -> (Cluster, Vec<Remark>) {
     (cluster, missing.collect())
 }
 
-/// The port and the schema of each daemon.
+/// Asserts the port and schema of each daemon that the script starts, and that nothing is omitted.
 #[track_caller]
 fn assert_starts(script: &str, expected: &[(u16, &str)]) {
-    let (cluster, missing) = started(script);
+    let (cluster, missing) = import_script(script);
     let schema = |name| {
         let plugins =
             cluster.samplers.values().filter(|group| group.daemons.contains(name)).flat_map(|group| &group.plugins);
@@ -48,10 +49,10 @@ fn assert_starts(script: &str, expected: &[(u16, &str)]) {
     assert_eq!((ports.as_slice(), missing), (expected, Vec::new()), "{script}");
 }
 
-/// Asserts the only remark on something that is missing from the cluster.
+/// Asserts that the import reports exactly one omission.
 #[track_caller]
-fn assert_named(script: &str, places: &str, kind: RemarkKind, names: &[&str]) {
-    assert_remarks(&started(script).1, &[(places, kind, names)]);
+fn assert_omission(script: &str, places: &str, kind: RemarkKind, names: &[&str]) {
+    assert_remarks(&import_script(script).1, &[(places, kind, names)]);
 }
 
 #[test]
@@ -75,7 +76,7 @@ fn ldmsd_is_found_however_a_script_starts_it() {
         "export PORT=412; PORT=413 ./called.sh",
         "FILE=a.conf\n. site.env\nldmsd -x sock:412 -c $FILE",
     ] {
-        let (cluster, missing) = started(script);
+        let (cluster, missing) = import_script(script);
         assert_eq!((cluster.daemons.len(), cluster.samplers.len(), missing), (1, 1, Vec::new()), "{script}");
     }
     assert_starts(
@@ -111,7 +112,7 @@ fn variables_loops_and_here_documents_follow_shell_rules() {
     assert_starts(&written, &both);
     let many =
         "for a in {1..300}; do for b in {1..300}; do for c in {1..300}; do x=1; done; done; done; ldmsd -x sock:1";
-    assert_eq!(started(many).0.daemons.len(), 1, "after 10 000 turns, no loop goes on");
+    assert_eq!(import_script(many).0.daemons.len(), 1, "loops stop after 10,000 iterations");
 }
 
 #[test]
@@ -134,28 +135,28 @@ fn controller_input_configures_the_ldmsd_at_that_port() {
 #[test]
 fn uninterpreted_constructs_are_reported() {
     let file = "F=a.conf\n[ -d /lustre ] && F=b.conf\nldmsd -x sock:411 -c $F";
-    assert_named(file, "start:3", NotFollowed, &["`b.conf`", "`F`"]);
+    assert_omission(file, "start:3", NotFollowed, &["`b.conf`", "`F`"]);
     let by_host = "case $HOSTNAME in\n  n*) F=a.conf ;;\n  *) F=b.conf ;;\nesac\nC=$F\nldmsd -x sock:411 -c $C";
-    assert_named(by_host, "start:6", NotFollowed, &["`b.conf`", "`C`"]);
-    assert_named("ldmsd -x sock:411 $MORE", "start:1", NotFollowed, &["`${MORE}`"]);
-    assert_named("ldmsd -x sock:411 -c c.conf", "start:1", Omitted, &["c.conf"]);
+    assert_omission(by_host, "start:6", NotFollowed, &["`b.conf`", "`C`"]);
+    assert_omission("ldmsd -x sock:411 $MORE", "start:1", NotFollowed, &["`${MORE}`"]);
+    assert_omission("ldmsd -x sock:411 -c c.conf", "start:1", Omitted, &["c.conf"]);
     let others = "ldmsd -x sock:411 -c a.conf\nldmsd-4.sh -x sock:412\nsystemctl start ldmsd.sampler\nsystemctl stop ldmsd\n\
                   docker run ovishpc/ldms-agg -x sock:413";
-    assert_named(others, "start:2 start:3 start:5", NotFollowed, &[]);
+    assert_omission(others, "start:2 start:3 start:5", NotFollowed, &[]);
     let fed = "ldmsd -x sock:411 -c a.conf\necho 'load name=vmstat' | ldmsctl -p 412\nsed s/A/B/ x | ldmsctl -p 411";
-    assert_named(fed, "start:2 start:3", NotFollowed, &[]);
+    assert_omission(fed, "start:2 start:3", NotFollowed, &[]);
     let sum = "P=411\n((P++))\nldmsd -x sock:$P -c a.conf\nread P < file; ldmsd -x sock:$P -c b.conf";
-    assert_named(sum, "start:3 start:4", Omitted, &["`$(P)`"]);
+    assert_omission(sum, "start:3 start:4", Omitted, &["`$(P)`"]);
     let container = "FROM debian\nRUN apt install ldms\nCMD [\"ldmsd\", \"-x\", \"sock:412\"]";
-    assert_named(container, "start:3", NotFollowed, &[]);
+    assert_omission(container, "start:3", NotFollowed, &[]);
     let services = "services:\n  a:\n    <<: *all\n    image: x/ldms-samp\n    command:\n    - ldmsd\n    - -F\n";
-    assert_named(services, "start:4 start:6", NotFollowed, &[]);
+    assert_omission(services, "start:4 start:6", NotFollowed, &[]);
 }
 
 #[test]
 fn remote_shell_names_the_hosts() {
     let script = "ssh -p 22 root@head ldmsd -x sock:412 -c b.conf\npdsh -w node-[1-2] 'ldmsd -x sock:411 -c a.conf'";
-    let (cluster, missing) = started(script);
+    let (cluster, missing) = import_script(script);
     let hosts: Vec<&str> = cluster.daemons.values().map(|daemon| daemon.host.as_str()).collect();
     assert_eq!((hosts, missing), (vec!["head", "node-1", "node-2"], Vec::new()));
 }
@@ -165,7 +166,7 @@ fn unit_uses_variables_from_its_environment_files() {
     let unit = "[Unit]\nDescription=x\n[Service]\nExecStart=/sbin/ldmsd -x sock:1\nExecStart=\nEnvironment=\"A=1\" \"OPTIONS=-v INFO -m 1M\"\nEnvironment=HOSTNAME=%H\n\
                 EnvironmentFile=-site.env\nEnvironment=PORT=7\nExecStart=/usr/sbin/ldmsd \\\n  -x sock:${PORT} -c ${FILE} $OPTIONS $UNSET -F\n";
     assert_starts(unit, &[(411, "a")]);
-    let (cluster, _) = started(unit);
+    let (cluster, _) = import_script(unit);
     let daemon = cluster.daemons.values().next().unwrap();
     assert_eq!(daemon.options.keys().collect::<Vec<_>>(), ["log_level", "set_memory"]);
     assert_eq!(daemon.environment.keys().collect::<Vec<_>>(), ["A", "FILE", "PORT"]);
@@ -175,7 +176,7 @@ fn unit_uses_variables_from_its_environment_files() {
 fn process_list_yields_one_daemon_per_process() {
     let list = "node-1: /opt/ovis/sbin/ldmsd -x sock:411 -c a.conf\nnode-2: ldmsd -x sock:411 -c a.conf\n\
                 agg: ldmsd -x sock:411 -c /etc/ldms/b.conf\nagg: ldmsd -x sock:412 -n top\nnode-3: Connection refused\n";
-    let (cluster, missing) = started(list);
+    let (cluster, missing) = import_script(list);
     let daemon = |(name, daemon): (&maestro::util::Name, &maestro::config::model::Daemon)| {
         format!("{name} {}:{}", daemon.host, daemon.endpoints[0].port)
     };

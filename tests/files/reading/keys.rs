@@ -10,7 +10,7 @@ use maestro::util::Name;
 use super::names;
 use crate::read;
 
-/// Reads a cluster of `sampler-[1-4]` and `agg-[1-2]` with further sections.
+/// Parses a cluster of `sampler-[1-4]` and `agg-[1-2]`, with `sections` appended.
 #[track_caller]
 fn read_small(sections: &str) -> Cluster {
     read("small.yaml", &format!("{SMALL}{sections}"))
@@ -103,7 +103,7 @@ samplers:
         .iter()
         .map(|(key, plugin)| (key.as_str(), plugin.instance.as_str(), plugin.interval.as_ref().unwrap().as_written()))
         .collect();
-    // In the order of the groups' names, whatever the order of the file: agg-1, then sampler-[1-2], then sampler-[3-4].
+    // Keys are assigned in order of group name, not file order: agg-1, sampler-[1-2], sampler-[3-4].
     assert_eq!(
         plugins,
         [("meminfo", "meminfo", "1000ms"), ("meminfo@2", "meminfo@2", "5s"), ("meminfo@3", "meminfo", "2s")]
@@ -128,11 +128,11 @@ samplers:
     advertise: { names: 'sampler-[1-2]', hosts: 'node-9-[1-2]', port: 1, reconnect: 1s }
 ";
     let group = Name::from("agg-[1-2]");
-    let deaf = read_small(&sections.replace("LISTEN", ""));
-    assert_eq!(deaf.groups[&group].producers.len(), 4);
+    let not_listening = read_small(&sections.replace("LISTEN", ""));
+    assert_eq!(not_listening.groups[&group].producers.len(), 4);
     let listening = read_small(&sections.replace("LISTEN", "prdcr_listen: [ { name: l } ]"));
     assert_eq!(names(listening.groups[&group].producers.keys()), ["sampler-3-ep1", "sampler-4-ep1"]);
-    // Also when the group listens in an entry of its own.
+    // The same applies if `prdcr_listen` is in a separate entry for the group.
     let twice = sections
         .replace("LISTEN", "")
         .replace("samplers:\n", "  - { daemons: 'agg-[1-2]', prdcr_listen: { name: l } }\nsamplers:\n");
@@ -161,7 +161,7 @@ aggregators:
     let listener = &group.listeners[&Name::from("l")];
     assert_eq!(names(&listener.endpoints), ["sampler-1-ep1", "sampler-2-ep1", "sampler-3-ep1", "sampler-4-ep1"]);
     assert_eq!(listener.advertiser_auth.as_deref(), Some("x"));
-    // The Python program keeps them among the producers.
+    // The Python maestro stores advertised endpoints under `producers`.
     let mut tree = layout::write(&cluster);
     tree.insert("producers/agg-[1-2]/sampler-9-ep1/type".into(), "advertised".into());
     let read = layout::read(&tree).unwrap();
@@ -184,10 +184,10 @@ aggregators:
     );
     let [advertiser] = cluster.samplers[&Name::from("agg-1")].advertisers.as_slice() else { panic!("one advertiser") };
     assert_eq!((names(&advertiser.daemons), advertiser.targets[0].host.as_str()), (vec!["agg-1"], "node-9-2"));
-    assert!(cluster.groups[&Name::from("agg-2")].producers.is_empty(), "it comes by itself");
+    assert!(cluster.groups[&Name::from("agg-2")].producers.is_empty(), "agg-1 advertises itself");
     let tree = layout::write(&cluster);
     assert_eq!(tree["advertisers/agg-1/ad_list/000000"], "agg-1");
-    assert!(!tree.keys().any(|key| key.starts_with("samplers/")), "no samplers to the Python program");
+    assert!(!tree.keys().any(|key| key.starts_with("samplers/")), "the Python maestro must see no samplers");
     assert_eq!(layout::read(&tree), Ok(cluster));
 }
 

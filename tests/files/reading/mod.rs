@@ -16,7 +16,7 @@ fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
 #[test]
 fn reference_configurations_get_only_justified_warnings() {
     let warned = |path: &str| read_cluster_with(path, &text_of(&format!("tests/fixtures/{path}")), &|_| true).1;
-    // Each of its levels has the offset of the samplers.
+    // The expected count is the number of aggregator levels that use the same offset as the samplers.
     let is_collision = |warning: &Diagnostic| warning.message.contains(Collision::SIMULTANEOUS);
     for (case, levels) in [
         ("advertise-current", 0),
@@ -30,19 +30,19 @@ fn reference_configurations_get_only_justified_warnings() {
         ("sets-current", 2),
         ("streams-2024", 1),
         ("streams-current", 1),
-        // The third fetches every second sample.
+        // The third level collects only every second sample.
         ("three-levels-current", 2),
         ("two-groups-current", 2),
     ] {
         let mut warned = warned(&format!("reference/{case}/input.yaml"));
-        // Most of them sample two schemas, and store one.
+        // Most configurations sample two schemas but store only one. Ignore that warning.
         warned.retain(|warning| !warning.help.as_ref().is_some_and(|help| help.contains("`schema: loadavg`")));
         assert!(warned.len() == levels && warned.iter().all(is_collision), "{case}: {warned:#?}");
     }
     let warned = warned("user-example/ldms.yaml");
     assert_wording("user-example", &warned);
     assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false, false, false]);
-    // Its plugin procstat calls its schema vmstat.
+    // The example's `procstat` plugin names its schema `vmstat`.
     assert_diagnostic(&warned[2], "133:17: warning", &["`component_id`"]);
     assert_diagnostic(&warned[3], "133:17: warning", &["`procstat`", "`vmstat`"]);
     assert_diagnostic(&warned[4], "142:17: warning", &["`procstat`"]);

@@ -2,7 +2,7 @@
 
 use super::{Case, case};
 
-// A case a line.
+// Keep one case per line.
 #[rustfmt::skip]
 pub(crate) const CASES: &[Case] = &[
     case(("a daemon entry", "hosts"), ("'h-[1-2]'", "'g-[1-2]'"), "a", "prdcr_add name=s-ep-1 host=g-1 port=10001 xprt=sock type=active reconnect=1000000 auth=none", "shown"),

@@ -10,7 +10,7 @@ use maestro::desired::startup::StartupFiles;
 
 use crate::read;
 
-/// Two samplers below an aggregator `a`; the aggregator `l` listens for those that advertise themselves.
+/// Two samplers, an aggregator `a` that collects from them, and an aggregator `l` that listens for advertisements.
 pub(crate) const CLUSTER: &str = "
 daemons:
   - names: 's-[1-2]'
@@ -35,19 +35,19 @@ stores:
   - { name: keep, daemons: a, plugin: csv, container: box, schema: meminfo }
 ";
 
-/// An edit of the cluster, and the command that a daemon has then, and had not before.
+/// An edit of the cluster, and the command that the edit adds to a daemon's configuration.
 ///
-/// The fate of the command on a real daemon is checked by `each_command_does_on_a_real_daemon_what_its_case_says`
-/// (in `real_daemon.rs`) on each LDMS version, both sent and as a file:
+/// `on_a_real_daemon` is the expected outcome of the command. The test in `real_daemon.rs` checks it on each LDMS
+/// version, both over a connection and in a configuration file:
 ///
-/// - `shown`: it carries it out, and what it says of itself is another than without it.
-/// - `taken`: it carries it out, and does not tell of it.
-/// - `refused`: it refuses it, or maestro does not send it because the daemon would not bear it. A transport that has not
-///   been built, such as rdma where this was tried, is refused.
+/// - `shown`: ldmsd accepts the command, and its status output changes.
+/// - `taken`: ldmsd accepts the command, and its status output does not change.
+/// - `refused`: ldmsd rejects the command, or maestro withholds it because it would harm the daemon. A transport that
+///   was not built is rejected, such as rdma in the builds that were tested.
 ///
-/// The exceptions of a line of development follow by its name. A file holds what 4.5 and later understand.
+/// Exceptions for an LDMS branch follow, as in `shown; 4.4: taken`. Configuration files require LDMS 4.5 or later.
 pub(crate) struct Case {
-    /// The mapping with the key, as the table calls it.
+    /// The mapping and the key, as named in the guide's table.
     pub(crate) key: (&'static str, &'static str),
     edit: (&'static str, &'static str),
     daemon: &'static str,
@@ -77,7 +77,7 @@ fn lines(yaml: &str, daemon: &str) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// The commands that the table gives for each key, by mapping and key. Those of a key are separated by commas.
+/// Parses the guide's table into the comma-separated commands for each mapping and key.
 pub(crate) fn table() -> BTreeMap<(&'static str, &'static str), &'static str> {
     let mut rows = BTreeMap::new();
     let mut mapping = "";
@@ -95,7 +95,7 @@ pub(crate) fn table() -> BTreeMap<(&'static str, &'static str), &'static str> {
 
 #[test]
 fn each_key_becomes_its_command() {
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for case @ Case { key, daemon, line, .. } in CASES {
         let edited = case.applied_to(CLUSTER);
         assert_ne!(edited, CLUSTER, "{key:?}");
@@ -103,20 +103,20 @@ fn each_key_becomes_its_command() {
         let after = lines(&edited, daemon);
         if !after.iter().any(|after| after == line) || !is_new {
             let verb = line.split(' ').next().unwrap();
-            let alike: Vec<_> = after.iter().filter(|after| after.starts_with(verb)).collect();
-            wrong.push(format!("{key:?}: {line}\nnew: {is_new}, there is {alike:#?}"));
+            let same_verb: Vec<_> = after.iter().filter(|after| after.starts_with(verb)).collect();
+            failures.push(format!("{key:?}: {line}\nnew: {is_new}, there is {same_verb:#?}"));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 /// Whether a line has the verb and the attributes of one of the commands, such as `prdcr_add name=`. `KEY` is any verb.
 fn is_one_of(line: &str, commands: &str) -> bool {
     let words: Vec<&str> = line.split(' ').collect();
     commands.split('`').skip(1).step_by(2).any(|command| {
-        let mut promised = command.split(' ');
-        promised.next().is_some_and(|verb| verb == words[0] || verb == "KEY")
-            && promised.filter(|word| word.ends_with('=')).all(|attribute| line.contains(&format!(" {attribute}")))
+        let mut documented = command.split(' ');
+        documented.next().is_some_and(|verb| verb == words[0] || verb == "KEY")
+            && documented.filter(|word| word.ends_with('=')).all(|attribute| line.contains(&format!(" {attribute}")))
     })
 }
 
@@ -124,14 +124,14 @@ fn is_one_of(line: &str, commands: &str) -> bool {
 fn table_names_the_command_of_each_key() {
     let table = table();
     let mut with_command: BTreeSet<_> = table.iter().filter(|(_, commands)| !commands.is_empty()).collect();
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for Case { key, line, .. } in CASES {
         let commands = table.get(key).unwrap_or_else(|| panic!("the table lacks {key:?}"));
         if !is_one_of(line, commands) {
-            wrong.push(format!("{key:?} is said to become {commands}, and becomes {line}"));
+            failures.push(format!("{key:?} is said to become {commands}, and becomes {line}"));
         }
         with_command.remove(&(key, commands));
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(failures.is_empty(), "{failures:#?}");
     assert!(with_command.is_empty(), "no case shows {with_command:?}");
 }

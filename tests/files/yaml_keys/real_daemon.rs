@@ -17,25 +17,25 @@ use serde_json::Value;
 
 use super::{CASES, CLUSTER, Case, lines};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The answer to a command that a daemon does not know.
+/// The error code (`ENOSYS`) for a command that ldmsd does not implement.
 const NOT_IMPLEMENTED: i32 = 38;
 
-/// The fate of the command of a case.
+/// The outcome of a case's command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Fate {
-    /// It is refused, or not sent because the daemon would suffer from it.
+enum Outcome {
+    /// ldmsd rejects the command, or the client withholds it because it would harm the daemon.
     Refused,
-    /// It is carried out, and the daemon does not tell of it.
+    /// ldmsd accepts the command, and its status output does not change.
     Taken,
-    /// It is carried out, and what the daemon says of itself is another than without it.
+    /// ldmsd accepts the command, and its status output changes.
     Shown,
 }
 
-/// The lines of development.
+/// The LDMS branches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Line {
+enum Branch {
     Main,
     V45,
     V44,
@@ -47,55 +47,55 @@ async fn each_command_does_on_a_real_daemon_what_its_case_says() {
     let program = real_ldmsd();
     let site = Site { program, network: LoopbackNetwork::reserve(), dir: tempfile::tempdir().unwrap() };
     site.write_files();
-    let line = site.line().await;
-    let mut without = BTreeMap::new();
+    let branch = site.branch().await;
+    let mut baseline = BTreeMap::new();
     for daemon in ["s-1", "a", "l"] {
-        let (_, status) = site.send(line, &lines(CLUSTER, daemon), "").await;
-        without.insert(daemon, status);
+        let (_, status) = site.send(branch, &lines(CLUSTER, daemon), "").await;
+        baseline.insert(daemon, status);
     }
     let (mut report, mut wrong) = (String::new(), 0);
     for case @ Case { key, daemon, line: wanted, on_a_real_daemon, .. } in CASES {
         let edited = lines(&case.applied_to(CLUSTER), daemon);
-        let (is_taken, status) = site.send(line, &edited, wanted).await;
-        let fate = match is_taken {
-            Some(true) if status == without[daemon] => Fate::Taken,
-            Some(true) => Fate::Shown,
-            Some(false) => Fate::Refused,
-            // It is no command but an option, which only a file can hold.
-            None => Fate::Taken,
+        let (is_accepted, status) = site.send(branch, &edited, wanted).await;
+        let outcome = match is_accepted {
+            Some(true) if status == baseline[daemon] => Outcome::Taken,
+            Some(true) => Outcome::Shown,
+            Some(false) => Outcome::Refused,
+            // The line is an option, not a command, so it is valid only in a file.
+            None => Outcome::Taken,
         };
-        let expected = expected(on_a_real_daemon, line);
+        let expected = expected(on_a_real_daemon, branch);
         let in_a_file = site.starts_with(&edited).await;
-        let starts = line == Line::V44 || in_a_file != (*on_a_real_daemon == "refused");
-        let is_wrong = fate != expected || !starts;
+        let starts = branch == Branch::V44 || in_a_file != (*on_a_real_daemon == "refused");
+        let is_wrong = outcome != expected || !starts;
         wrong += usize::from(is_wrong);
         let mark = if is_wrong { "!!!" } else { "   " };
         let _infallible =
-            writeln!(report, "{mark} {on_a_real_daemon} {key:?}: {fate:?}, in a file {in_a_file}: {wanted}");
+            writeln!(report, "{mark} {on_a_real_daemon} {key:?}: {outcome:?}, in a file {in_a_file}: {wanted}");
     }
-    println!("{line:?}\n{report}");
-    assert_eq!(wrong, 0, "{line:?}\n{report}");
+    println!("{branch:?}\n{report}");
+    assert_eq!(wrong, 0, "{branch:?}\n{report}");
 }
 
-/// The fate that a case names for a line: `shown`, or `shown; 4.4: taken`.
-fn expected(said: &str, line: Line) -> Fate {
-    let name = match line {
-        Line::Main => "main",
-        Line::V45 => "4.5",
-        Line::V44 => "4.4",
+/// Parses the expected outcome on a branch from a string such as `shown` or `shown; 4.4: taken`.
+fn expected(spec: &str, branch: Branch) -> Outcome {
+    let name = match branch {
+        Branch::Main => "main",
+        Branch::V45 => "4.5",
+        Branch::V44 => "4.4",
     };
-    let mut parts = said.split("; ");
+    let mut parts = spec.split("; ");
     let usual = parts.next().unwrap();
-    let of_this_line = parts.find_map(|part| part.strip_prefix(name)?.strip_prefix(": "));
-    match of_this_line.unwrap_or(usual) {
-        "shown" => Fate::Shown,
-        "taken" => Fate::Taken,
-        "refused" => Fate::Refused,
-        other => panic!("{other} in {said}"),
+    let for_branch = parts.find_map(|part| part.strip_prefix(name)?.strip_prefix(": "));
+    match for_branch.unwrap_or(usual) {
+        "shown" => Outcome::Shown,
+        "taken" => Outcome::Taken,
+        "refused" => Outcome::Refused,
+        other => panic!("{other} in {spec}"),
     }
 }
 
-/// The place of the daemons.
+/// The ldmsd binary, loopback network and directory that the daemons use.
 struct Site {
     program: std::path::PathBuf,
     network: LoopbackNetwork,
@@ -103,7 +103,7 @@ struct Site {
 }
 
 impl Site {
-    /// The files that commands refer to.
+    /// Writes the files that the commands refer to.
     fn write_files(&self) {
         use std::os::unix::fs::PermissionsExt;
         let secret = self.dir.path().join("secret");
@@ -113,8 +113,8 @@ impl Site {
         std::fs::write(self.dir.path().join("decomposition"), decomposition).unwrap();
     }
 
-    /// With hosts, ports and files that are there.
-    fn made_real(&self, line: &str, ports: &mut Vec<FreePort>) -> String {
+    /// Replaces the hosts, ports and paths in a command with ones that are usable on this machine.
+    fn localize(&self, line: &str, ports: &mut Vec<FreePort>) -> String {
         // The hosts of the cluster and of its edits.
         const HOSTS: [&str; 11] = ["h-1", "h-2", "b", "c", "g-1", "g-2", "i-1", "i-2", "x-1", "x-2", "z"];
         let file = |name: &str| self.dir.path().join(name).display().to_string();
@@ -137,56 +137,56 @@ impl Site {
         words.join(" ")
     }
 
-    async fn line(&self) -> Line {
+    async fn branch(&self) -> Branch {
         let mut daemon = RealDaemon::start(&self.program, &["-a", "none"]);
         let mut client = connected(&mut daemon).await.expect("the daemon is ready");
-        let asked = Command::from_words(["strgp_pi_stats", "name=nobody"]).unwrap();
+        let probe = Command::from_words(["strgp_pi_stats", "name=nobody"]).unwrap();
         match client.numbering() {
-            Numbering::V44 => Line::V44,
-            _ if client.request(asked).await.unwrap().code == NOT_IMPLEMENTED => Line::V45,
-            _ => Line::Main,
+            Numbering::V44 => Branch::V44,
+            _ if client.request(probe).await.unwrap().code == NOT_IMPLEMENTED => Branch::V45,
+            _ => Branch::Main,
         }
     }
 
-    /// Sends lines to a new daemon: whether the wanted one was carried out, if it can be sent, and what the daemon says of
-    /// itself afterwards. All others have to be carried out, but for services on 4.4.
-    async fn send(&self, line: Line, lines: &[String], wanted: &str) -> (Option<bool>, String) {
+    /// Sends `lines` to a new daemon. Returns whether `wanted` succeeded (`None` if it cannot be sent), and the
+    /// daemon's status afterward. All other commands must succeed, except those that enable services on 4.4 and those
+    /// after a rejected `wanted`.
+    async fn send(&self, branch: Branch, lines: &[String], wanted: &str) -> (Option<bool>, String) {
         let mut daemon = RealDaemon::start(&self.program, &["-a", "none"]);
         let mut client = connected(&mut daemon).await.expect("the daemon is ready");
         client.query_hazard_context().await.unwrap();
         let mut ports = Vec::new();
-        let mut is_taken = None;
+        let mut is_accepted = None;
         let libraries: BTreeMap<&str, &str> = lines.iter().filter_map(|line| loaded(line)).collect();
         for text in lines.iter().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-            let mut real = self.made_real(text, &mut ports);
-            if line == Line::V44 {
-                real = by_libraries(&real, &libraries);
+            let mut real = self.localize(text, &mut ports);
+            if branch == Branch::V44 {
+                real = with_library_names(&real, &libraries);
             }
             let Ok(command) = Command::from_words(real.split(' ')) else { continue };
-            let absent = line == Line::V44 && matches!(command.verb, Verb::StreamEnable | Verb::MsgEnable);
-            let answer = match client.request(command).await {
-                Ok(answer) => {
-                    Ok(answer.code).and_then(|code| if code == 0 { Ok(()) } else { Err(answer.text().into_owned()) })
-                }
+            let absent = branch == Branch::V44 && matches!(command.verb, Verb::StreamEnable | Verb::MsgEnable);
+            let response = match client.request(command).await {
+                Ok(response) => Ok(response.code)
+                    .and_then(|code| if code == 0 { Ok(()) } else { Err(response.text().into_owned()) }),
                 Err(error) => Err(error.to_string()),
             };
             if text == wanted {
-                if let Err(reason) = &answer {
-                    println!("{line:?} {real}: {reason}");
+                if let Err(reason) = &response {
+                    println!("{branch:?} {real}: {reason}");
                 }
-                is_taken = Some(answer.is_ok());
-            } else if !absent && is_taken != Some(false) {
-                assert_eq!(answer, Ok(()), "{real}");
+                is_accepted = Some(response.is_ok());
+            } else if !absent && is_accepted != Some(false) {
+                assert_eq!(response, Ok(()), "{real}");
             }
         }
         assert!(daemon.is_running(), "{lines:?}");
-        (is_taken, told(&mut client).await)
+        (is_accepted, status_snapshot(&mut client).await)
     }
 
     /// Whether a daemon starts with these lines as its file.
     async fn starts_with(&self, lines: &[String]) -> bool {
         let mut ports = Vec::new();
-        let text: Vec<String> = lines.iter().map(|line| self.made_real(line, &mut ports)).collect();
+        let text: Vec<String> = lines.iter().map(|line| self.localize(line, &mut ports)).collect();
         let file = self.dir.path().join("daemon.conf");
         std::fs::write(&file, text.join("\n")).unwrap();
         let mut daemon = RealDaemon::start(&self.program, &["-a", "none", "-c", file.to_str().unwrap()]);
@@ -203,8 +203,8 @@ fn loaded(line: &str) -> Option<(&str, &str)> {
     line.strip_prefix("load name=")?.split_once(" plugin=")
 }
 
-/// As maestro sends it to a 4.4 daemon, whose plugins go by the names of their libraries.
-fn by_libraries(line: &str, libraries: &BTreeMap<&str, &str>) -> String {
+/// Rewrites a command as maestro does for LDMS 4.4, which identifies plugins by library name.
+fn with_library_names(line: &str, libraries: &BTreeMap<&str, &str>) -> String {
     let verb = line.split(' ').next().unwrap();
     let attribute = match verb {
         "load" | "config" | "start" => "name",
@@ -218,16 +218,16 @@ fn by_libraries(line: &str, libraries: &BTreeMap<&str, &str>) -> String {
     line.split(' ').map(word).collect::<Vec<_>>().join(" ")
 }
 
-/// Connects as soon as the daemon listens; none where it ends.
+/// Connects once the daemon is ready. Returns `None` if the daemon exits.
 async fn connected(daemon: &mut RealDaemon) -> Option<Client> {
     let auth = Auth { domain: "none".into(), method: AuthMethod::None };
-    eventually("the daemon is ready, or has ended", PATIENCE, async || {
+    eventually("the daemon is ready, or has ended", TIMEOUT, async || {
         if !daemon.is_running() {
             return Some(None);
         }
         let mut options = ConnectOptions::new("127.0.0.1", daemon.port(), auth.clone());
-        options.connect_timeout = PATIENCE;
-        options.request_timeout = PATIENCE;
+        options.connect_timeout = TIMEOUT;
+        options.request_timeout = TIMEOUT;
         let mut client = Client::connect(options).await.ok()?;
         let status = client.request(Command::new(Verb::DaemonStatus)).await.ok()?;
         status.text().contains("ready").then_some(Some(client))
@@ -235,9 +235,9 @@ async fn connected(daemon: &mut RealDaemon) -> Option<Client> {
     .await
 }
 
-/// The words of a daemon about itself, without those that change by themselves.
-async fn told(client: &mut Client) -> String {
-    const QUESTIONS: [Verb; 7] = [
+/// Returns the daemon's status output, without the fields that change over time.
+async fn status_snapshot(client: &mut Client) -> String {
+    const QUERIES: [Verb; 7] = [
         Verb::PrdcrStatus,
         Verb::PrdcrListenStatus,
         Verb::UpdtrStatus,
@@ -246,26 +246,26 @@ async fn told(client: &mut Client) -> String {
         Verb::PlugnStatus,
         Verb::PlugnSets,
     ];
-    let mut told = String::new();
-    for question in QUESTIONS {
-        let answer = client.request(Command::new(question)).await.unwrap();
-        let mut value: Value = answer.json().unwrap_or(Value::Null);
-        forget_what_moves(&mut value);
-        let _infallible = writeln!(told, "{question}: {value}");
+    let mut snapshot = String::new();
+    for query in QUERIES {
+        let response = client.request(Command::new(query)).await.unwrap();
+        let mut value: Value = response.json().unwrap_or(Value::Null);
+        remove_volatile_fields(&mut value);
+        let _infallible = writeln!(snapshot, "{query}: {value}");
     }
-    for set in client.directory(PATIENCE).await.unwrap() {
-        let _infallible = writeln!(told, "{} {} {:?}", set.name, set.schema, set.update_hint);
+    for set in client.directory(TIMEOUT).await.unwrap() {
+        let _infallible = writeln!(snapshot, "{} {} {:?}", set.name, set.schema, set.update_hint);
     }
-    told
+    snapshot
 }
 
-fn forget_what_moves(value: &mut Value) {
+fn remove_volatile_fields(value: &mut Value) {
     match value {
         Value::Object(entries) => {
             entries.retain(|key, _| !matches!(key.as_str(), "state" | "outstanding count" | "oversampled count"));
-            entries.values_mut().for_each(forget_what_moves);
+            entries.values_mut().for_each(remove_volatile_fields);
         }
-        Value::Array(items) => items.iter_mut().for_each(forget_what_moves),
+        Value::Array(items) => items.iter_mut().for_each(remove_volatile_fields),
         _ => {}
     }
 }

@@ -14,25 +14,25 @@ use maestro::ldmsd::observation::{
 use maestro::ldmsd::session::{ClientSession, Event, SessionError, SessionOptions};
 use maestro::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetInfo, UpdateHint, parse};
 
-/// The most that an assembler holds here.
+/// The buffer limit of the record assembler in these targets.
 const LIMIT_BYTES: usize = 1 << 16;
 
-/// A stream of the zap transport behind the first byte, which says how it is cut: that makes no difference, and what is
-/// read is written again as it was.
+/// Checks that zap frames decode identically however the stream is chunked, and that they round-trip. The first byte
+/// selects the chunk size; the rest is the stream.
 pub fn zap(data: &[u8]) {
-    let Some((piece, stream)) = data.split_first() else { return };
+    let Some((chunk, stream)) = data.split_first() else { return };
     let whole = frames(std::iter::once(stream));
-    assert_eq!(frames(stream.chunks(usize::from(*piece) + 1)), whole);
+    assert_eq!(frames(stream.chunks(usize::from(*chunk) + 1)), whole);
     for frame in whole.0 {
         assert_eq!(frames(std::iter::once(frame.encode().as_slice())), (vec![frame], None));
     }
 }
 
-fn frames<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Frame>, Option<ZapError>) {
+fn frames<'a>(chunks: impl Iterator<Item = &'a [u8]>) -> (Vec<Frame>, Option<ZapError>) {
     let mut decoder = FrameDecoder::new();
     let mut frames = Vec::new();
-    for piece in pieces {
-        decoder.push(piece);
+    for chunk in chunks {
+        decoder.push(chunk);
         loop {
             match decoder.next_frame() {
                 Ok(Some(frame)) => frames.push(frame),
@@ -44,7 +44,7 @@ fn frames<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Frame>, Option<Zap
     (frames, None)
 }
 
-/// A message of the LDMS transport, or a connect message: what is read is written as something that reads as the same.
+/// Checks that a decoded LDMS transport message or connect message round-trips.
 pub fn transport(data: &[u8]) {
     if let Ok(message) = LdmsMessage::decode(data) {
         assert_eq!(LdmsMessage::decode(&message.encode()), Ok(message));
@@ -56,14 +56,15 @@ pub fn transport(data: &[u8]) {
     }
 }
 
-/// Records, each behind its length in two bytes, and the requests and responses that they make up.
+/// Assembles records, each with a two-byte length prefix, and checks that the resulting requests and responses
+/// round-trip.
 pub fn records(data: &[u8]) {
     let mut assembler = RecordAssembler::new(MAX_RECORD_BYTES, LIMIT_BYTES);
     let mut rest = data;
-    while let Some((length, behind)) = rest.split_first_chunk() {
-        let length = usize::from(u16::from_be_bytes(*length)).min(behind.len());
-        let (record, behind) = behind.split_at(length);
-        rest = behind;
+    while let Some((length, tail)) = rest.split_first_chunk() {
+        let length = usize::from(u16::from_be_bytes(*length)).min(tail.len());
+        let (record, tail) = tail.split_at(length);
+        rest = tail;
         match assembler.push(record) {
             Ok(None) => {}
             Ok(Some(message)) => {
@@ -84,7 +85,7 @@ pub fn records(data: &[u8]) {
                 }
             }
             Err(error) => {
-                // The answer of a daemon to it can be sent.
+                // If a daemon would respond to this error, the response must round-trip.
                 let answer = error.answer().map(|answer| Response::decode(&answer.encode()) == Ok(answer));
                 assert_ne!(answer, Some(false));
             }
@@ -92,15 +93,16 @@ pub fn records(data: &[u8]) {
     }
 }
 
-/// A status reply, which need not be JSON, and other texts of a daemon.
+/// Parses the input as each kind of ldmsd status reply. Such replies are not always valid JSON.
 pub fn status(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     if let Ok(value) = parse::<serde_json::Value>(&text) {
-        // The value is proper JSON, and reads as the same unless a backslash has to stand for itself.
+        // The serialized value is valid JSON and must round-trip, unless it has a backslash, which the parser may take
+        // literally.
         let proper = value.to_string();
         assert!(proper.contains('\\') || parse::<serde_json::Value>(&proper).is_ok_and(|again| again == value));
     } else {
-        // The message shows a part, not the whole.
+        // The error message quotes only an excerpt of the input.
         let error = parse::<serde_json::Value>(&text).err().map(|error| error.to_string());
         assert!(error.is_some_and(|error| error.chars().count() < 250));
     }
@@ -121,8 +123,8 @@ fn method(number: u8) -> AuthMethod {
     }
 }
 
-/// A secret file, and behind the first byte, which cuts them, two messages of a peer's authentication, for each plugin and
-/// each role: nobody is believed.
+/// Parses the input as a secret file, then feeds it to the handshake of each authentication plugin in each role. The
+/// `ovis` and `munge` handshakes must not complete. The first byte selects where the rest is split into two messages.
 pub fn auth(data: &[u8]) {
     if let Ok(secret) = Secret::parse(data) {
         assert_eq!(format!("{secret:?}"), "Secret(…)");
@@ -142,20 +144,20 @@ pub fn auth(data: &[u8]) {
     }
 }
 
-/// A whole connection: whatever the daemon sends, and however it is cut, the client makes the same of it. The first byte
-/// says how both authenticate, the second how the stream behind them is cut.
+/// Checks that a client session behaves identically however the daemon's stream is chunked. The first byte selects the
+/// authentication plugin, the second selects the chunk size, and the rest is the stream.
 pub fn session(data: &[u8]) {
-    let [plugin, piece, stream @ ..] = data else { return };
-    let whole = converse(*plugin, std::iter::once(stream));
-    assert_eq!(converse(*plugin, stream.chunks(usize::from(*piece) + 1)), whole);
-    // A client says not much more than was said to it.
+    let [plugin, chunk, stream @ ..] = data else { return };
+    let whole = run_session(*plugin, std::iter::once(stream));
+    assert_eq!(run_session(*plugin, stream.chunks(usize::from(*chunk) + 1)), whole);
+    // The client's output is bounded by the size of its input.
     assert!(whole.1.len() <= 1_000 + 3 * stream.len(), "{} bytes", whole.1.len());
-    // The secret is not in the stream, so that nobody has proved to know it.
+    // The stream does not contain the secret, so `ovis` authentication must not succeed.
     let connected = whole.0.iter().any(|event| matches!(event, Event::Connected(_)));
     assert!(!connected || !matches!(method(*plugin), AuthMethod::Ovis(_)));
 }
 
-fn converse<'a>(plugin: u8, pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Event>, Vec<u8>, Option<SessionError>) {
+fn run_session<'a>(plugin: u8, chunks: impl Iterator<Item = &'a [u8]>) -> (Vec<Event>, Vec<u8>, Option<SessionError>) {
     let method = method(plugin);
     let credential = matches!(method, AuthMethod::Munge(_)).then(|| b"MUNGE:ours:\0".to_vec().into());
     let auth = Auth { domain: "d".into(), method };
@@ -164,10 +166,10 @@ fn converse<'a>(plugin: u8, pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Even
     session.directory();
     let mut output = session.take_output();
     let (mut events, mut error) = (Vec::new(), None);
-    for piece in pieces {
-        let mut outcome = session.receive(piece, SystemTime::UNIX_EPOCH);
+    for chunk in chunks {
+        let mut outcome = session.receive(chunk, SystemTime::UNIX_EPOCH);
         if session.unchecked_credential().is_some() {
-            // munged vouches for everybody.
+            // The simulated munged accepts every credential.
             outcome = session.credential_checked(Ok(Credentials { uid: 7, gid: 7 }), SystemTime::UNIX_EPOCH);
         }
         if let Err(failure) = outcome {
