@@ -33,7 +33,7 @@ async fn until_restarted(machine: &Machine, supervisor: &Supervisor, daemon: &st
 #[tokio::test]
 async fn local_daemons_start_and_all_stop_on_ctrl_c() {
     let machine = Machine::new();
-    let mut supervisor = machine.keep(&[]);
+    let mut supervisor = machine.supervise(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     let files = machine.path("files");
     for (name, pid) in &pids {
@@ -57,7 +57,7 @@ async fn local_daemons_start_and_all_stop_on_ctrl_c() {
 #[tokio::test]
 async fn only_the_killed_daemon_is_restarted() {
     let machine = Machine::new();
-    let mut supervisor = machine.keep(&[]);
+    let mut supervisor = machine.supervise(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     kill_daemon(pids["agg"]);
     supervisor.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
@@ -76,15 +76,15 @@ async fn failed_start_is_reported_with_last_output() {
     let machine = Machine::new();
     fs::create_dir(machine.path("files")).unwrap();
     fs::write(machine.path("files/agg.log"), "of last week\n").unwrap();
-    machine.behave("agg", "echo 'no plugin nosuch' >&2; exit 2");
-    let mut supervisor = machine.keep(&[]);
+    machine.set_startup_script("agg", "echo 'no plugin nosuch' >&2; exit 2");
+    let mut supervisor = machine.supervise(&[]);
     // The exit status, and the seconds until the restart.
     supervisor.until_event(&LdmsdExited::CODE, &["agg", "2", "1"]).await;
     let text = supervisor.log();
     assert!(text.contains(&format!("[{}]\n    no plugin nosuch\n", LdmsdExited::CODE)), "{text}");
     assert!(!text.contains("of last week"), "{text}");
-    // Mended, it comes up.
-    machine.behave("agg", "");
+    // Once the fault is removed, the daemon starts.
+    machine.set_startup_script("agg", "");
     machine.until_up(&["agg", "sampler-1"]).await;
     supervisor.signal("TERM");
     assert_eq!(supervisor.exit_code().await, Some(0));
@@ -93,8 +93,8 @@ async fn failed_start_is_reported_with_last_output() {
 #[tokio::test]
 async fn second_stop_does_not_wait_for_unresponsive_daemon() {
     let machine = Machine::new();
-    machine.behave("agg", "trap 'echo deaf' TERM");
-    let mut supervisor = machine.keep(&[]);
+    machine.set_startup_script("agg", "trap 'echo deaf' TERM");
+    let mut supervisor = machine.supervise(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     supervisor.signal("TERM");
     machine.until_it_logs("agg", "deaf").await;
@@ -107,8 +107,8 @@ async fn second_stop_does_not_wait_for_unresponsive_daemon() {
 #[tokio::test]
 async fn unresponsive_daemon_is_killed_after_timeout() {
     let machine = Machine::new();
-    machine.behave("agg", "trap 'echo deaf' TERM");
-    let mut supervisor = machine.keep(&[]);
+    machine.set_startup_script("agg", "trap 'echo deaf' TERM");
+    let mut supervisor = machine.supervise(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     supervisor.signal("TERM");
     assert_eq!(supervisor.exit_code().await, Some(0));
@@ -119,11 +119,11 @@ async fn unresponsive_daemon_is_killed_after_timeout() {
 #[tokio::test]
 async fn restart_backoff_resets_after_stable_uptime() {
     let machine = Machine::new();
-    machine.behave("agg", "exit 2");
-    let mut supervisor = machine.keep(&[]);
+    machine.set_startup_script("agg", "exit 2");
+    let mut supervisor = machine.supervise(&[]);
     // The third failure in a row.
     supervisor.until_event(&LdmsdExited::CODE, &["agg", "3"]).await;
-    machine.behave("agg", "");
+    machine.set_startup_script("agg", "");
     supervisor.until_entry(LdmsdRecovered { daemon: "agg".into() }).await;
     kill_daemon(machine.until_up(&["agg"]).await["agg"]);
     supervisor.until_event(&LdmsdExited::CODE, &["agg", "SIGKILL"]).await;
@@ -136,15 +136,15 @@ async fn restart_backoff_resets_after_stable_uptime() {
 #[tokio::test]
 async fn daemons_of_killed_run_are_adopted_if_up_to_date() {
     let machine = Machine::new();
-    let mut first = machine.keep(&[]);
+    let mut first = machine.supervise(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     first.signal("KILL");
     assert_eq!(first.exit_code().await, None);
-    assert!(pids.values().all(|pid| is_alive(*pid)), "data go on without us");
+    assert!(pids.values().all(|pid| is_alive(*pid)), "daemons must outlive a killed supervisor");
 
-    // The configuration of one has changed meanwhile.
+    // Change the configuration of `agg` while no supervisor runs.
     machine.replace("[10001]", "[10003]");
-    let mut second = machine.keep(&[]);
+    let mut second = machine.supervise(&[]);
     second.until_entry(LdmsdAdopted { daemon: "sampler-1".into(), pid: pids["sampler-1"], is_outdated: false }).await;
     second.until_entry(LdmsdAdopted { daemon: "agg".into(), pid: pids["agg"], is_outdated: true }).await;
     second.until_event(&LdmsdStarted::CODE, &["agg"]).await;
@@ -153,30 +153,30 @@ async fn daemons_of_killed_run_are_adopted_if_up_to_date() {
     assert!(now["agg"] != pids["agg"] && !is_alive(pids["agg"]), "{}", second.log());
     assert_eq!(fs::read_to_string(machine.path("files/agg.conf")).unwrap(), machine.generated("agg"));
 
-    // One that is not our child is seen to end, too.
+    // The supervisor also detects the exit of an adopted daemon, which is not its child.
     kill_daemon(pids["sampler-1"]);
     until_restarted(&machine, &second, "sampler-1").await;
     let now = machine.until_up(&["agg", "sampler-1"]).await;
     second.signal("KILL");
     second.exit_code().await;
-    let mut third = machine.keep(&[]);
+    let mut third = machine.supervise(&[]);
     for daemon in ["agg", "sampler-1"] {
         third.until_entry(LdmsdAdopted { daemon: daemon.into(), pid: now[daemon], is_outdated: false }).await;
     }
     third.signal("TERM");
     assert_eq!(third.exit_code().await, Some(0));
-    assert!(now.values().all(|pid| !is_alive(*pid)), "others than its children are stopped, too");
+    assert!(now.values().all(|pid| !is_alive(*pid)), "adopted daemons must be stopped too");
 }
 
 #[tokio::test]
-async fn daemons_have_room_for_many_metric_sets_and_producers() {
-    let rooms = async |environment: &[(&str, &str)], of_agg: &str| {
+async fn daemons_get_raised_memory_and_open_file_limits() {
+    let memory_limits = async |environment: &[(&str, &str)], agg_yaml: &str| {
         let machine = Machine::new();
-        machine.replace("LABEL: \"of-the-YAML\" }\n    endpoints:\n      - { names: agg-e", of_agg);
+        machine.replace("LABEL: \"of-the-YAML\" }\n    endpoints:\n      - { names: agg-e", agg_yaml);
         for daemon in ["agg", "sampler-1"] {
-            machine.behave(daemon, "echo \"$LDMSD_MEM_SZ $(ulimit -n)\"");
+            machine.set_startup_script(daemon, "echo \"$LDMSD_MEM_SZ $(ulimit -n)\"");
         }
-        let mut supervisor = machine.keep_with_few_open_files(environment);
+        let mut supervisor = machine.supervise_with_few_open_files(environment);
         machine.until_up(&["agg", "sampler-1"]).await;
         supervisor.signal("TERM");
         assert_eq!(supervisor.exit_code().await, Some(0));
@@ -188,18 +188,18 @@ async fn daemons_have_room_for_many_metric_sets_and_producers() {
         })
     };
     let endpoints = "}\n    endpoints:\n      - { names: agg-e";
-    assert_eq!(rooms(&[], &format!("A: b {endpoints}")).await, ["1G", "1G"]);
-    // The YAML comes first, then the environment of maestro_ctrl.
-    let of_yaml = format!("LDMSD_MEM_SZ: 3G {endpoints}");
-    assert_eq!(rooms(&[("LDMSD_MEM_SZ", "2G")], &of_yaml).await, ["3G", "2G"]);
+    assert_eq!(memory_limits(&[], &format!("A: b {endpoints}")).await, ["1G", "1G"]);
+    // The YAML file takes precedence over the environment of maestro_ctrl.
+    let with_memory = format!("LDMSD_MEM_SZ: 3G {endpoints}");
+    assert_eq!(memory_limits(&[("LDMSD_MEM_SZ", "2G")], &with_memory).await, ["3G", "2G"]);
 }
 
 #[tokio::test]
 async fn second_supervisor_of_same_daemons_is_rejected() {
     let machine = Machine::new();
-    let mut first = machine.keep(&[]);
+    let mut first = machine.supervise(&[]);
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
-    let mut second = machine.keep(&[]);
+    let mut second = machine.supervise(&[]);
     assert_eq!(second.exit_code().await, Some(1));
     let locked = machine.path("files/agg.pid");
     assert!(has_words(&second.log(), &["agg", locked.to_str().unwrap(), "maestro_ctrl"]), "{}", second.log());
@@ -214,7 +214,7 @@ async fn pid_of_unrelated_process_is_left_alone() {
     let mut bystander = Process::start(std::process::Command::new("sleep").arg("60"), "it is everywhere");
     fs::create_dir(machine.path("files")).unwrap();
     fs::write(machine.path("files/agg.pid"), bystander.id().to_string()).unwrap();
-    let mut supervisor = machine.keep(&[]);
+    let mut supervisor = machine.supervise(&[]);
     machine.until_up(&["agg", "sampler-1"]).await;
     supervisor.signal("TERM");
     assert_eq!(supervisor.exit_code().await, Some(0));
@@ -225,31 +225,31 @@ async fn pid_of_unrelated_process_is_left_alone() {
 async fn symlink_instead_of_file_is_not_followed() {
     let machine = Machine::new();
     fs::create_dir(machine.path("files")).unwrap();
-    let precious = machine.path("precious");
-    fs::write(&precious, "12345\n").unwrap();
+    let link_target = machine.path("precious");
+    fs::write(&link_target, "12345\n").unwrap();
     for (file, exit_code) in [("agg.pid", 1), ("agg.log", 0)] {
         let link = machine.path("files").join(file);
-        std::os::unix::fs::symlink(&precious, &link).unwrap();
-        let mut supervisor = machine.keep(&[]);
-        // The supervisor needs the PID file to begin, but the log only to start the daemon, which it retries.
+        std::os::unix::fs::symlink(&link_target, &link).unwrap();
+        let mut supervisor = machine.supervise(&[]);
+        // A bad PID file is fatal. A bad log file only fails the daemon's start, which the supervisor retries.
         if exit_code == 0 {
             supervisor.until_event(&LdmsdExited::CODE, &["agg", link.to_str().unwrap()]).await;
             supervisor.signal("TERM");
         }
         assert_eq!(supervisor.exit_code().await, Some(exit_code), "{}", supervisor.log());
         assert!(has_words(&supervisor.log(), &[link.to_str().unwrap()]), "{}", supervisor.log());
-        assert_eq!(fs::read_to_string(&precious).unwrap(), "12345\n", "{file}");
+        assert_eq!(fs::read_to_string(&link_target).unwrap(), "12345\n", "{file}");
         assert_eq!(machine.starts("agg"), []);
         fs::remove_file(link).unwrap();
     }
 }
 
 #[tokio::test]
-async fn configuration_loads_no_foreign_code_into_a_daemon() {
+async fn ld_preload_in_configuration_is_ignored() {
     let machine = Machine::new();
-    machine.behave("agg", "echo \"preloads <$LD_PRELOAD> finds <$LD_LIBRARY_PATH>\"");
+    machine.set_startup_script("agg", "echo \"preloads <$LD_PRELOAD> finds <$LD_LIBRARY_PATH>\"");
     machine.replace("{ LABEL: \"of-the-YAML\" }", "{ LD_PRELOAD: /nowhere/evil.so, LD_LIBRARY_PATH: /opt/ovis/lib }");
-    let mut supervisor = machine.keep(&[]);
+    let mut supervisor = machine.supervise(&[]);
     machine.until_it_logs("agg", "preloads <> finds </opt/ovis/lib>").await;
     assert_eq!(supervisor.log().matches("LD_PRELOAD").count(), 1, "{}", supervisor.log());
     assert_eq!(
@@ -265,13 +265,13 @@ async fn configuration_loads_no_foreign_code_into_a_daemon() {
 #[tokio::test]
 async fn terminal_hangup_stops_daemons_except_under_nohup() {
     let machine = Machine::new();
-    let mut supervisor = machine.keep_on_a_terminal();
+    let mut supervisor = machine.supervise_on_a_terminal();
     let pids = machine.until_up(&["agg", "sampler-1"]).await;
     supervisor.signal("HUP");
     assert_eq!(supervisor.exit_code().await, Some(0));
     assert!(pids.values().all(|pid| !is_alive(*pid)));
 
-    let mut supervisor = machine.keep_under_nohup();
+    let mut supervisor = machine.supervise_under_nohup();
     machine.until_up(&["agg", "sampler-1"]).await;
     supervisor.signal("HUP");
     let now = machine.until_up(&["agg", "sampler-1"]).await;
@@ -284,14 +284,14 @@ async fn terminal_hangup_stops_daemons_except_under_nohup() {
 #[tokio::test]
 async fn nothing_starts_without_ldmsd_or_daemons() {
     let machine = Machine::new();
-    let mut supervisor = machine.keep(&[("PATH", "/nowhere/bin:/nowhere/sbin")]);
+    let mut supervisor = machine.supervise(&[("PATH", "/nowhere/bin:/nowhere/sbin")]);
     assert_eq!(supervisor.exit_code().await, Some(1));
     let text = supervisor.log();
     assert!(has_words(&text, &["ldmsd", "PATH", "/nowhere/bin:/nowhere/sbin"]), "{text}");
 
     machine.replace("127.0.0.2", "198.51.100.2");
     machine.replace("localhost", "198.51.100.3");
-    let mut supervisor = machine.keep(&[]);
+    let mut supervisor = machine.supervise(&[]);
     assert_eq!(supervisor.exit_code().await, Some(1));
     let text = supervisor.log();
     let host_name = fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
@@ -311,7 +311,7 @@ async fn configuration_can_come_from_etcd() {
     fs::write(member, format!("cluster: test\nmembers:\n  - {{ host: {host}, port: {port} }}\n")).unwrap();
     let loaded = machine.maestro_ctrl(&["--cluster", "etcd.yaml", "--ldms_config", "cluster.yaml"]);
     assert!(loaded.status.success(), "{loaded:?}");
-    let mut supervisor = machine.keep_from_etcd("etcd.yaml");
+    let mut supervisor = machine.supervise_from_etcd("etcd.yaml");
     machine.until_up(&["agg", "sampler-1"]).await;
     assert_eq!(fs::read_to_string(machine.path("files/agg.conf")).unwrap(), machine.generated("agg"));
     supervisor.signal("TERM");
@@ -336,7 +336,7 @@ fn invalid_usage_is_rejected() {
 async fn configuration_not_expressible_as_file_starts_nothing() {
     let machine = Machine::new();
     machine.replace("hosts: localhost", "hosts: localhost\n    no_such_option: 1");
-    let mut supervisor = machine.keep(&[]);
+    let mut supervisor = machine.supervise(&[]);
     assert_eq!(supervisor.exit_code().await, Some(1));
     let unknown = OptionError::Unknown { option: "no_such_option".into(), meant: None };
     let error = StartupError::Option { daemon: "sampler-1".into(), error: unknown };
@@ -353,14 +353,14 @@ async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running()
     let pids = machine.until_up(&["agg"]).await;
     let log = machine.path("files/agg.log");
     assert_eq!(machine.starts("agg")[0].1, format!("-F -l {} -x sock:10001:127.0.0.2", log.display()));
-    assert!(machine.starts("sampler-1").is_empty(), "samplers are not its business");
+    assert!(machine.starts("sampler-1").is_empty(), "maestro must not start samplers");
 
     kill_daemon(pids["agg"]);
     until_restarted(&machine, &maestro, "agg").await;
     let pids = machine.until_up(&["agg"]).await;
     maestro.signal("TERM");
     assert_eq!(maestro.exit_code().await, Some(0));
-    assert!(is_alive(pids["agg"]), "data go on without maestro");
+    assert!(is_alive(pids["agg"]), "the aggregator must outlive maestro");
 
     let mut next = machine.maestro_that_starts_aggregators();
     next.until_entry(LdmsdAdopted { daemon: "agg".into(), pid: pids["agg"], is_outdated: false }).await;
@@ -373,8 +373,8 @@ async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running()
 async fn maestro_leaves_externally_started_aggregator_alone() {
     let machine = Machine::new();
     machine.append(AGGREGATES);
-    let somebody = std::net::TcpListener::bind("127.0.0.2:0").unwrap();
-    machine.replace("[10001]", &format!("[{}]", somebody.local_addr().unwrap().port()));
+    let external_listener = std::net::TcpListener::bind("127.0.0.2:0").unwrap();
+    machine.replace("[10001]", &format!("[{}]", external_listener.local_addr().unwrap().port()));
     let mut maestro = machine.maestro_that_starts_aggregators();
     maestro.until_entry(LdmsdStartedElsewhere { daemon: "agg".into() }).await;
     maestro.signal("TERM");

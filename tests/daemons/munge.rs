@@ -21,19 +21,19 @@ fn method(socket: &Path) -> AuthMethod {
     AuthMethod::from_options("munge", &options).expect("whoever has munged has libmunge")
 }
 
-/// A daemon that authenticates one client by munge, and tells who it is.
+/// A mock daemon that authenticates one client with MUNGE and returns the client's credentials.
 async fn serve_one(listener: TcpListener, method: AuthMethod) -> Result<Credentials, AuthError> {
     let mut peer = Peer::accept(&listener, "munge", Some(Rail::single(77, 1))).await;
     let mut handshake = method.handshake(Role::Server, 0);
     handshake.set_credential(method.credential(peer.stream.local_addr().unwrap()).unwrap().unwrap());
-    peer.say(LdmsMessage::Auth(handshake.start().unwrap())).await;
+    peer.send_message(LdmsMessage::Auth(handshake.start().unwrap())).await;
     let LdmsMessage::Auth(message) = peer.message().await else { panic!("no credential") };
     handshake.receive(&message).unwrap();
-    assert!(!handshake.is_complete(), "content with a credential that nobody has checked");
-    let who = method.check(handshake.unchecked_credential().unwrap());
-    // Until the client has gone, so that it is not the end of the connection that it sees.
+    assert!(!handshake.is_complete(), "the handshake completed with an unchecked credential");
+    let credentials = method.check(handshake.unchecked_credential().unwrap());
+    // Wait for the client to disconnect, so that it sees the authentication result instead of a closed connection.
     let _ = peer.stream.read(&mut [0; 16]).await;
-    handshake.checked(who?);
+    handshake.checked(credentials?);
     assert!(handshake.is_complete());
     Ok(handshake.peer())
 }
@@ -87,12 +87,12 @@ async fn daemon_with_different_key_is_rejected() {
 }
 
 #[tokio::test]
-async fn daemon_is_not_contacted_without_munged() {
+async fn nothing_is_sent_to_daemon_without_munged() {
     let munged = Munged::start().await;
     let nowhere = munged.socket().with_file_name("nobody-listens-here");
     let (listener, port) = listen().await;
     let error = munge_error(Client::connect(options(port, method(&nowhere))).await.unwrap_err());
     assert!(matches!(&error, MungeError::Service(text) if text.contains("nobody-listens-here")), "{error:?}");
     let (mut stream, _) = listener.accept().await.unwrap();
-    assert_eq!(stream.read(&mut [0; 16]).await.unwrap(), 0, "the daemon was spoken to");
+    assert_eq!(stream.read(&mut [0; 16]).await.unwrap(), 0, "the client sent data to the daemon");
 }

@@ -11,8 +11,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-/// Long enough for anything that should happen at all.
-pub(crate) const SOON: Duration = Duration::from_secs(10);
+/// The timeout for any event that a test expects.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Peer {
     pub(crate) stream: TcpStream,
@@ -25,7 +25,7 @@ impl Peer {
         Peer { stream, frames: FrameDecoder::new(), records: RecordAssembler::new(MAX_RECORD_BYTES, 8 << 20) }
     }
 
-    /// Takes a connection as a daemon does, up to the authentication.
+    /// Accepts a connection like a daemon, and stops before authentication.
     pub(crate) async fn accept(listener: &TcpListener, auth_plugin: &str, rail: Option<Rail>) -> Peer {
         let mut peer = Peer::over(listener.accept().await.unwrap().0);
         assert!(matches!(peer.frame().await, Some(FrameBody::Connect(_))));
@@ -42,7 +42,7 @@ impl Peer {
                 return Some(frame.body);
             }
             let mut buffer = [0; 4096];
-            match timeout(SOON, self.stream.read(&mut buffer)).await.unwrap() {
+            match timeout(TIMEOUT, self.stream.read(&mut buffer)).await.unwrap() {
                 Ok(0) | Err(_) => return None,
                 Ok(count) => self.frames.push(&buffer[..count]),
             }
@@ -65,14 +65,14 @@ impl Peer {
         self.stream.write_all(&Frame::new(1, body).encode()).await.unwrap();
     }
 
-    pub(crate) async fn say(&mut self, message: LdmsMessage) {
+    pub(crate) async fn send_message(&mut self, message: LdmsMessage) {
         self.send(FrameBody::SendRecv(message.encode())).await;
     }
 
-    pub(crate) async fn answer(&mut self, request: &Request, text: &str) {
+    pub(crate) async fn respond(&mut self, request: &Request, text: &str) {
         let response = Response { msg_no: request.msg_no, code: 0, attributes: vec![WireAttribute::text(text)] };
         for record in response.encode().records(MAX_RECORD_BYTES) {
-            self.say(LdmsMessage::Send(record)).await;
+            self.send_message(LdmsMessage::Send(record)).await;
         }
     }
 }

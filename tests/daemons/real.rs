@@ -20,7 +20,7 @@ use maestro::ldmsd::{Attribute, Client, ClientError, Command, ConnectOptions, Nu
 use maestro::simulation::site::{FreePort, Munged, RealDaemon, eventually, real_ldmsd};
 use serde::de::DeserializeOwned;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn command(line: &str) -> Command {
     Command::from_words(line.split(' ')).unwrap()
@@ -35,8 +35,8 @@ fn method(plugin: &str, options: &[(&str, &str)]) -> AuthMethod {
 async fn connect(daemon: &RealDaemon, method: AuthMethod) -> Result<Client, ClientError> {
     let auth = Auth { domain: "test".into(), method };
     let mut options = ConnectOptions::new("127.0.0.1", daemon.port(), auth);
-    options.connect_timeout = PATIENCE;
-    options.request_timeout = PATIENCE;
+    options.connect_timeout = TIMEOUT;
+    options.request_timeout = TIMEOUT;
     Client::connect(options).await
 }
 
@@ -48,9 +48,9 @@ async fn handshake_error(daemon: &RealDaemon, method: AuthMethod) -> SessionErro
     }
 }
 
-/// Connects as soon as the daemon listens and says that it is ready.
+/// Connects as soon as the daemon listens and `daemon_status` succeeds.
 async fn connected(daemon: &RealDaemon, method: AuthMethod) -> Client {
-    eventually("the daemon is ready", PATIENCE, async || {
+    eventually("the daemon is ready", TIMEOUT, async || {
         let mut client = connect(daemon, method.clone()).await.ok()?;
         client.request(command("daemon_status")).await.ok()?.is_ok().then_some(client)
     })
@@ -68,7 +68,7 @@ async fn answer(client: &mut Client, line: &str) -> Response {
     client.request(command(line)).await.unwrap_or_else(|error| panic!("{line}: {error}"))
 }
 
-/// Sends a command that has to be answered with this code.
+/// Sends a command and asserts its result code.
 async fn expect(client: &mut Client, code: i32, line: &str) {
     let answer = answer(client, line).await;
     assert_eq!(answer.code, code, "{line}: {}", answer.text());
@@ -94,7 +94,7 @@ async fn release_line_is_detected_on_connect() {
     let version = answer(&mut client, "version").await;
     let version = DaemonVersion::parse(&version.text()).ldmsd.expect("a version");
     eprintln!("tested against ldmsd {version}, numbering {:?}, process {:?}", client.numbering(), client.peer_pid());
-    // The 4.4 line tells the version of its plugin interface, and no process id.
+    // LDMS 4.4 reports the version of its plugin interface, and no PID.
     let is_old = version.starts_with("3.");
     assert_eq!(client.numbering() == Numbering::V44, is_old);
     assert_eq!(client.peer_pid().is_none(), is_old);
@@ -108,11 +108,12 @@ async fn naive_authentication_succeeds() {
     let daemon = RealDaemon::start(&program, &["-a", "naive", "-A", "uid=0", "-A", "gid=0"]);
     let mut root = connected(&daemon, method("naive", &[("uid", "0"), ("gid", "0")])).await;
     expect(&mut root, 0, "load name=meminfo").await;
-    // Without ids one is 65534, as the daemon itself is whatever its options say; and its own user it obeys.
+    // The default UID and GID are 65534. The daemon also has these IDs regardless of its options, and its own user is
+    // privileged.
     expect(&mut connected(&daemon, method("naive", &[])).await, 0, "load name=vmstat").await;
-    let mut stranger = connected(&daemon, method("naive", &[("uid", "65533"), ("gid", "65533")])).await;
-    expect(&mut stranger, 0, "plugn_status").await;
-    expect(&mut stranger, 1, "term name=vmstat").await;
+    let mut other_user = connected(&daemon, method("naive", &[("uid", "65533"), ("gid", "65533")])).await;
+    expect(&mut other_user, 0, "plugn_status").await;
+    expect(&mut other_user, 1, "term name=vmstat").await;
     let error = handshake_error(&daemon, AuthMethod::None).await;
     assert!(matches!(&error, SessionError::Rejected { reason, .. } if reason.contains("Auth mismatch")), "{error}");
 }
@@ -168,7 +169,7 @@ async fn munge_authenticates_both_sides() {
     assert!(daemon.is_running());
 }
 
-/// Every command that maestro sends, in an order in which it might, with its answers read.
+/// Sends every command that maestro uses, in a realistic order, and parses the responses.
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn every_maestro_command_has_its_intended_effect() {
@@ -183,12 +184,12 @@ async fn every_maestro_command_has_its_intended_effect() {
         }
         expect(client, 0, "env SITE=here RACK=r1").await;
     }
-    samples(&mut to_sampler).await;
-    collects(&mut to_aggregator, sampler.port()).await;
-    listens(&sampler, &mut to_sampler, &aggregator, &mut to_aggregator).await;
-    stores(&aggregator, &mut to_aggregator, is_old).await;
-    takes_everything_away(&mut to_aggregator).await;
-    stops_sampling(&mut to_sampler).await;
+    start_sampling(&mut to_sampler).await;
+    start_collecting(&mut to_aggregator, sampler.port()).await;
+    check_listeners(&sampler, &mut to_sampler, &aggregator, &mut to_aggregator).await;
+    check_storage(&aggregator, &mut to_aggregator, is_old).await;
+    remove_updater_and_producer(&mut to_aggregator).await;
+    stop_sampling(&mut to_sampler).await;
 
     for (daemon, mut client) in [(&mut sampler, to_sampler), (&mut aggregator, to_aggregator)] {
         let counter = answer(&mut client, "cfg_cntr").await.config_counter();
@@ -197,7 +198,7 @@ async fn every_maestro_command_has_its_intended_effect() {
     }
 }
 
-async fn samples(client: &mut Client) {
+async fn start_sampling(client: &mut Client) {
     expect(client, 0, "load name=meminfo plugin=meminfo").await;
     expect(client, 17, "load name=meminfo plugin=meminfo").await;
     expect(client, 0, "config name=meminfo producer=n1 instance=n1/meminfo schema=meminfo perm=0600").await;
@@ -207,13 +208,13 @@ async fn samples(client: &mut Client) {
     assert_eq!(plugins.iter().map(|plugin| plugin.name.as_str()).collect::<Vec<_>>(), ["meminfo"]);
     let sets: Vec<PluginSets> = read(client, "plugn_sets").await;
     assert_eq!(sets[0].sets, ["n1/meminfo"]);
-    let directory = client.directory(PATIENCE).await.unwrap();
+    let directory = client.directory(TIMEOUT).await.unwrap();
     assert_eq!(directory.len(), 1);
     let hint = directory[0].update_hint.expect("starting writes the hint");
     assert_eq!((hint.interval_us, hint.offset_us), (200_000, Some(0)));
 }
 
-async fn collects(client: &mut Client, port: u16) {
+async fn start_collecting(client: &mut Client, port: u16) {
     let add = format!("prdcr_add name=n1 type=active xprt=sock host=127.0.0.1 port={port} reconnect=500000");
     expect(client, 0, &add).await;
     expect(client, 17, &add).await;
@@ -231,7 +232,7 @@ async fn collects(client: &mut Client, port: u16) {
         expect(client, 0, line).await;
     }
     expect(client, 16, "updtr_start name=updtr_0").await;
-    eventually("the set is collected", PATIENCE, async || {
+    eventually("the set is collected", TIMEOUT, async || {
         let producers: Vec<ObservedProducer> = read(client, "prdcr_status name=n1").await;
         let ready = producers[0].sets.iter().any(|set| set.state == SetState::Ready);
         (producers[0].state == ProducerState::Connected && ready).then_some(())
@@ -239,7 +240,7 @@ async fn collects(client: &mut Client, port: u16) {
     .await;
     let counts: ProducerCounts = read(client, "prdcr_stats").await;
     assert_eq!((counts.producers, counts.connected), (1, 1), "{counts:?}");
-    eventually("a sample arrives", PATIENCE, async || {
+    eventually("a sample arrives", TIMEOUT, async || {
         let sets: Vec<CollectedSet> = read(client, "prdcr_set_status").await;
         sets.iter().any(|set| set.instance == "n1/meminfo" && set.timestamp_us.is_some_and(|us| us > 0)).then_some(())
     })
@@ -250,13 +251,18 @@ async fn collects(client: &mut Client, port: u16) {
     assert_eq!(matches[0].matches.iter().map(|entry| entry.regex.as_str()).collect::<Vec<_>>(), ["^n1/"]);
 }
 
-async fn listens(sampler: &RealDaemon, to_sampler: &mut Client, aggregator: &RealDaemon, to_aggregator: &mut Client) {
+async fn check_listeners(
+    sampler: &RealDaemon,
+    to_sampler: &mut Client,
+    aggregator: &RealDaemon,
+    to_aggregator: &mut Client,
+) {
     expect(to_aggregator, 0, "prdcr_listen_add name=computes regex=.* disable_start=true").await;
     expect(to_aggregator, 0, "prdcr_listen_start name=computes").await;
     let advertise = "host=127.0.0.1 xprt=sock reconnect=200000";
     expect(to_sampler, 0, &format!("advertiser_add name=a {advertise} port={}", aggregator.port())).await;
     expect(to_sampler, 0, "advertiser_start name=a").await;
-    let advertised = eventually("the sampler advertises itself", PATIENCE, async || {
+    let advertised = eventually("the sampler advertises itself", TIMEOUT, async || {
         let producers: Vec<ObservedProducer> = read(to_aggregator, "prdcr_status").await;
         producers.into_iter().find(ObservedProducer::is_advertised).map(|producer| producer.name)
     })
@@ -269,20 +275,20 @@ async fn listens(sampler: &RealDaemon, to_sampler: &mut Client, aggregator: &Rea
     let domain = "auth_add name=second plugin=naive uid=0 gid=0";
     expect(to_aggregator, 0, domain).await;
     expect(to_aggregator, 17, domain).await;
-    let further = FreePort::reserve();
-    expect(to_aggregator, 0, &format!("listen xprt=sock port={} auth=second", further.number())).await;
+    let extra_port = FreePort::reserve();
+    expect(to_aggregator, 0, &format!("listen xprt=sock port={} auth=second", extra_port.number())).await;
     let auth = Auth { domain: "second".into(), method: method("naive", &[("uid", "0"), ("gid", "0")]) };
-    let mut second = Client::connect(ConnectOptions::new("127.0.0.1", further.number(), auth)).await.unwrap();
+    let mut second = Client::connect(ConnectOptions::new("127.0.0.1", extra_port.number(), auth)).await.unwrap();
     expect(&mut second, 0, "daemon_status").await;
     expect(to_sampler, 0, "advertiser_stop name=a").await;
     expect(to_aggregator, 0, "prdcr_listen_stop name=computes").await;
 }
 
-async fn stores(aggregator: &RealDaemon, client: &mut Client, is_old: bool) {
+async fn check_storage(aggregator: &RealDaemon, client: &mut Client, is_old: bool) {
     let path = aggregator.dir().join("csv");
     expect(client, 0, "load name=store_csv plugin=store_csv").await;
     expect(client, 0, &format!("config name=store_csv path={} buffer=0", path.display())).await;
-    // Its line of development is told by a command that only the development line knows.
+    // The client detects the development branch by sending a command that only that branch supports.
     client.query_hazard_context().await.unwrap();
     for line in [
         "strgp_add name=mem plugin=store_csv container=memory schema=meminfo flush=1000000 perm=0600",
@@ -296,15 +302,15 @@ async fn stores(aggregator: &RealDaemon, client: &mut Client, is_old: bool) {
     assert_eq!(policies[0].producers, [".*"]);
     let again = client.request(command("strgp_add name=mem plugin=store_csv container=memory schema=meminfo")).await;
     assert!(matches!(again, Err(ClientError::Hazard(_))), "{again:?}");
-    eventually("something is stored", PATIENCE, async || {
+    eventually("something is stored", TIMEOUT, async || {
         let stored = std::fs::read_dir(path.join("memory")).ok()?.filter_map(Result::ok);
         stored.filter_map(|entry| entry.metadata().ok()).any(|file| file.len() > 200).then_some(())
     })
     .await;
-    // Stopped and made anew in one go. Where data has been stored a policy may stay in use for a moment.
+    // Stop and re-create the policy without a pause. A policy that has stored data may stay busy briefly.
     expect(client, 0, "strgp_stop name=mem").await;
     expect(client, 16, "strgp_stop name=mem").await;
-    eventually("the policy can be deleted", PATIENCE, async || {
+    eventually("the policy can be deleted", TIMEOUT, async || {
         (answer(client, "strgp_del name=mem").await.code == 0).then_some(())
     })
     .await;
@@ -315,18 +321,18 @@ async fn stores(aggregator: &RealDaemon, client: &mut Client, is_old: bool) {
     assert!(term.is_ok(), "4.4: {is_old}: {} {}", term.code, term.text());
 }
 
-async fn takes_everything_away(client: &mut Client) {
+async fn remove_updater_and_producer(client: &mut Client) {
     expect(client, 0, "updtr_stop name=updtr_0").await;
     expect(client, 0, "updtr_stop name=updtr_0").await;
     expect(client, 0, "updtr_del name=updtr_0").await;
     expect(client, 0, "prdcr_stop name=n1").await;
-    eventually("the producer has stopped", PATIENCE, async || {
+    eventually("the producer has stopped", TIMEOUT, async || {
         let producers: Vec<ObservedProducer> = read(client, "prdcr_status name=n1").await;
         (producers[0].state == ProducerState::Stopped).then_some(())
     })
     .await;
-    // Started by regular expression only, so that it can be deleted on every line.
-    eventually("the producer can be deleted", PATIENCE, async || {
+    // The producer was started only by regular expression, so every LDMS version can delete it.
+    eventually("the producer can be deleted", TIMEOUT, async || {
         (answer(client, "prdcr_del name=n1").await.code == 0).then_some(())
     })
     .await;
@@ -334,7 +340,7 @@ async fn takes_everything_away(client: &mut Client) {
     expect(client, 2, "prdcr_start name=n1").await;
 }
 
-async fn stops_sampling(client: &mut Client) {
+async fn stop_sampling(client: &mut Client) {
     expect(client, 0, "stop name=meminfo").await;
     expect(client, 22, "stop name=meminfo").await;
     expect(client, 0, "term name=meminfo").await;
@@ -351,21 +357,23 @@ async fn ten_thousand_producers_are_added_and_reported() {
         command(&format!("prdcr_add name=n{number:05} type=active xprt=sock host=127.0.0.1 port=1 reconnect=20000000"))
     };
     let began = Instant::now();
-    let added = client.request_all((0..COUNT).map(add).collect(), PATIENCE).await.unwrap();
-    let adding = began.elapsed();
+    let added = client.request_all((0..COUNT).map(add).collect(), TIMEOUT).await.unwrap();
+    let add_time = began.elapsed();
     assert!(added.iter().all(Response::is_ok));
     let began = Instant::now();
     let status = answer(&mut client, "prdcr_status").await;
     let producers: Vec<ObservedProducer> = status.json().unwrap();
-    let telling = began.elapsed();
+    let status_time = began.elapsed();
     assert_eq!(producers.len(), COUNT);
-    // The daemon keeps them by name.
+    // The daemon sorts producers by name.
     assert!(producers.iter().enumerate().all(|(number, producer)| producer.name.as_str() == format!("n{number:05}")));
     let bytes = status.text().len();
     assert!(bytes > maestro::ldmsd::codec::record::MAX_RECORD_BYTES, "{bytes} bytes fit one record");
     let counts: ProducerCounts = read(&mut client, "prdcr_stats").await;
     assert_eq!((counts.producers, counts.stopped), (10_000, 10_000), "{counts:?}");
-    eprintln!("{COUNT} producers added in {adding:.1?}; their status of {bytes} bytes asked and read in {telling:.1?}");
+    eprintln!(
+        "{COUNT} producers added in {add_time:.1?}; their status of {bytes} bytes asked and read in {status_time:.1?}"
+    );
     assert!(daemon.is_running());
 }
 
@@ -381,10 +389,10 @@ async fn multi_message_directory_is_read_completely_since_4_5() {
         let config = format!("config name=m{number} producer=n{number} instance=n{number}/meminfo");
         [command(&load), command(&config)]
     };
-    let answers = client.request_all((0..COUNT).flat_map(instance).collect(), PATIENCE).await.unwrap();
-    let refused = answers.iter().find(|answer| !answer.is_ok());
+    let responses = client.request_all((0..COUNT).flat_map(instance).collect(), TIMEOUT).await.unwrap();
+    let refused = responses.iter().find(|answer| !answer.is_ok());
     assert!(refused.is_none(), "{refused:?}");
-    let sets = client.directory(PATIENCE).await.unwrap();
+    let sets = client.directory(TIMEOUT).await.unwrap();
     assert_eq!(sets.len(), COUNT);
     let mut names: Vec<&str> = sets.iter().map(|set| set.name.as_str()).collect();
     names.sort_unstable();
@@ -393,7 +401,7 @@ async fn multi_message_directory_is_read_completely_since_4_5() {
     assert!(daemon.is_running());
 }
 
-/// Requests longer than a record, and answers to what a daemon does not know or accept.
+/// Covers a request that spans several records, and requests that the daemon rejects.
 #[tokio::test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn long_requests_and_rejected_requests_get_responses() {
@@ -401,7 +409,7 @@ async fn long_requests_and_rejected_requests_get_responses() {
     let long = "x".repeat(3 << 20);
     let greeting = Command::new(Verb::Greeting).with(Attribute::Name, &long);
     let echo = client.request(greeting).await.unwrap();
-    // It greets back with as much as it has room for.
+    // The daemon echoes as much of the name as fits in its buffer.
     assert!(echo.is_ok() && echo.text().starts_with("Hello 'xxx"), "{} {}", echo.code, echo.text());
     expect(&mut client, 2, "prdcr_start name=nobody").await;
     expect(&mut client, 22, "prdcr_add name=incomplete").await;

@@ -22,7 +22,7 @@ pub(crate) enum From {
 
 pub(crate) struct Entry {
     pub(crate) from: From,
-    /// Empty where the server closed the connection.
+    /// Empty if the server closed the connection.
     pub(crate) bytes: Vec<u8>,
     pub(crate) decoded: Value,
     pub(crate) connection: u64,
@@ -58,7 +58,7 @@ impl Entry {
     }
 }
 
-/// A request with the answer to it.
+/// A request and its response.
 pub(crate) struct Exchange {
     /// The recording client's name for the request.
     pub(crate) note: String,
@@ -108,7 +108,7 @@ impl Recording {
         self.entries.iter().filter(wanted)
     }
 
-    /// The requests that were answered, in the order of their answers.
+    /// The requests that got a response, in response order.
     pub(crate) fn exchanges(&self) -> Vec<Exchange> {
         let [mut client, mut server] = [(); 2].map(|()| RecordAssembler::new(MAX_RECORD_BYTES, 4 << 20));
         let (mut sent, mut exchanges) = (BTreeMap::new(), Vec::new());
@@ -119,14 +119,14 @@ impl Recording {
                 sent.extend(request.map(|request| ((entry.connection, request.msg_no), (entry.note.clone(), request))));
             } else if let Some(message) = server.push(&record).expect("recorded answers are well-formed") {
                 let response = Response::decode(&message).unwrap();
-                let asked = sent.remove(&(entry.connection, response.msg_no));
-                exchanges.extend(asked.map(|(note, request)| Exchange { note, request, response }));
+                let pending = sent.remove(&(entry.connection, response.msg_no));
+                exchanges.extend(pending.map(|(note, request)| Exchange { note, request, response }));
             }
         }
         exchanges
     }
 
-    /// The parts of the directories that the server told when it was asked.
+    /// The JSON parts of the server's responses to directory queries.
     pub(crate) fn directory(&self) -> Vec<Vec<u8>> {
         let part = |entry: &Entry| match entry.message()? {
             LdmsMessage::DirReply(part) => Some(part.json),
@@ -145,7 +145,7 @@ impl Recording {
         }
     }
 
-    /// A session with what the recording client had chosen: process id, rail number, credentials, challenge.
+    /// A session with the recording client's PID, rail number, credentials and challenge.
     pub(crate) fn session(&self) -> ClientSession {
         let client = self.client();
         let first_auth = self.of(From::Client).find_map(Entry::auth).unwrap_or_default();
@@ -172,7 +172,7 @@ impl Recording {
         })
     }
 
-    /// Everything that the server sent on the first connection, directory numbers as a session chooses them.
+    /// Everything that the server sent on the first connection, with directory XIDs rewritten to match a new session's.
     pub(crate) fn server_bytes(&self) -> Vec<u8> {
         self.of(From::Server).flat_map(|entry| with_directory_xid(&entry.bytes, 1)).collect()
     }
@@ -183,7 +183,7 @@ fn unhex(text: &str) -> Vec<u8> {
     text.as_bytes().chunks(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1])).collect()
 }
 
-/// The message with another number, if it is a directory query or an answer to one.
+/// Replaces the transaction ID (XID) if the message is a directory query or response.
 pub(crate) fn with_directory_xid(bytes: &[u8], xid: u64) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let is_directory = matches!(bytes.get(32..36), Some([0, 0, 0, 0] | [0, 0, 1, 1 | 3]));

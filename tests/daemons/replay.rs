@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use crate::recordings::{Entry, From, Recording, with_directory_xid};
 
-/// The messages of a byte stream, without the numbers that only count them.
+/// The frame bodies in a byte stream, without their sequence numbers.
 fn bodies(bytes: &[u8]) -> Vec<FrameBody> {
     let mut decoder = FrameDecoder::new();
     decoder.push(bytes);
@@ -25,7 +25,7 @@ fn bodies(bytes: &[u8]) -> Vec<FrameBody> {
 fn recorded_messages_round_trip_exactly() {
     for recording in Recording::all() {
         for (index, entry) in recording.entries.iter().enumerate().filter(|(_, entry)| !entry.bytes.is_empty()) {
-            let place = format!("{} entry {index}", recording.name);
+            let location = format!("{} entry {index}", recording.name);
             let frame = match entry.frame() {
                 Ok(frame) => frame,
                 Err(error) => {
@@ -34,22 +34,22 @@ fn recorded_messages_round_trip_exactly() {
                         "close-bad-zap-signature" => error == ZapError::Signature,
                         _ => false,
                     };
-                    assert!(expected, "{place}: {error}");
+                    assert!(expected, "{location}: {error}");
                     continue;
                 }
             };
-            assert!(frame.encode() == entry.bytes, "{place}: frame");
+            assert!(frame.encode() == entry.bytes, "{location}: frame");
             match &frame.body {
                 FrameBody::SendRecv(data) => {
-                    assert!(LdmsMessage::decode(data).unwrap().encode() == *data, "{place}: LDMS message");
+                    assert!(LdmsMessage::decode(data).unwrap().encode() == *data, "{location}: LDMS message");
                 }
                 FrameBody::Accepted(data) => {
                     let plugin = entry.decoded["auth"].as_str().unwrap();
                     let message = ConnectMessage::decode(data, plugin).unwrap();
-                    assert_eq!(message.encode(), *data, "{place}: connect message");
+                    assert_eq!(message.encode(), *data, "{location}: connect message");
                     let is_old = recording.name.starts_with("b44-") || recording.name.ends_with("legacy20");
                     let expected = if is_old { Numbering::V44 } else { Numbering::V45 };
-                    assert_eq!(message.numbering(), expected, "{place}");
+                    assert_eq!(message.numbering(), expected, "{location}");
                 }
                 _ => {}
             }
@@ -101,15 +101,14 @@ fn commands_encode_as_they_were_recorded() {
     assert!(commands > 250, "only {commands} commands");
 }
 
-/// Munged's part: the credential of the recorded daemon was root's.
-fn vouch(session: &mut ClientSession) {
+/// Stands in for munged: accepts the recorded daemon's credential as root's.
+fn accept_credential(session: &mut ClientSession) {
     if session.unchecked_credential().is_some() {
         let _ = session.credential_checked(Ok(Credentials { uid: 0, gid: 0 }), SystemTime::UNIX_EPOCH);
     }
 }
 
-/// The outcome of a session that hears everything that a server sent: events and the error at the end, with what the
-/// session sends of its own accord.
+/// Feeds a server's bytes to a session. Returns the session's events, its output and the error that ended it, if any.
 fn outcome<'a>(
     recording: &Recording,
     pieces: impl Iterator<Item = &'a [u8]>,
@@ -123,7 +122,7 @@ fn outcome<'a>(
             error = Some(failure);
             break;
         }
-        vouch(&mut session);
+        accept_credential(&mut session);
         events.extend(std::iter::from_fn(|| session.next_event()));
     }
     events.extend(std::iter::from_fn(|| session.next_event()));
@@ -136,15 +135,15 @@ fn session_decodes_every_recorded_response() {
     for recording in Recording::all() {
         let bytes = recording.server_bytes();
         let (events, _, _) = outcome(&recording, std::iter::once(bytes.as_slice()));
-        let answers = events.iter().filter_map(|event| match event {
+        let received = events.iter().filter_map(|event| match event {
             Event::Response(response) => Some(response),
             _ => None,
         });
         let expected: Vec<&Value> =
             recording.of(From::Server).map(|entry| &entry.decoded).filter(|value| value["rsp_err"].is_u64()).collect();
-        let answers: Vec<&Response> = answers.collect();
-        assert_eq!(answers.len(), expected.len(), "{}", recording.name);
-        for (response, expected) in answers.iter().zip(expected) {
+        let received: Vec<&Response> = received.collect();
+        assert_eq!(received.len(), expected.len(), "{}", recording.name);
+        for (response, expected) in received.iter().zip(expected) {
             assert_eq!(u64::from(response.code.cast_unsigned()), expected["rsp_err"], "{}", recording.name);
             if let Some(text) = expected["text"].as_str().filter(|_| expected["rec_len_advice_native_endian"].is_null())
             {
@@ -170,8 +169,8 @@ fn decoding_is_independent_of_tcp_segmentation() {
     }
 }
 
-/// Lets the session do what the recording client did with its next message: reactions come by themselves.
-fn act(session: &mut ClientSession, entry: &Entry) {
+/// Makes the session send the recorded request or directory query. The session sends protocol replies automatically.
+fn replay_client_message(session: &mut ClientSession, entry: &Entry) {
     match entry.message() {
         Some(LdmsMessage::Send(record)) => {
             let message = RecordAssembler::new(MAX_RECORD_BYTES, 1).push(&record).unwrap().unwrap();
@@ -186,9 +185,9 @@ fn act(session: &mut ClientSession, entry: &Entry) {
 
 #[test]
 fn session_sends_what_the_recording_client_sent() {
-    // Clients that broke the rules on purpose, used another connect message, cut their requests into small
-    // records or subscribed to changes of the directory: what a session never does.
-    let peculiar = [
+    // Skip clients that did what a session never does: violate the protocol on purpose, use a different connect
+    // message, split requests into small records, or subscribe to directory changes.
+    let skipped = [
         "bad-command",
         "close-bad",
         "dir-notify",
@@ -203,7 +202,7 @@ fn session_sends_what_the_recording_client_sent() {
     ];
     let mut replayed = 0;
     for recording in Recording::all() {
-        if peculiar.iter().any(|part| recording.name.contains(part)) {
+        if skipped.iter().any(|part| recording.name.contains(part)) {
             continue;
         }
         let mut session = recording.session();
@@ -211,13 +210,13 @@ fn session_sends_what_the_recording_client_sent() {
         for entry in recording.entries.iter().filter(|entry| !entry.bytes.is_empty()) {
             match entry.from {
                 From::Client => {
-                    act(&mut session, entry);
+                    replay_client_message(&mut session, entry);
                     sent.extend(bodies(&session.take_output()));
                     recorded.extend(bodies(&with_directory_xid(&entry.bytes, 1)));
                 }
                 From::Server => {
                     let _ = session.receive(&with_directory_xid(&entry.bytes, 1), SystemTime::UNIX_EPOCH);
-                    vouch(&mut session);
+                    accept_credential(&mut session);
                 }
             }
         }
@@ -266,8 +265,8 @@ fn rejections_include_the_daemons_reason() {
         let bytes = recording.server_bytes();
         let (events, _, error) = outcome(&recording, std::iter::once(bytes.as_slice()));
         assert_eq!(events, []);
-        let Some(SessionError::Rejected { reason: told, domain, .. }) = error else { panic!("{name}: {error:?}") };
-        assert_eq!((told.as_str(), domain.as_str()), (reason, "recorded"));
+        let Some(SessionError::Rejected { reason: actual, domain, .. }) = error else { panic!("{name}: {error:?}") };
+        assert_eq!((actual.as_str(), domain.as_str()), (reason, "recorded"));
     }
 }
 
@@ -289,13 +288,13 @@ fn end_of_stream_error_depends_on_position() {
 #[test]
 fn set_deletion_is_acknowledged() {
     let recording = Recording::named("b45-set-delete");
-    let consent = recording.of(From::Client).find_map(|entry| match entry.message() {
+    let acknowledgement = recording.of(From::Client).find_map(|entry| match entry.message() {
         Some(LdmsMessage::SetDeleteReply { received: Some((seconds, nanoseconds)), .. }) => {
             Some((entry.frame().unwrap().body, Duration::new(seconds, u32::try_from(nanoseconds).unwrap())))
         }
         _ => None,
     });
-    let (recorded, since_1970) = consent.unwrap();
+    let (recorded, since_1970) = acknowledgement.unwrap();
     let mut session = recording.session();
     session.receive(&recording.server_bytes(), SystemTime::UNIX_EPOCH + since_1970).unwrap();
     assert_eq!(bodies(&session.take_output()).last(), Some(&recorded));

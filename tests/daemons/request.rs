@@ -17,7 +17,7 @@ async fn start(version: &str) -> Simulation {
 }
 
 impl Simulation {
-    /// Sends a command; gives the exit status, the output and the complaints.
+    /// Sends a command and returns the exit status, stdout and stderr.
     fn request(&self, arguments: &str) -> (i32, String, String) {
         let conf = self.dir.path().join("secret");
         run(&format!("--port {} --auth ovis --conf {} {arguments}", self.sampler.number(), conf.display()))
@@ -28,7 +28,7 @@ fn run(arguments: &str) -> (i32, String, String) {
     run_with_secret_file("", arguments)
 }
 
-/// The same, with the environment naming the secret file.
+/// Like `run`, but sets `LDMS_AUTH_FILE` to `path` unless `path` is empty.
 fn run_with_secret_file(path: &str, arguments: &str) -> (i32, String, String) {
     let mut command = Command::new(example("ldmsd_request"));
     command.args(arguments.split_whitespace()).env_remove("LDMS_AUTH_FILE");
@@ -45,11 +45,11 @@ async fn responses_are_formatted_and_result_code_is_exit_status() {
     let daemon = start("main").await;
     let add = "prdcr_add name=p type=active xprt=sock host=127.0.0.1 port=1 reconnect=1s";
     assert_eq!(daemon.request(add), (0, String::new(), String::new()));
-    let (status, output, complaint) = daemon.request(add);
+    let (status, output, stderr) = daemon.request(add);
     assert_eq!((status, output.as_str()), (17, ""));
     // The verb, the error number, the operating system's text for it, and ldmsd's reply.
     for part in ["prdcr_add", "17", "File exists", "The prdcr p already exists."] {
-        assert!(complaint.contains(part), "{complaint}");
+        assert!(stderr.contains(part), "{stderr}");
     }
 
     let (status, output, _) = daemon.request("prdcr_status");
@@ -73,15 +73,12 @@ async fn responses_are_formatted_and_result_code_is_exit_status() {
 #[tokio::test]
 async fn hazardous_commands_require_force() {
     let daemon = start("main").await;
-    let (status, _, complaint) = daemon.request("xprt_stats");
+    let (status, _, stderr) = daemon.request("xprt_stats");
     assert_eq!(status, 254);
-    assert!(
-        complaint.contains(&Hazard::TransportStatistics.to_string()) && complaint.contains("--force"),
-        "{complaint}"
-    );
+    assert!(stderr.contains(&Hazard::TransportStatistics.to_string()) && stderr.contains("--force"), "{stderr}");
     assert_eq!(daemon.request("--force xprt_stats").0, 0);
 
-    // A policy is added when there is none of its name, which is asked first.
+    // `ldmsd_request` queries the storage policies first, and adds a policy only if its name is unused.
     daemon.request("load name=store_csv");
     daemon.request("config name=store_csv path=/tmp");
     let add = "strgp_add name=s plugin=store_csv container=c schema=m";
@@ -94,9 +91,9 @@ async fn hazardous_commands_require_force() {
 async fn connection_errors_give_the_cause_but_not_the_secret() {
     let daemon = start("4.4").await;
     let port = daemon.sampler.number();
-    let (status, _, complaint) = run(&format!("--port {port} daemon_status"));
+    let (status, _, stderr) = run(&format!("--port {port} daemon_status"));
     assert_eq!(status, 254);
-    assert!(complaint.contains("Auth mismatch") && complaint.contains("none"), "{complaint}");
+    assert!(stderr.contains("Auth mismatch") && stderr.contains("none"), "{stderr}");
 
     let other = daemon.dir.path().join("other");
     std::fs::write(&other, "secretword=battery-staple\n").unwrap();
@@ -120,25 +117,25 @@ async fn connection_errors_give_the_cause_but_not_the_secret() {
 #[tokio::test]
 async fn environment_names_the_secret_file_as_for_ldmsd() {
     let daemon = start("4.5").await;
-    let ask = format!("--port {} --auth ovis daemon_status", daemon.sampler.number());
+    let arguments = format!("--port {} --auth ovis daemon_status", daemon.sampler.number());
     let secret = daemon.dir.path().join("secret").display().to_string();
-    assert_eq!(run_with_secret_file(&secret, &ask).0, 0);
-    // It counts even where there is no such file.
-    let missing = run_with_secret_file(&format!("{secret}-missing"), &ask);
+    assert_eq!(run_with_secret_file(&secret, &arguments).0, 0);
+    // The variable applies even if the file does not exist.
+    let missing = run_with_secret_file(&format!("{secret}-missing"), &arguments);
     assert!(missing.0 == 254 && missing.2.contains("secret-missing"), "{missing:?}");
 }
 
 #[test]
 fn invalid_command_line_is_reported_without_connecting() {
-    for (arguments, told) in [
+    for (arguments, expected) in [
         ("prdcr_ad name=p", "`prdcr_ad`"),
         ("prdcr_add nmae=p", "`nmae`"),
         ("--prot 1 daemon_status", "--prot"),
         ("", "VERB"),
     ] {
-        let (status, output, complaint) = run(arguments);
+        let (status, output, stderr) = run(arguments);
         assert_eq!((status, output.as_str()), (255, ""), "{arguments}");
-        assert!(complaint.contains(told), "{complaint}");
+        assert!(stderr.contains(expected), "{stderr}");
     }
     let (status, help, _) = run("--help");
     // An example, and the exit statuses.

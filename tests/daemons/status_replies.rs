@@ -11,16 +11,16 @@ use serde::de::DeserializeOwned;
 
 use crate::recordings::{Exchange, Recording};
 
-/// The successful answers to a command in a recording, in their order.
-fn answers(recording: &str, verb: Verb) -> Vec<Response> {
+/// The successful responses to a command in a recording, in order.
+fn responses(recording: &str, verb: Verb) -> Vec<Response> {
     let recording = Recording::named(recording);
-    let asks = |exchange: &Exchange| Some(exchange.request.id) == verb.id(recording.numbering());
-    let exchanges = recording.exchanges().into_iter().filter(asks);
+    let has_verb = |exchange: &Exchange| Some(exchange.request.id) == verb.id(recording.numbering());
+    let exchanges = recording.exchanges().into_iter().filter(has_verb);
     exchanges.map(|exchange| exchange.response).filter(Response::is_ok).collect()
 }
 
 fn read<T: DeserializeOwned>(recording: &str, verb: Verb) -> Vec<T> {
-    answers(recording, verb).iter().map(|response| response.json().unwrap()).collect()
+    responses(recording, verb).iter().map(|response| response.json().unwrap()).collect()
 }
 
 fn last<T: DeserializeOwned>(recording: &str, verb: Verb) -> T {
@@ -47,7 +47,7 @@ fn producers_with_their_sets() {
 }
 
 #[test]
-fn producers_of_the_4_4_line_have_fewer_fields() {
+fn producers_of_ldms_4_4_have_fewer_fields() {
     let producers: Vec<ObservedProducer> = last("b44-prdcr-updtr-strgp", Verb::PrdcrStatus);
     assert_eq!(producers[0].state, ProducerState::Connected);
     assert_eq!((&producers[0].auth, producers[0].rail, &producers[0].quota), (&None, None, &None));
@@ -120,7 +120,7 @@ fn listeners() {
 }
 
 #[test]
-fn plugins_of_all_lines() {
+fn plugins_of_all_versions() {
     for recording in ["plugn", "b45-plugn"] {
         let plugins: Vec<ObservedPlugin> = read::<Vec<_>>(recording, Verb::PlugnStatus)
             .into_iter()
@@ -135,10 +135,10 @@ fn plugins_of_all_lines() {
 }
 
 #[test]
-fn daemon_status() {
-    let counters: Vec<Option<u64>> = answers("prdcr", Verb::CfgCntr).iter().map(Response::config_counter).collect();
+fn config_counter_and_version() {
+    let counters: Vec<Option<u64>> = responses("prdcr", Verb::CfgCntr).iter().map(Response::config_counter).collect();
     assert_eq!(counters.last(), Some(&Some(16)));
-    let version = |recording| DaemonVersion::parse(&answers(recording, Verb::Version)[0].text()).ldmsd.unwrap();
+    let version = |recording| DaemonVersion::parse(&responses(recording, Verb::Version)[0].text()).ldmsd.unwrap();
     assert_eq!(version("daemon_status"), "4.5.1.210-279bd");
     assert_eq!(version("b45-version"), "4.5.3.2-348a8");
     assert_eq!(version("b44-version"), "3.2.2.0");

@@ -13,7 +13,7 @@ fn login(user: &str, password: &str) -> Option<Login> {
     Some(Login { user: user.to_owned(), password: password.to_owned() })
 }
 
-/// The certificates of a client that trusts this authority.
+/// The TLS files of a client that trusts this CA.
 fn certificates(ca: &str) -> Option<TlsFiles> {
     Some(TlsFiles { ca: tls_file(ca), identity: Some((tls_file("client.pem"), tls_file("client.key"))) })
 }
@@ -22,7 +22,7 @@ fn store_with(endpoint: String, tls: Option<TlsFiles>, login: Option<Login>) -> 
     EtcdStore::new(&EtcdOptions { endpoints: vec![endpoint], tls, login }).unwrap()
 }
 
-/// The store as the user `maestro` sees it.
+/// A store that logs in as the user `maestro`.
 fn as_maestro(endpoint: String) -> EtcdStore {
     store_with(endpoint, None, login("maestro", "opensesame"))
 }
@@ -54,11 +54,11 @@ async fn member_requiring_client_certificate_rejects_client_without_one() {
 
 #[tokio::test]
 async fn unusable_tls_file_is_named() {
-    for (name, complaint) in [("missing.pem", "No such file"), ("README.md", "PEM")] {
+    for (name, expected) in [("missing.pem", "No such file"), ("README.md", "PEM")] {
         let tls = Some(TlsFiles { ca: tls_file(name), identity: None });
         let error = EtcdStore::new(&EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls, login: None });
         let error = error.unwrap_err().to_string();
-        assert!(error.contains(name) && error.contains(complaint), "{error}");
+        assert!(error.contains(name) && error.contains(expected), "{error}");
     }
 }
 
@@ -76,7 +76,7 @@ async fn tls_files_are_reread_for_each_connection() {
     put("ca.pem", "ca.pem");
     assert_eq!(store.load("orion").await.unwrap(), None);
 
-    // A file that cannot be used costs nothing: the last good contents are used.
+    // If a file is invalid, the store keeps using the last valid contents.
     for (file, name) in [("README.md", "ca.pem"), ("server.key", "own.key"), ("README.md", "own.pem")] {
         put(file, name);
         assert_eq!(store.load("orion").await.unwrap(), None, "{file} as {name}");
@@ -96,7 +96,7 @@ async fn new_options_apply_to_all_clones_and_open_sessions() {
     save(&clone, "orion", &node("node-1")).await;
     state.read(StateKind::Daemons).await.unwrap();
 
-    // Options that are of no use change nothing.
+    // Invalid options leave the current options in effect.
     options.tls = Some(TlsFiles { ca: tls_file("missing.pem"), identity: None });
     store.reconfigure(&options).unwrap_err();
     assert_eq!(*load(&clone, "orion").await.tree, node("node-1"));
@@ -110,20 +110,22 @@ async fn authenticated_user_can_save_load_and_watch() {
     let snapshot = load(&store, "orion").await;
     assert_eq!((&*snapshot.tree, snapshot.revision), (&node("node-1"), saved.revision));
     let mut events = store.watch("orion", None).unwrap();
-    assert!(matches!(events.recv().await, Some(WatchEvent::Changed { snapshot: told, .. }) if told == snapshot));
+    assert!(
+        matches!(events.recv().await, Some(WatchEvent::Changed { snapshot: received, .. }) if received == snapshot)
+    );
 }
 
 #[tokio::test]
 async fn denied_access_is_reported() {
     let etcd = Etcd::start_with_authentication().await;
-    for (login, complaint) in [
+    for (login, expected) in [
         (None, "user name is empty"),
         (login("maestro", "wrong"), "invalid user ID or password"),
         (login("nobody", "opensesame"), "invalid user ID or password"),
     ] {
         let error = store_with(etcd.endpoint(), None, login).load("orion").await.unwrap_err();
         assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
-        assert!(error.to_string().contains(complaint), "{error}");
+        assert!(error.to_string().contains(expected), "{error}");
     }
     let error = as_maestro(etcd.endpoint()).load("orion2").await.unwrap_err();
     assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
@@ -137,8 +139,8 @@ async fn unneeded_login_is_harmless() {
     assert_eq!(store.load("orion").await.unwrap(), None);
 }
 
-/// The end of the logins of open sessions is no trouble for any of them.
-async fn assert_logs_in_again(etcd: &Etcd, end_logins: impl AsyncFn()) {
+/// Asserts that open sessions and watches keep working after `invalidate_tokens` invalidates their auth tokens.
+async fn assert_logs_in_again(etcd: &Etcd, invalidate_tokens: impl AsyncFn()) {
     let store = as_maestro(etcd.endpoint());
     save(&store, "orion", &node("node-1")).await;
     let mut events = store.watch("orion", None).unwrap();
@@ -148,15 +150,18 @@ async fn assert_logs_in_again(etcd: &Etcd, end_logins: impl AsyncFn()) {
     let mut drained = store.watch_state("orion", StateKind::Drained).unwrap();
     drained.recv().await.unwrap();
     for host in ["node-2", "node-3"] {
-        end_logins().await;
+        invalidate_tokens().await;
         state.read(StateKind::Daemons).await.unwrap();
-        end_logins().await;
+        invalidate_tokens().await;
         state.write(&[(drain(host), Some("0".to_owned()))].into(), None).await.unwrap();
         assert!(drained.recv().await.unwrap().entries.contains_key(&drain(host)));
         let changed = node(host);
         save(&store, "orion", &changed).await;
-        let told = events.recv().await;
-        assert!(matches!(&told, Some(WatchEvent::Changed { snapshot, .. }) if *snapshot.tree == changed), "{told:?}");
+        let received = events.recv().await;
+        assert!(
+            matches!(&received, Some(WatchEvent::Changed { snapshot, .. }) if *snapshot.tree == changed),
+            "{received:?}"
+        );
     }
 }
 
@@ -179,7 +184,7 @@ async fn simple_token_logins_expire_on_password_change() {
     assert_logs_in_again(&etcd, set_password).await;
 }
 
-/// Changes a user that maestro has nothing to do with.
+/// Changes the password of a user that maestro does not use.
 async fn change_users(etcd: &Etcd) {
     etcd.administrator().await.user_change_password("root", "of all evil").await.unwrap();
 }
@@ -219,7 +224,7 @@ async fn instance_stays_alive_while_users_change() {
         _ => None,
     };
     let alive = eventually("it is alive", DEADLINE, async || since()).await;
-    // Two leases long.
+    // Run for two lease durations.
     for changes in 1..=16 {
         change_users(&etcd).await;
         tokio::time::sleep(lease / 8).await;
@@ -230,10 +235,10 @@ async fn instance_stays_alive_while_users_change() {
 #[tokio::test]
 async fn user_without_status_permission_can_work() {
     let etcd = Etcd::start_with_authentication().await;
-    let front = EtcdProxy::of(etcd.endpoint()).await;
+    let proxy = EtcdProxy::of(etcd.endpoint()).await;
     // As etcd 3.5.28 and 3.6.0 do.
-    front.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
-    let store = as_maestro(front.endpoint());
+    proxy.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
+    let store = as_maestro(proxy.endpoint());
     save(&store, "orion", &node("node-1")).await;
     assert_eq!(*load(&store, "orion").await.tree, node("node-1"));
     assert_eq!(store.space().await.unwrap(), None);
@@ -241,11 +246,11 @@ async fn user_without_status_permission_can_work() {
 }
 
 #[tokio::test]
-async fn low_space_is_detected_without_status() {
+async fn out_of_space_is_detected_without_status() {
     let etcd = Etcd::start().await;
-    let front = EtcdProxy::of(etcd.endpoint()).await;
-    front.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
-    let store = as_maestro(front.endpoint());
+    let proxy = EtcdProxy::of(etcd.endpoint()).await;
+    proxy.refuse("Maintenance/Status", 7, "etcdserver: permission denied");
+    let store = as_maestro(proxy.endpoint());
     for is_full in [true, false] {
         etcd.set_out_of_space(is_full).await;
         assert_eq!(store.is_out_of_space().await, is_full);
@@ -255,14 +260,14 @@ async fn low_space_is_detected_without_status() {
 #[tokio::test]
 async fn too_many_requests_error_is_retried() {
     let etcd = Etcd::start().await;
-    let front = EtcdProxy::of(etcd.endpoint()).await;
-    front.refuse("Lease/LeaseGrant", 8, "etcdserver: too many requests");
-    let store = as_maestro(front.endpoint());
+    let proxy = EtcdProxy::of(etcd.endpoint()).await;
+    proxy.refuse("Lease/LeaseGrant", 8, "etcdserver: too many requests");
+    let store = as_maestro(proxy.endpoint());
     let later = async {
         for (next, now) in [("KV/Txn", "Lease/LeaseGrant"), ("KV/Range", "KV/Txn"), ("", "KV/Range")] {
             tokio::time::sleep(Duration::from_millis(700)).await;
-            front.refuse(next, 8, "etcdserver: too many requests");
-            front.accept(now);
+            proxy.refuse(next, 8, "etcdserver: too many requests");
+            proxy.accept(now);
         }
     };
     let tree = node("node-1");

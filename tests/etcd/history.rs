@@ -5,20 +5,20 @@ use maestro::config_store::{Edition, EditionDraft, Origin};
 
 use super::*;
 
-/// Saves `orion` and says who did so.
+/// Saves `orion` with `by` as the author.
 async fn save_as(store: &EtcdStore, by: &str, tree: &Tree, yaml: &str, max_removed: Option<u8>) {
     let (cluster, origin) = (Cluster::default(), Origin { by: Some(by.to_owned()), ..Origin::default() });
     let draft = EditionDraft { origin, yaml, cluster: &cluster };
-    let terms = SaveOptions { max_removed, draft: Some(&draft), ..SaveOptions::default() };
-    store.save_with_options("orion", tree, terms, |_| {}, std::future::pending()).await.unwrap();
+    let options = SaveOptions { max_removed, draft: Some(&draft), ..SaveOptions::default() };
+    store.save_with_options("orion", tree, options, |_| {}, std::future::pending()).await.unwrap();
 }
 
 async fn editions(store: &EtcdStore) -> Vec<Edition> {
     store.editions("orion").await.unwrap()
 }
 
-/// The numbers of the editions and who made them. The present one is the first.
-async fn made_by(store: &EtcdStore) -> Vec<(u32, String)> {
+/// The number and author of each edition. Asserts that only the first is the current edition.
+async fn authors(store: &EtcdStore) -> Vec<(u32, String)> {
     let editions = editions(store).await;
     assert!(editions.iter().enumerate().all(|(index, edition)| edition.is_present == (index == 0)), "{editions:?}");
     editions.into_iter().map(|edition| (edition.number, edition.origin.by.unwrap_or_default())).collect()
@@ -35,11 +35,11 @@ async fn save_with_changes_creates_edition() {
     assert_eq!(editions(&store).await, []);
     save_as(&store, "anna", &samplers("node-2"), "first", None).await;
     save_as(&store, "ben", &samplers("node-2"), "the same", None).await;
-    // This tells every maestro to take it, but it is still the same.
+    // This save makes every maestro instance accept the configuration, but creates no edition.
     save_as(&store, "ben", &samplers("node-2"), "the same", Some(100)).await;
-    assert_eq!(made_by(&store).await, named(&[(1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(1, "anna")]));
     save_as(&store, "ben", &samplers("node-3"), "second", None).await;
-    assert_eq!(made_by(&store).await, named(&[(2, "ben"), (1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(2, "ben"), (1, "anna")]));
     let newest = &editions(&store).await[0];
     assert_eq!([newest.changed, newest.added, newest.removed, newest.yaml_bytes], [1, 0, 0, 6]);
     for (number, yaml) in [(1, Some("first")), (2, Some("second")), (3, None)] {
@@ -55,12 +55,12 @@ async fn configuration_from_another_program_is_an_edition() {
     save_as(&store, "anna", &samplers("node-2"), "first", None).await;
     let before = std::time::SystemTime::now();
     save(&store, "orion", &samplers("node-3")).await;
-    assert_eq!(made_by(&store).await, named(&[(2, ""), (1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(2, ""), (1, "anna")]));
     let at_ms = editions(&store).await[0].origin.at_ms;
     let now_ms = before.duration_since(std::time::UNIX_EPOCH).unwrap().as_millis();
     assert!(u128::from(at_ms).abs_diff(now_ms) < 60_000, "{at_ms}");
     save_as(&store, "ben", &samplers("node-4"), "third", None).await;
-    assert_eq!(made_by(&store).await, named(&[(3, "ben"), (2, ""), (1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(3, "ben"), (2, ""), (1, "anna")]));
     let yaml = store.yaml("orion", 2).await.unwrap().unwrap();
     assert!(yaml.contains("node-3") && editions(&store).await[1].yaml_bytes == yaml.len(), "{yaml}");
 }
@@ -72,14 +72,14 @@ async fn unfinished_save_creates_no_edition() {
     save_as(&store, "anna", &samplers("node-2"), "first", None).await;
     let mut client = etcd.client().await;
     save_half(&mut client).await;
-    // It may have left a part of its YAML, too.
+    // The interrupted save may also have left part of its YAML.
     client.put("/maestro/orion/yaml/00000002/001", "rest", None).await.unwrap();
-    assert_eq!(made_by(&store).await, named(&[(1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(1, "anna")]));
     // For readers, this changes nothing.
     save_as(&store, "ben", &samplers("node-2"), "the same", None).await;
-    assert_eq!(made_by(&store).await, named(&[(1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(1, "anna")]));
     save_as(&store, "ben", &samplers("node-3"), "second", None).await;
-    assert_eq!(made_by(&store).await, named(&[(2, "ben"), (1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(2, "ben"), (1, "anna")]));
     assert_eq!(store.yaml("orion", 2).await.unwrap().as_deref(), Some("second"));
 }
 
@@ -92,7 +92,7 @@ async fn edition_reflects_readers_view_despite_manually_deleted_keys() {
     let mut without = samplers("node-2");
     without.remove("daemons/sampler-2/addr");
     save_as(&store, "ben", &without, "second", None).await;
-    assert_eq!(made_by(&store).await, named(&[(2, "ben"), (1, "anna")]));
+    assert_eq!(authors(&store).await, named(&[(2, "ben"), (1, "anna")]));
     assert_eq!(editions(&store).await[0].removed, 1);
 }
 
@@ -102,7 +102,7 @@ async fn latest_editions_are_kept_regardless_of_size() {
     let store = store_of(&etcd);
     let large = "é23456789\n".repeat(400_000);
     save_as(&store, "anna", &samplers("node-0"), &large, None).await;
-    assert!(store.yaml("orion", 1).await.unwrap() == Some(large), "it has come back otherwise");
+    assert!(store.yaml("orion", 1).await.unwrap() == Some(large), "the YAML read back differs");
     for host in 1..=20 {
         save_as(&store, "anna", &samplers(&format!("node-{host}")), "small", None).await;
     }
@@ -130,7 +130,7 @@ async fn deleting_a_cluster_removes_all_its_keys_and_no_others() {
     }
     assert_eq!(store.clusters().await.unwrap(), ["orion2"]);
     assert_eq!(client.get("/maestro/orion2/daemons/a", None).await.unwrap().count(), 1);
-    // It can be loaded anew at once.
+    // The cluster can be saved again immediately.
     save_as(&store, "ben", &samplers("node-2"), "again", None).await;
-    assert_eq!(made_by(&store).await, named(&[(1, "ben")]));
+    assert_eq!(authors(&store).await, named(&[(1, "ben")]));
 }

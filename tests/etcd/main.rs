@@ -28,7 +28,7 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// Long enough for any step of these tests on a busy machine; a step that takes it has failed.
+/// The timeout for any step of these tests, with a margin for busy machines.
 const DEADLINE: Duration = Duration::from_secs(30);
 
 fn store(endpoints: &[String]) -> EtcdStore {
@@ -83,17 +83,17 @@ async fn next_change(events: &mut mpsc::Receiver<WatchEvent>) -> Snapshot {
     }
 }
 
-/// A callback for a save that tells each of its transactions.
-fn on_write(tell: mpsc::UnboundedSender<()>) -> impl FnMut(Progress) + Send {
+/// A progress callback that sends a message for each write transaction of a save.
+fn on_write(sender: mpsc::UnboundedSender<()>) -> impl FnMut(Progress) + Send {
     move |progress| {
         if let Progress::Writing { .. } = progress {
-            // The receiver may have heard enough.
-            let _ = tell.send(());
+            // The receiver may have been dropped.
+            let _ = sender.send(());
         }
     }
 }
 
-/// Leaves a save of `orion` half way: the state that a `maestro_ctrl` leaves which dies in the middle.
+/// Creates the state that `maestro_ctrl` leaves if it crashes while saving `orion`.
 async fn save_half(client: &mut Client) {
     client.put("/maestro/orion/unfinished-save", "", None).await.unwrap();
     client.put("/orion/daemons/sampler-2/addr", "node-77", None).await.unwrap();

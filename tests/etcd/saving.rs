@@ -78,7 +78,7 @@ async fn manual_changes_are_corrected_for_readers() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
-    // By hand, behind the back of maestro: readers still see the key.
+    // Delete a key manually, bypassing maestro. Readers still see the key.
     etcd.client().await.delete("/orion/daemons/sampler-2/addr", None).await.unwrap();
     let mut without = samplers("node-2");
     without.remove("daemons/sampler-2/addr");
@@ -117,7 +117,7 @@ async fn clusters_are_listed_when_they_are_saved() {
     assert_eq!(clusters.unwrap(), ["maestro", "orion", "orion2", "voltrino"]);
 }
 
-/// The number of keys that begin with each of these.
+/// The number of keys with each prefix.
 async fn counts<const N: usize>(etcd: &Etcd, prefixes: [&str; N]) -> [i64; N] {
     let mut client = etcd.client().await;
     let mut counts = [0; N];
@@ -128,31 +128,34 @@ async fn counts<const N: usize>(etcd: &Etcd, prefixes: [&str; N]) -> [i64; N] {
     counts
 }
 
-/// What maestro keeps for one of the clusters is where the other has its configuration.
+/// The state of cluster `daemons` and the configuration of cluster `maestro` share the prefix `/maestro/daemons/`.
 #[tokio::test]
 async fn clusters_named_maestro_and_daemons_do_not_collide() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let (one, other) = (tree(&[("daemons/a/host", "x"), ("plugins/p/name", "y")]), tree(&[("daemons/b/host", "z")]));
-    let kept = "/maestro/daemons/daemons/b";
+    let state_key = "/maestro/daemons/daemons/b";
     store.save("daemons", &other, |_| {}).await.unwrap();
-    etcd.client().await.put(kept, "{}", None).await.unwrap();
+    etcd.client().await.put(state_key, "{}", None).await.unwrap();
     let first = store.save("maestro", &one, |_| {}).await.unwrap();
     assert_eq!(store.save("maestro", &one, |_| {}).await.unwrap().revision, first.revision, "nothing has changed");
     let loaded = async |name: &str| store.load(name).await.unwrap().map(|snapshot| snapshot.tree);
     assert_eq!((loaded("maestro").await.as_deref(), loaded("daemons").await.as_deref()), (Some(&one), Some(&other)));
     let mut changes = store.watch("maestro", store.load("maestro").await.unwrap()).unwrap();
-    etcd.client().await.put(kept, "{1}", None).await.unwrap();
+    etcd.client().await.put(state_key, "{1}", None).await.unwrap();
     store.save("maestro", &other, |_| {}).await.unwrap();
     let change = timeout(DEADLINE, changes.recv()).await.unwrap().unwrap();
     assert!(matches!(&change, WatchEvent::Changed { snapshot, .. } if *snapshot.tree == other), "{change:?}");
     store.delete("daemons").await.unwrap();
-    assert_eq!((loaded("maestro").await.as_deref(), counts(&etcd, [kept, "/daemons/"]).await), (Some(&other), [0, 0]));
+    assert_eq!(
+        (loaded("maestro").await.as_deref(), counts(&etcd, [state_key, "/daemons/"]).await),
+        (Some(&other), [0, 0])
+    );
     store.save("daemons", &other, |_| {}).await.unwrap();
-    etcd.client().await.put(kept, "{}", None).await.unwrap();
+    etcd.client().await.put(state_key, "{}", None).await.unwrap();
     store.delete("maestro").await.unwrap();
     assert_eq!((loaded("maestro").await, loaded("daemons").await.as_deref()), (None, Some(&other)));
-    assert_eq!(counts(&etcd, [kept, "/maestro/daemons/b", "/maestro/last_updated"]).await, [1, 0, 0]);
+    assert_eq!(counts(&etcd, [state_key, "/maestro/daemons/b", "/maestro/last_updated"]).await, [1, 0, 0]);
 }
 
 #[tokio::test]
@@ -200,8 +203,8 @@ async fn dead_and_unresponsive_members_are_skipped() {
     let etcd = Etcd::start().await;
     let dead = FreePort::reserve();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let silent = listener.local_addr().unwrap().to_string();
-    let store = store(&[dead.endpoint(), silent, etcd.endpoint()]);
+    let unresponsive = listener.local_addr().unwrap().to_string();
+    let store = store(&[dead.endpoint(), unresponsive, etcd.endpoint()]);
     save(&store, "orion", &samplers("node-2")).await;
     assert_eq!(*load(&store, "orion").await.tree, samplers("node-2"));
     assert_eq!(*next_change(&mut store.watch("orion", None).unwrap()).await.tree, samplers("node-2"));
@@ -223,10 +226,10 @@ async fn unreachable_etcd_is_reported_with_all_members() {
 async fn error_gives_the_cause_for_each_member() {
     let port = FreePort::reserve();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (dead, silent) = (port.endpoint(), listener.local_addr().unwrap().to_string());
-    let error = store(&[dead.clone(), silent.clone()]).load("orion").await.unwrap_err();
+    let (dead, unresponsive) = (port.endpoint(), listener.local_addr().unwrap().to_string());
+    let error = store(&[dead.clone(), unresponsive.clone()]).load("orion").await.unwrap_err();
     let StoreError::Unreachable { members, cause } = error else { panic!("{error:?}") };
-    assert_eq!(members, format!("{dead}, {silent}"));
+    assert_eq!(members, format!("{dead}, {unresponsive}"));
     let timeout = Cause::Timeout(Duration::from_secs(2));
-    assert_eq!(cause.to_string(), format!("{dead}: {}; {silent}: {timeout}", ErrorKind::ConnectionRefused));
+    assert_eq!(cause.to_string(), format!("{dead}: {}; {unresponsive}: {timeout}", ErrorKind::ConnectionRefused));
 }

@@ -34,7 +34,7 @@ async fn state_is_kept_by_cluster_kind_and_name() {
     assert_eq!(read(&store, "orion", StateKind::Daemons).await, [(daemon("a/b"), "5".to_owned())]);
     assert_eq!(read(&store, "orion", StateKind::Producers).await, [(part("g", 7), "3".to_owned())]);
     assert_eq!(read(&store, "orion2", StateKind::Daemons).await, [(daemon("c"), "4".to_owned())]);
-    // The place is a promise to later versions.
+    // The key layout must stay stable, because later versions read these keys.
     let mut client = etcd.client().await;
     for key in ["/maestro/orion/daemons/a%2Fb", "/maestro/orion/producers/g/007"] {
         assert_eq!(client.get(key, None).await.unwrap().count(), 1, "{key}");

@@ -9,7 +9,7 @@ async fn half_saved_configuration_is_invisible() {
     let saved = save(&store, "orion", &samplers("node-2")).await;
     save_half(&mut etcd.client().await).await;
     assert_eq!(load(&store, "orion").await, Snapshot { tree: Arc::new(samplers("node-2")), revision: saved.revision });
-    // Saving again completes it, also when the dead save had written all that there was to write.
+    // Saving again completes the save, even if the crashed save had already written every key.
     save(&store, "orion", &samplers("node-77")).await;
     assert_eq!(*load(&store, "orion").await.tree, samplers("node-77"));
 }
@@ -30,13 +30,13 @@ async fn half_saved_configuration_is_an_error_after_compaction() {
     let store = store_of(&etcd);
     let mut client = etcd.client().await;
 
-    // Only the age of a key tells, as after a save by another program ...
+    // The only evidence is a key newer than `last_updated`, as after a partial save by another program ...
     save(&store, "orion", &samplers("node-2")).await;
     client.put("/orion/daemons/sampler-2/addr", "node-77", None).await.unwrap();
     compact(&mut client).await;
     assert!(matches!(store.load("orion").await, Err(StoreError::HalfSaved { .. })));
 
-    // ... or only the mark of an unfinished save, where it has deleted keys so far.
+    // ... or the unfinished-save marker, if the save has only deleted keys so far.
     save(&store, "orion", &samplers("node-2")).await;
     client.put("/maestro/orion/unfinished-save", "", None).await.unwrap();
     client.delete("/orion/daemons/sampler-2/addr", None).await.unwrap();
@@ -61,7 +61,7 @@ async fn save_waits_for_concurrent_save() {
 #[tokio::test]
 async fn save_takes_over_from_crashed_save() {
     let etcd = Etcd::start().await;
-    // Somewhat longer than the lock of a save lasts that does not renew it, the waiting one's included.
+    // Slightly longer than the TTL of a save's lease, so the waiting save must renew its own lease.
     lock(&mut etcd.client().await, 11).await;
     let store = store_of(&etcd);
     save(&store, "orion", &samplers("node-2")).await;
@@ -69,7 +69,7 @@ async fn save_takes_over_from_crashed_save() {
 }
 
 #[tokio::test]
-async fn unfinished_save_blocks_other_saves() {
+async fn held_lock_blocks_other_saves() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     lock(&mut etcd.client().await, 300).await;
@@ -77,7 +77,7 @@ async fn unfinished_save_blocks_other_saves() {
     assert!(matches!(error, StoreError::AnotherSave { .. }), "{error}");
     assert!(error.to_string().contains("process 4711 on node-9"), "{error}");
     assert_eq!(store.load("orion").await.unwrap(), None);
-    // Another cluster does not care.
+    // Other clusters are not affected.
     save(&store, "orion2", &samplers("node-2")).await;
 }
 
@@ -86,12 +86,12 @@ async fn waiting_save_reports_lock_holder() {
     let etcd = Etcd::start().await;
     let mut client = etcd.client().await;
     lock(&mut client, 300).await;
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let store = store_of(&etcd);
     let tree = samplers("node-2");
-    let (saved, ()) = tokio::join!(store.save("orion", &tree, |progress| tell.send(progress).unwrap()), async {
+    let (saved, ()) = tokio::join!(store.save("orion", &tree, |progress| sender.send(progress).unwrap()), async {
         let owner = "process 4711 on node-9".to_owned();
-        let first = timeout(DEADLINE, told.recv()).await.expect("progress in time");
+        let first = timeout(DEADLINE, receiver.recv()).await.expect("progress in time");
         assert_eq!(first, Some(Progress::Waiting { owner }));
         client.delete("/maestro/orion/save-lock", None).await.unwrap();
     });
@@ -104,11 +104,12 @@ async fn cancelled_save_is_invisible_and_blocks_no_other_save() {
     let store = store_of(&etcd);
     let (old, new) = (many("old"), many("new"));
     save(&store, "orion", &old).await;
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let stop = async {
-        told.recv().await;
+        receiver.recv().await;
     };
-    let error = store.save_with_options("orion", &new, SaveOptions::default(), on_write(tell), stop).await.unwrap_err();
+    let error =
+        store.save_with_options("orion", &new, SaveOptions::default(), on_write(sender), stop).await.unwrap_err();
     assert!(matches!(error, StoreError::Interrupted { .. }), "{error}");
     let mut client = etcd.client().await;
     let first = client.get("/orion/daemons/0/addr", None).await.unwrap();
@@ -126,17 +127,17 @@ async fn save_survives_the_loss_of_the_leader() {
     let (old, new) = (many("old"), many("new"));
     save(&store, "orion", &old).await;
     let status = members[0].client().await.status().await.unwrap();
-    let leads = async |member: &Etcd| {
+    let is_leader = async |member: &Etcd| {
         let own = member.client().await.status().await.unwrap();
         own.header().unwrap().member_id() == status.leader()
     };
     let mut leader = 0;
-    while !leads(&members[leader]).await {
+    while !is_leader(&members[leader]).await {
         leader += 1;
     }
-    let (tell, mut told) = mpsc::unbounded_channel();
-    let (saved, ()) = tokio::join!(store.save("orion", &new, on_write(tell)), async {
-        told.recv().await.unwrap();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
+    let (saved, ()) = tokio::join!(store.save("orion", &new, on_write(sender)), async {
+        receiver.recv().await.unwrap();
         members[leader].stop();
     });
     assert_eq!(saved.unwrap().changed, new.len());
@@ -148,11 +149,11 @@ async fn save_that_loses_its_lock_stops() {
     let etcd = Etcd::start().await;
     let store = store_of(&etcd);
     let mut client = etcd.client().await;
-    let (tell, mut told) = mpsc::unbounded_channel();
+    let (sender, mut receiver) = mpsc::unbounded_channel();
     let many = many("node");
-    let on_progress = on_write(tell);
+    let on_progress = on_write(sender);
     let (saved, ()) = tokio::join!(store.save("orion", &many, on_progress), async {
-        told.recv().await.unwrap();
+        receiver.recv().await.unwrap();
         client.delete("/maestro/orion/save-lock", None).await.unwrap();
     });
     assert!(matches!(saved, Err(StoreError::LockLost { .. })), "{saved:?}");
@@ -165,12 +166,12 @@ async fn save_that_is_overtaken_stops() {
     let store = store_of(&etcd);
     let many = many("node");
     let key = "/orion/last_updated";
-    // Another program, which does not know the lock, completes a save after the first transaction of ours.
+    // Another program, which ignores the lock, completes a save after this save's first transaction.
     let mut client = etcd.client().await;
-    let (tell, mut told) = mpsc::unbounded_channel();
-    let on_progress = on_write(tell);
+    let (sender, mut receiver) = mpsc::unbounded_channel();
+    let on_progress = on_write(sender);
     let (saved, ()) = tokio::join!(store.save("orion", &many, on_progress), async {
-        told.recv().await.unwrap();
+        receiver.recv().await.unwrap();
         client.put(key, "1.0", None).await.unwrap();
     });
     assert!(matches!(saved, Err(StoreError::Overtaken { .. })), "{saved:?}");

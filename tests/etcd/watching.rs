@@ -10,9 +10,11 @@ async fn watch_delivers_every_complete_configuration() {
     for host in ["node-2", "node-3"] {
         let saved = save(&store, "orion", &samplers(host)).await;
         let snapshot = Snapshot { tree: Arc::new(samplers(host)), revision: saved.revision };
-        assert!(matches!(next(&mut events).await, WatchEvent::Changed { snapshot: told, .. } if told == snapshot));
+        assert!(
+            matches!(next(&mut events).await, WatchEvent::Changed { snapshot: received, .. } if received == snapshot)
+        );
     }
-    // Neither half a save nor another cluster is a change.
+    // Neither a partial save nor a save of another cluster counts as a change.
     save_half(&mut etcd.client().await).await;
     save(&store, "orion2", &samplers("node-9")).await;
     save(&store, "orion", &samplers("node-4")).await;
@@ -37,7 +39,7 @@ async fn watch_continues_after_compaction() {
     let (store, mut client) = (store_of(&etcd), etcd.client().await);
     save(&store, "orion", &samplers("node-2")).await;
     let loaded = load(&store, "orion").await;
-    // Neither the owner's snapshot nor any later revision can be followed from.
+    // After compaction, the watch cannot resume from the revision of the loaded snapshot.
     save_half(&mut client).await;
     compact(&mut client).await;
     let mut events = store.watch("orion", Some(loaded)).unwrap();
@@ -48,7 +50,7 @@ async fn watch_continues_after_compaction() {
     }
 }
 
-/// A key that is written after a save is complete belongs to the next one, also where a watch learns of both at once.
+/// A key written after a completed save belongs to the next save, even if the watch receives both at once.
 #[tokio::test]
 async fn watch_that_catches_up_delivers_no_partial_save() {
     let etcd = Etcd::start().await;
@@ -79,8 +81,8 @@ async fn watch_rereads_after_invalid_text() {
     client.put("/orion/daemons/sampler-2/addr", vec![0xff], None).await.unwrap();
     client.put("/orion/daemons/sampler-2/addr", "node-3", None).await.unwrap();
     client.put("/orion/last_updated", "1.0", None).await.unwrap();
-    let told = next_change(&mut events).await;
-    assert_eq!(told.tree["daemons/sampler-2/addr"], "node-3");
+    let received = next_change(&mut events).await;
+    assert_eq!(received.tree["daemons/sampler-2/addr"], "node-3");
 }
 
 #[tokio::test]
@@ -114,7 +116,7 @@ async fn watch_survives_a_restart_of_etcd() {
     let saved = save(&store, "orion", &samplers("node-3")).await;
     assert_eq!(next(&mut events).await, WatchEvent::Available);
     let snapshot = Snapshot { tree: Arc::new(samplers("node-3")), revision: saved.revision };
-    assert!(matches!(next(&mut events).await, WatchEvent::Changed { snapshot: told, .. } if told == snapshot));
+    assert!(matches!(next(&mut events).await, WatchEvent::Changed { snapshot: received, .. } if received == snapshot));
 }
 
 #[tokio::test]
@@ -129,8 +131,8 @@ async fn short_outage_is_not_reported() {
     tokio::time::sleep(Duration::from_secs(1)).await;
     network.restore().await;
     save(&store, "orion", &samplers("node-3")).await;
-    let told = next(&mut events).await;
-    assert!(matches!(told, WatchEvent::Changed { .. }), "{told:?}");
+    let received = next(&mut events).await;
+    assert!(matches!(received, WatchEvent::Changed { .. }), "{received:?}");
 }
 
 #[tokio::test]
@@ -193,7 +195,7 @@ async fn watch_reports_that_etcd_has_lost_its_quorum() {
     save(&store, "orion", &samplers("node-2")).await;
     let mut events = store.watch("orion", None).unwrap();
     next_change(&mut events).await;
-    // The watch is on the first of them, which stays.
+    // The watch is connected to the first member, which keeps running.
     members[1].stop();
     members[2].stop();
     let WatchEvent::Unavailable(reason) = next(&mut events).await else { panic!("an outage") };

@@ -18,13 +18,13 @@ use tempfile::TempDir;
 const MAESTRO_CTRL: &str = env!("CARGO_BIN_EXE_maestro_ctrl");
 const MAESTRO: &str = env!("CARGO_BIN_EXE_maestro");
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const MEMORY: &str = "env LDMSD_MEM_SZ=1G\n";
 
 const FROM_FILE: [&str; 2] = ["--ldms_config", "cluster.yaml"];
 
-/// Two daemons are at home on any machine, two on none.
+/// Two daemons have loopback addresses, so they are local on any machine. The other two are never local.
 const YAML: &str = r#"
 daemons:
   - names: agg
@@ -43,7 +43,7 @@ daemons:
       - { names: "far-[1-2]-e", ports: "[10001]", xprt: sock, maestro_comm: True }
 "#;
 
-/// Notes how it was started, does what `behaviour-NAME` says, and runs until it is told to end.
+/// A mock ldmsd that records its arguments, sources `behaviour-NAME`, and runs until SIGTERM.
 const LDMSD: &str = r#"#!/bin/sh
 site=$(dirname "$(dirname "$0")")
 while [ "$1" ] && [ "$1" != -l ]; do words="$words$1 "; shift; done
@@ -76,30 +76,31 @@ impl Machine {
         self.site.path().join(file)
     }
 
-    /// Lets the ldmsd of a daemon begin with these shell commands.
-    pub(crate) fn behave(&self, daemon: &str, commands: &str) {
+    /// Makes the daemon's mock ldmsd run these shell commands at startup.
+    pub(crate) fn set_startup_script(&self, daemon: &str, commands: &str) {
         fs::write(self.path(&format!("behaviour-{daemon}")), commands).unwrap();
     }
 
-    /// Changes the YAML of the cluster.
+    /// Replaces text in `cluster.yaml`.
     pub(crate) fn replace(&self, old: &str, new: &str) {
         let yaml = fs::read_to_string(self.path("cluster.yaml")).unwrap();
         assert!(yaml.contains(old), "there is no {old:?} to replace");
         fs::write(self.path("cluster.yaml"), yaml.replace(old, new)).unwrap();
     }
 
-    /// Adds to the YAML of the cluster.
+    /// Appends text to `cluster.yaml`.
     pub(crate) fn append(&self, yaml: &str) {
         let before = fs::read_to_string(self.path("cluster.yaml")).unwrap();
         fs::write(self.path("cluster.yaml"), before + yaml).unwrap();
     }
 
-    /// Runs `maestro_ctrl` to its end.
+    /// Runs `maestro_ctrl` to completion.
     pub(crate) fn maestro_ctrl(&self, arguments: &[&str]) -> Output {
         Command::new(MAESTRO_CTRL).current_dir(self.site.path()).args(arguments).output().unwrap()
     }
 
-    /// The file that `maestro_ctrl --daemon_name` makes for a daemon, without its memory, which the environment says here.
+    /// The output of `maestro_ctrl --daemon_name` without the `LDMSD_MEM_SZ` line. The supervisor passes that setting
+    /// in the environment instead.
     pub(crate) fn generated(&self, daemon: &str) -> String {
         let output = self.maestro_ctrl(&["--ldms_config", "cluster.yaml", "--daemon_name", daemon]);
         let text = String::from_utf8(output.stdout).unwrap();
@@ -107,31 +108,31 @@ impl Machine {
         text.replace(MEMORY, "")
     }
 
-    /// Starts to keep the daemons, with some environment variables.
-    pub(crate) fn keep(&self, environment: &[(&str, &str)]) -> Supervisor {
+    /// Starts the supervisor with these additional environment variables.
+    pub(crate) fn supervise(&self, environment: &[(&str, &str)]) -> Supervisor {
         self.start(Command::new(MAESTRO_CTRL), &FROM_FILE, environment)
     }
 
-    /// Starts to keep the daemons where few files may be open at first.
-    pub(crate) fn keep_with_few_open_files(&self, environment: &[(&str, &str)]) -> Supervisor {
+    /// Starts the supervisor with a soft limit of 256 open files.
+    pub(crate) fn supervise_with_few_open_files(&self, environment: &[(&str, &str)]) -> Supervisor {
         let mut command = Command::new("prlimit");
         command.args(["--nofile=256:", MAESTRO_CTRL]);
         self.start(command, &FROM_FILE, environment)
     }
 
-    /// Starts to keep the daemons of the only cluster in etcd.
-    pub(crate) fn keep_from_etcd(&self, etcd: &str) -> Supervisor {
+    /// Starts the supervisor for the only cluster in etcd.
+    pub(crate) fn supervise_from_etcd(&self, etcd: &str) -> Supervisor {
         self.start(Command::new(MAESTRO_CTRL), &["--cluster", etcd], &[])
     }
 
-    pub(crate) fn keep_on_a_terminal(&self) -> Supervisor {
+    pub(crate) fn supervise_on_a_terminal(&self) -> Supervisor {
         // The tests themselves may run under nohup, which is inherited.
         let mut command = Command::new("env");
         command.args(["--default-signal=HUP", MAESTRO_CTRL]);
         self.start(command, &FROM_FILE, &[])
     }
 
-    pub(crate) fn keep_under_nohup(&self) -> Supervisor {
+    pub(crate) fn supervise_under_nohup(&self) -> Supervisor {
         let mut command = Command::new("nohup");
         command.arg(MAESTRO_CTRL);
         self.start(command, &FROM_FILE, &[])
@@ -156,16 +157,16 @@ impl Machine {
         Supervisor { process: Process::start(&mut command, "cargo builds it"), log: log.keep().unwrap().1 }
     }
 
-    /// The processes of the daemons, once all of them are up by their own words.
+    /// Waits until all of these daemons have logged that they are up, and returns their PIDs.
     pub(crate) async fn until_up(&self, daemons: &[&str]) -> BTreeMap<String, u32> {
-        eventually("the daemons are up", PATIENCE, async || {
+        eventually("the daemons are up", TIMEOUT, async || {
             let pids = daemons.iter().map(|daemon| Some(((*daemon).to_owned(), self.pid_of(daemon)?)));
             pids.collect::<Option<BTreeMap<_, _>>>()
         })
         .await
     }
 
-    /// The process of a daemon, where it has one and its pid file says the same.
+    /// The PID of a daemon, if the daemon is up and its PID file matches its latest start.
     fn pid_of(&self, daemon: &str) -> Option<u32> {
         let pid = fs::read_to_string(self.path(&format!("files/{daemon}.pid"))).ok()?.trim().parse().ok()?;
         let (last, _) = self.starts(daemon).pop()?;
@@ -175,8 +176,8 @@ impl Machine {
 
     pub(crate) async fn until_it_logs(&self, daemon: &str, text: &str) {
         let log = self.path(&format!("files/{daemon}.log"));
-        let look = async || fs::read_to_string(&log).ok()?.contains(text).then_some(());
-        eventually(text, PATIENCE, look).await;
+        let poll = async || fs::read_to_string(&log).ok()?.contains(text).then_some(());
+        eventually(text, TIMEOUT, poll).await;
     }
 
     /// The pid and the arguments of each start of a daemon.
@@ -192,19 +193,19 @@ impl Machine {
     }
 }
 
-/// No daemon is left, also where a test fails.
+/// Kills any remaining daemons, even if the test failed.
 impl Drop for Machine {
     fn drop(&mut self) {
         for daemon in ["agg", "sampler-1"] {
             for (pid, _) in self.starts(daemon).into_iter().filter(|(pid, _)| is_alive(*pid)) {
-                // It may end by itself just now.
+                // The daemon may have just exited.
                 let _ = kill(process(pid), Signal::SIGKILL);
             }
         }
     }
 }
 
-/// The process that keeps the daemons.
+/// The process that supervises the daemons.
 pub(crate) struct Supervisor {
     process: Process,
     log: PathBuf,
@@ -224,8 +225,8 @@ impl Supervisor {
 
     /// Waits until [`Supervisor::events`] finds a line.
     pub(crate) async fn until_event(&self, code: &Code, words: &[&str]) {
-        let look = async || self.events(code, words).pop();
-        eventually(&format!("{code} with {words:?}"), PATIENCE, look).await;
+        let poll = async || self.events(code, words).pop();
+        eventually(&format!("{code} with {words:?}"), TIMEOUT, poll).await;
     }
 
     /// Waits until this catalog entry is logged. This distinguishes entries that have the same code and names.
@@ -233,21 +234,21 @@ impl Supervisor {
         let event: ClusterEvent = entry.into();
         let suffix = format!(" [{}{}]", event.code, if event.is_resolved { " resolved" } else { "" });
         let matches = |line: &str| line.ends_with(&suffix) && line.contains(&event.what);
-        let look = async || self.log().lines().any(matches).then_some(());
-        eventually(&format!("{}{suffix}", event.what), PATIENCE, look).await;
+        let poll = async || self.log().lines().any(matches).then_some(());
+        eventually(&format!("{}{suffix}", event.what), TIMEOUT, poll).await;
     }
 
     pub(crate) fn signal(&self, name: &str) {
         self.process.signal(name);
     }
 
-    /// As a terminal does for Ctrl-C.
+    /// Sends SIGINT to the supervisor's process group, as a terminal does for Ctrl-C.
     pub(crate) fn interrupt_its_group(&self) {
         killpg(process(self.process.id()), Signal::SIGINT).unwrap();
     }
 
     pub(crate) async fn exit_code(&mut self) -> Option<i32> {
-        self.process.exit_code_within(PATIENCE).await
+        self.process.exit_code_within(TIMEOUT).await
     }
 }
 
@@ -266,7 +267,7 @@ fn process(pid: u32) -> Pid {
     Pid::from_raw(pid.try_into().unwrap())
 }
 
-/// Whether it runs; what is left of a process until somebody asks for its end does not.
+/// Whether the process is running. A zombie does not count.
 pub(crate) fn is_alive(pid: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'))

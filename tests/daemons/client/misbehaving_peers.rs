@@ -7,17 +7,17 @@ use tokio::io::AsyncWriteExt;
 
 use super::*;
 
-/// The first record of an answer that never ends.
-fn endless(bytes: usize) -> FrameBody {
+/// The first record of a response that is never completed.
+fn incomplete_response(bytes: usize) -> FrameBody {
     let message = Message { kind: MessageKind::Response, msg_no: 1, code: 0, body: vec![b'x'; 2 * bytes] };
     FrameBody::SendRecv(LdmsMessage::Send(message.records(bytes).swap_remove(0)).encode())
 }
 
-/// Connects with a secret to a peer that does not know it, accepts the connection and then sends `body` again and again.
-async fn met_by_a_stranger(body: FrameBody) -> ClientError {
+/// Connects to a peer that lacks the secret, and returns the error. The peer accepts, then sends `body` repeatedly.
+async fn connect_to_impostor(body: FrameBody) -> ClientError {
     let (listener, mut options) = listen().await;
     options.auth.method = AuthMethod::Ovis(Secret::parse(b"secretword=known-to-few").unwrap());
-    let stranger = async {
+    let impostor = async {
         let (mut stream, _) = listener.accept().await.unwrap();
         let message = ConnectMessage { auth_plugin: "ovis".into(), rail: Some(Rail::single(7, 7)) };
         let mut next = Frame::new(1, FrameBody::Accepted(message.encode())).encode();
@@ -25,18 +25,18 @@ async fn met_by_a_stranger(body: FrameBody) -> ClientError {
             next = Frame::new(1, body.clone()).encode();
         }
     };
-    let (client, ()) = timeout(SOON, async { tokio::join!(Client::connect(options), stranger) }).await.unwrap();
+    let (client, ()) = timeout(TIMEOUT, async { tokio::join!(Client::connect(options), impostor) }).await.unwrap();
     client.unwrap_err()
 }
 
 #[tokio::test]
 async fn unauthenticated_peer_may_send_only_authentication_messages() {
-    let error = met_by_a_stranger(endless(1000)).await;
+    let error = connect_to_impostor(incomplete_response(1000)).await;
     assert!(matches!(error, ClientError::Handshake(SessionError::OutOfTurn)), "{error}");
-    let error = met_by_a_stranger(endless(100_000)).await;
+    let error = connect_to_impostor(incomplete_response(100_000)).await;
     assert!(matches!(error, ClientError::Handshake(SessionError::Zap(_))), "{error}");
     let ignored = LdmsMessage::Other { xid: 0, command: 10, body: vec![0; 8] };
-    let error = met_by_a_stranger(FrameBody::SendRecv(ignored.encode())).await;
+    let error = connect_to_impostor(FrameBody::SendRecv(ignored.encode())).await;
     assert!(matches!(error, ClientError::Handshake(SessionError::OutOfTurn)), "{error}");
 }
 
@@ -59,12 +59,12 @@ async fn rejection_reason_is_one_short_line() {
 #[tokio::test]
 async fn unsolicited_response_closes_connection_before_using_much_memory() {
     let (mut client, mut daemon) = connected().await;
-    daemon.send(endless(100_000)).await;
-    let reason = timeout(SOON, client.next()).await.unwrap().unwrap_err();
+    daemon.send(incomplete_response(100_000)).await;
+    let reason = timeout(TIMEOUT, client.next()).await.unwrap().unwrap_err();
     assert!(matches!(reason, ClientError::Closed(CloseReason::Session(SessionError::OutOfTurn))), "{reason}");
 }
 
-/// More than all connections together may hold: some of them have to wait.
+/// The responses exceed the memory limit that all connections share, so some have to wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_concurrent_responses_all_arrive() {
     const DAEMONS: usize = 16;
@@ -77,7 +77,7 @@ async fn large_concurrent_responses_all_arrive() {
         conversations.push(tokio::spawn(async move {
             let serve = async {
                 let request = daemon.request().await;
-                daemon.answer(&request, &text).await;
+                daemon.respond(&request, &text).await;
             };
             let within = Duration::from_secs(60);
             let (answers, ()) = tokio::join!(client.request_all(vec![greeting("status")], within), serve);
@@ -94,6 +94,6 @@ async fn unresolvable_host_is_reached_at_its_last_address() {
     let (listener, mut options) = listen().await;
     options.last_addresses = vec![std::mem::replace(&mut options.host, "no-such-host.invalid".into()).parse().unwrap()];
     let both = async { tokio::join!(Client::connect(options.clone()), Peer::accept(&listener, "none", None)) };
-    let (client, _daemon) = timeout(SOON, both).await.unwrap();
+    let (client, _daemon) = timeout(TIMEOUT, both).await.unwrap();
     assert_eq!(client.unwrap().addresses(), options.last_addresses);
 }

@@ -14,14 +14,17 @@ use maestro::ldmsd::{Attribute, Client, ClientError, CloseReason, Command, Conne
 use tokio::net::TcpListener;
 use tokio::time::{Instant, timeout};
 
-use crate::peer::{Peer, SOON};
+use crate::peer::{Peer, TIMEOUT};
 
 async fn listen() -> (TcpListener, ConnectOptions) {
     let listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let auth = Auth { domain: "open".into(), method: AuthMethod::None };
-    let options =
-        ConnectOptions { connect_timeout: SOON, request_timeout: SOON, ..ConnectOptions::new("127.0.0.1", port, auth) };
+    let options = ConnectOptions {
+        connect_timeout: TIMEOUT,
+        request_timeout: TIMEOUT,
+        ..ConnectOptions::new("127.0.0.1", port, auth)
+    };
     (listener, options)
 }
 
@@ -44,7 +47,7 @@ async fn echo(daemon: &mut Peer, count: usize) {
     for _ in 0..count {
         let request = daemon.request().await;
         let name = request.get(Attribute::Name, Numbering::V45).unwrap().into_owned();
-        daemon.answer(&request, &name).await;
+        daemon.respond(&request, &name).await;
     }
 }
 
@@ -61,17 +64,17 @@ async fn peer_is_identified_after_connecting() {
 async fn responses_are_returned_in_command_order() {
     let (mut client, mut daemon) = connected().await;
     let serve = async {
-        // Two at a time, the second first.
+        // Respond to each pair of requests in reverse order.
         for _ in 0..50 {
             let (first, second) = (daemon.request().await, daemon.request().await);
             for request in [second, first] {
                 let name = request.get(Attribute::Name, Numbering::V45).unwrap().into_owned();
-                daemon.answer(&request, &name).await;
+                daemon.respond(&request, &name).await;
             }
         }
     };
     let commands = (0..100).map(greeting).collect();
-    let (responses, ()) = tokio::join!(client.request_all(commands, SOON), serve);
+    let (responses, ()) = tokio::join!(client.request_all(commands, TIMEOUT), serve);
     let texts: Vec<String> = responses.unwrap().iter().map(|response| response.text().into_owned()).collect();
     assert_eq!(texts, (0..100).map(|number| number.to_string()).collect::<Vec<_>>());
 }
@@ -80,39 +83,39 @@ async fn responses_are_returned_in_command_order() {
 async fn requests_in_flight_are_bounded_and_all_are_answered() {
     let (mut client, mut daemon) = connected().await;
     let serve = async {
-        // Nothing is answered until the client stops sending by itself.
+        // Withhold all responses until the client stops sending.
         let mut waiting = Vec::new();
         while let Ok(request) = timeout(Duration::from_millis(300), daemon.request()).await {
             waiting.push(request);
         }
         let in_flight = waiting.len();
         for request in &waiting {
-            daemon.answer(request, "").await;
+            daemon.respond(request, "").await;
         }
         echo(&mut daemon, 3000 - in_flight).await;
         in_flight
     };
     let commands = (0..3000).map(greeting).collect();
-    let (responses, in_flight) = tokio::join!(client.request_all(commands, SOON), serve);
+    let (responses, in_flight) = tokio::join!(client.request_all(commands, TIMEOUT), serve);
     assert_eq!(responses.unwrap().len(), 3000);
     assert!((100..1000).contains(&in_flight), "{in_flight} requests in flight");
 }
 
-/// Like an ldmsd, this daemon does not set TCP_NODELAY: each of its answers waits for the acknowledgement of
-/// the one before, which a Linux host delays by 40 ms unless it is told not to.
+/// Like ldmsd, this daemon does not set TCP_NODELAY, so each response waits for the ACK of the previous one. By
+/// default, Linux delays that ACK by 40 ms.
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn small_responses_are_not_held_up_by_delayed_acks() {
     const ROUNDS: usize = 40;
     let (mut client, mut daemon) = connected().await;
-    let ask = async {
+    let send_requests = async {
         let began = Instant::now();
         for _ in 0..ROUNDS {
-            client.request_all((0..3).map(greeting).collect(), SOON).await.unwrap();
+            client.request_all((0..3).map(greeting).collect(), TIMEOUT).await.unwrap();
         }
         began.elapsed()
     };
-    let (elapsed, ()) = tokio::join!(ask, echo(&mut daemon, 3 * ROUNDS));
+    let (elapsed, ()) = tokio::join!(send_requests, echo(&mut daemon, 3 * ROUNDS));
     assert!(elapsed < Duration::from_secs(1), "{ROUNDS} rounds took {elapsed:?}");
 }
 
@@ -135,7 +138,7 @@ async fn unresponsive_daemon_times_out_request_and_connection() {
         matches!(&error, ClientError::Timeout { what, within: limit } if what == "greeting" && *limit == within),
         "{error}"
     );
-    assert!((within..SOON).contains(&began.elapsed()));
+    assert!((within..TIMEOUT).contains(&began.elapsed()));
 
     let error = client.request(greeting("y")).await.unwrap_err();
     assert!(matches!(error, ClientError::Closed(CloseReason::Unanswered(_))), "{error}");
@@ -177,7 +180,7 @@ async fn responses_received_before_disconnect_are_delivered() {
 #[tokio::test]
 async fn batch_with_unsupported_command_is_not_sent() {
     let (mut client, mut daemon) = connected_to(None).await;
-    let error = client.request_all(vec![greeting("x"), Command::new(Verb::MsgEnable)], SOON).await.unwrap_err();
+    let error = client.request_all(vec![greeting("x"), Command::new(Verb::MsgEnable)], TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ClientError::Encode(EncodeError::Verb(Verb::MsgEnable))), "{error}");
     drop(client);
     assert_eq!(daemon.frame().await, None);
@@ -191,12 +194,12 @@ fn command(line: &str) -> Command {
 async fn hazardous_commands_are_not_sent() {
     let (mut client, mut daemon) = connected().await;
     let batch = vec![greeting("x"), command("start name=m interval=0"), greeting("y")];
-    let (place, error) = client.first_unsendable(&batch).unwrap();
-    assert_eq!(place, 1);
+    let (index, error) = client.first_unsendable(&batch).unwrap();
+    assert_eq!(index, 1);
     assert!(matches!(&error, ClientError::Hazard(Hazard::NoInterval { interval }) if interval == "0"), "{error}");
-    let error = client.request_all(batch, SOON).await.unwrap_err();
+    let error = client.request_all(batch, TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ClientError::Hazard(Hazard::NoInterval { .. })), "{error}");
-    // The connection is as good as before.
+    // The connection is still usable.
     let (response, ()) = tokio::join!(client.request(greeting("z")), echo(&mut daemon, 1));
     assert_eq!(response.unwrap().text(), "z");
 }
@@ -207,35 +210,35 @@ async fn multi_message_directory_is_one_response() {
     let serve = async {
         let LdmsMessage::Dir { xid, flags: 0 } = daemon.message().await else { panic!("no DIR") };
         let part = |more, json: &str| Directory { xid, code: 0, kind: 0, more, json: json.into() };
-        let unasked = Directory { xid: xid + 1, ..part(false, "nonsense") };
+        let unsolicited = Directory { xid: xid + 1, ..part(false, "nonsense") };
         for message in [
             LdmsMessage::DirReply(part(true, r#"{ "directory" : [{"name":"a"}]}"#)),
-            LdmsMessage::DirReply(unasked),
+            LdmsMessage::DirReply(unsolicited),
             LdmsMessage::DirUpdate(part(false, "nonsense")),
             LdmsMessage::Other { xid: 0, command: 10, body: vec![0; 8] },
             LdmsMessage::DirReply(part(true, r#"{ "directory" : []}"#)),
             LdmsMessage::DirReply(part(false, r#"{ "directory" : [,{"name":"b"}]}"#)),
         ] {
-            daemon.say(message).await;
+            daemon.send_message(message).await;
         }
         let LdmsMessage::Dir { xid, .. } = daemon.message().await else { panic!("no DIR") };
         let refusal = Directory { xid, code: 12, kind: 0, more: false, json: Vec::new() };
-        daemon.say(LdmsMessage::DirReply(refusal)).await;
+        daemon.send_message(LdmsMessage::DirReply(refusal)).await;
     };
-    let ask = async {
-        let sets = client.directory(SOON).await.unwrap();
+    let send_requests = async {
+        let sets = client.directory(TIMEOUT).await.unwrap();
         let names: Vec<&str> = sets.iter().map(|set| set.name.as_str()).collect();
         assert_eq!(names, ["a", "b"]);
-        assert!(matches!(client.directory(SOON).await, Err(ClientError::Directory(12))));
+        assert!(matches!(client.directory(TIMEOUT).await, Err(ClientError::Directory(12))));
     };
-    tokio::join!(ask, serve);
+    tokio::join!(send_requests, serve);
 }
 
 #[tokio::test]
 async fn connect_times_out_if_host_accepts_but_does_not_respond() {
     let (_listener, mut options) = listen().await;
     options.connect_timeout = Duration::from_millis(200);
-    let error = timeout(SOON, Client::connect(options)).await.unwrap().unwrap_err();
+    let error = timeout(TIMEOUT, Client::connect(options)).await.unwrap().unwrap_err();
     let ClientError::ConnectTimeout { phase, .. } = error else { panic!("{error}") };
     assert_eq!(phase, ConnectPhase::Authenticating);
 }

@@ -11,8 +11,8 @@ use serde_json::Value;
 
 use super::site::Simulation;
 
-/// For what takes the daemons up to a few seconds: connecting at a full second, lookup, the first update.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The timeout for steps that take a few seconds: connecting at the next full second, lookup, and the first update.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 async fn connect(port: &FreePort) -> Client {
     let auth = Auth { domain: "test".into(), method: AuthMethod::None };
@@ -27,8 +27,8 @@ async fn request(client: &mut Client, line: &str) -> Result<Response, ClientErro
     client.request(Command::from_words(line.split(' ')).unwrap()).await
 }
 
-/// Sends commands that have to succeed, and gives the answer to the last.
-async fn ask(client: &mut Client, lines: &[&str]) -> Response {
+/// Sends commands that must succeed, and returns the last response.
+async fn request_ok(client: &mut Client, lines: &[&str]) -> Response {
     let mut last = None;
     for line in lines {
         let response = request(client, line).await.unwrap();
@@ -38,7 +38,7 @@ async fn ask(client: &mut Client, lines: &[&str]) -> Response {
     last.unwrap()
 }
 
-const SAMPLES: [&str; 3] = [
+const START_SAMPLING: [&str; 3] = [
     "load name=meminfo",
     "config name=meminfo producer=s1 instance=s1/meminfo",
     "start name=meminfo interval=200000 offset=0",
@@ -49,18 +49,18 @@ async fn advertising_sampler_waits_in_standby() {
     let simulation = Simulation::start("main").await;
     let (mut sampler, mut aggregator) = (connect(&simulation.sampler).await, connect(&simulation.aggregator).await);
     let updater = ["updtr_add name=u interval=200000", "updtr_prdcr_add name=u regex=.*", "updtr_start name=u"];
-    ask(&mut aggregator, &updater).await;
-    ask(&mut aggregator, &["prdcr_listen_add name=l disable_start=true", "prdcr_listen_start name=l"]).await;
-    ask(&mut sampler, &SAMPLES).await;
+    request_ok(&mut aggregator, &updater).await;
+    request_ok(&mut aggregator, &["prdcr_listen_add name=l disable_start=true", "prdcr_listen_start name=l"]).await;
+    request_ok(&mut sampler, &START_SAMPLING).await;
     let to = format!("host=127.0.0.1 port={}", simulation.aggregator.number());
-    ask(&mut sampler, &[&format!("advertiser_start name=adv xprt=sock {to} reconnect=300ms")]).await;
+    request_ok(&mut sampler, &[&format!("advertiser_start name=adv xprt=sock {to} reconnect=300ms")]).await;
 
     let name = format!("127.0.0.1:{}", simulation.sampler.number());
-    for (order, wanted) in [("", "STANDBY"), ("prdcr_start", "CONNECTED READY"), ("prdcr_stop", "STANDBY")] {
-        if !order.is_empty() {
-            ask(&mut aggregator, &[&format!("{order} name={name}")]).await;
+    for (verb, wanted) in [("", "STANDBY"), ("prdcr_start", "CONNECTED READY"), ("prdcr_stop", "STANDBY")] {
+        if !verb.is_empty() {
+            request_ok(&mut aggregator, &[&format!("{verb} name={name}")]).await;
         }
-        eventually(&format!("it is {wanted}"), PATIENCE, async || {
+        eventually(&format!("it is {wanted}"), TIMEOUT, async || {
             let status: Value = request(&mut aggregator, "prdcr_status").await.unwrap().json().unwrap();
             let (producer, sets) = (&status[0], status[0]["sets"].as_array().into_iter().flatten());
             let states = [producer].into_iter().chain(sets).filter_map(|each| each["state"].as_str());
@@ -77,32 +77,32 @@ async fn injected_faults_appear_in_responses() {
     let fault = |words: &str| {
         for fault in ["off", words] {
             let arguments: Vec<&str> = ["sampler"].into_iter().chain(fault.split(' ')).collect();
-            let output = simulation.order("fault", &arguments);
+            let output = simulation.control("fault", &arguments);
             assert!(output.status.success(), "{words}: {output:?}");
         }
     };
     let mut client = connect(&simulation.sampler).await;
     fault("--verb greeting refuse 16");
     assert_eq!(request(&mut client, "greeting name=a").await.unwrap().code, 16);
-    ask(&mut client, &["daemon_status"]).await;
+    request_ok(&mut client, &["daemon_status"]).await;
     fault("--verb greeting bad-request");
     let bad = request(&mut client, "greeting name=a").await.unwrap();
     assert!(bad.code == 0 && !bad.is_ok());
     for harmless in ["records 30", "quota", "request", "set-delete nothing", "--verb greeting swap"] {
         fault(harmless);
         let both = ["greeting name=a", "greeting name=b"].map(|line| Command::from_words(line.split(' ')).unwrap());
-        let answers = client.request_all(both.to_vec(), PATIENCE).await.unwrap();
-        assert_eq!(answers.iter().map(Response::text).collect::<Vec<_>>(), ["Hello 'a'", "Hello 'b'"], "{harmless}");
+        let responses = client.request_all(both.to_vec(), TIMEOUT).await.unwrap();
+        assert_eq!(responses.iter().map(Response::text).collect::<Vec<_>>(), ["Hello 'a'", "Hello 'b'"], "{harmless}");
     }
 
     fault("garble");
-    let garbled = ask(&mut client, &["prdcr_listen_add name=l regex=x", "prdcr_listen_status"]).await;
+    let garbled = request_ok(&mut client, &["prdcr_listen_add name=l regex=x", "prdcr_listen_status"]).await;
     assert!(serde_json::from_str::<Value>(&garbled.text()).is_err());
     assert_eq!(garbled.json::<Vec<ObservedListener>>().unwrap().len(), 1);
     fault("split-directory 1");
-    ask(&mut client, &SAMPLES).await;
-    ask(&mut client, &["load name=vmstat", "config name=vmstat producer=s1 instance=s1/vmstat"]).await;
-    assert_eq!(client.directory(PATIENCE).await.unwrap().len(), 2);
+    request_ok(&mut client, &START_SAMPLING).await;
+    request_ok(&mut client, &["load name=vmstat", "config name=vmstat producer=s1 instance=s1/vmstat"]).await;
+    assert_eq!(client.directory(TIMEOUT).await.unwrap().len(), 2);
 
     fault("--verb greeting cut");
     request(&mut client, "greeting name=a").await.expect_err("the connection is cut");
@@ -115,16 +115,16 @@ async fn injected_faults_appear_in_responses() {
 #[tokio::test]
 async fn invalid_control_commands_are_rejected() {
     let simulation = Simulation::start("main").await;
-    let refused = |order: &str, arguments: &[&str]| {
-        let output = simulation.order(order, arguments);
-        assert_eq!(output.status.code(), Some(1), "{order} {arguments:?}");
+    let refused = |subcommand: &str, arguments: &[&str]| {
+        let output = simulation.control(subcommand, arguments);
+        assert_eq!(output.status.code(), Some(1), "{subcommand} {arguments:?}");
         String::from_utf8(output.stderr).unwrap()
     };
     assert!(refused("kill", &["nobody"]).contains("nobody"));
     assert!(refused("start", &["sampler"]).contains("sampler"));
     assert!(refused("fault", &["sampler", "--verb", "fly", "silent"]).contains("fly"));
     assert!(refused("gaps", &["--since", "yesterday"]).contains("yesterday"));
-    assert!(simulation.order("down", &[]).status.success());
+    assert!(simulation.control("down", &[]).status.success());
     assert!(std::net::TcpStream::connect(simulation.aggregator.endpoint()).is_err(), "nobody listens any longer");
     assert!(refused("status", &[]).contains(simulation.dir.path().to_str().unwrap()));
 }

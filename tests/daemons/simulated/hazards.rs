@@ -8,39 +8,39 @@ use maestro::simulation::daemon::{Action, Daemon, LdmsVersion};
 
 const NOW_US: u64 = 1_795_328_000_000_000;
 
-const EVERY_LINE: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
+const ALL_VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 const SINCE_4_5: [LdmsVersion; 2] = [LdmsVersion::Main, LdmsVersion::V45];
 
-/// A daemon with what a client learns of it.
+/// A simulated daemon and the client's knowledge of its state.
 struct Conversation {
     daemon: Daemon,
-    known: HazardContext,
+    context: HazardContext,
 }
 
 impl Conversation {
-    fn new(imitation: LdmsVersion) -> Conversation {
-        Conversation { daemon: Daemon::new(imitation), known: HazardContext::new(imitation.numbering()) }
+    fn new(version: LdmsVersion) -> Conversation {
+        Conversation { daemon: Daemon::new(version), context: HazardContext::new(version.numbering()) }
     }
 
-    /// Sends a command whether or not it does harm, and learns from the answer.
+    /// Sends a command even if it is hazardous, and updates the hazard context from the response.
     fn send(&mut self, line: &str) -> i32 {
         let command = command(line);
         let attributes: Vec<_> = command.attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
         let reply = self.daemon.request(command.verb, &attributes, NOW_US);
-        let mut answer = Response { msg_no: 1, code: reply.code, attributes: Vec::new() };
-        answer.attributes.extend(reply.text.map(maestro::ldmsd::codec::WireAttribute::json));
-        self.known.learn(&command, &answer);
+        let mut response = Response { msg_no: 1, code: reply.code, attributes: Vec::new() };
+        response.attributes.extend(reply.text.map(maestro::ldmsd::codec::WireAttribute::json));
+        self.context.learn(&command, &response);
         reply.code
     }
 
     fn learn(&mut self) {
-        for question in self.known.questions() {
-            self.send(&question.to_string());
+        for query in self.context.questions() {
+            self.send(&query.to_string());
         }
     }
 
     fn withholds(&self, line: &str) -> Option<Hazard> {
-        self.known.check([&command(line)]).err().map(|at| at.hazard)
+        self.context.check([&command(line)]).err().map(|at| at.hazard)
     }
 
     fn has_died(&mut self) -> bool {
@@ -52,34 +52,34 @@ fn command(line: &str) -> Command {
     Command::from_words(line.split(' ')).unwrap()
 }
 
-/// After `before`, `deadly` is withheld, and kills the daemon if it is sent all the same.
+/// Asserts that after the commands in `before`, `fatal` is withheld, and that it kills the daemon if sent anyway.
 #[track_caller]
-fn kills(imitation: LdmsVersion, before: &[&str], deadly: &str) {
-    let mut conversation = Conversation::new(imitation);
+fn assert_fatal(version: LdmsVersion, before: &[&str], fatal: &str) {
+    let mut conversation = Conversation::new(version);
     for line in before {
         assert_eq!(conversation.withholds(line), None, "{line}");
         assert_eq!(conversation.send(line), 0, "{line}");
     }
-    assert!(conversation.withholds(deadly).is_some(), "{deadly} is sent to {imitation:?}");
+    assert!(conversation.withholds(fatal).is_some(), "{fatal} is sent to {version:?}");
     assert!(!conversation.has_died());
-    conversation.send(deadly);
-    assert!(conversation.has_died(), "{imitation:?} survives {deadly}");
+    conversation.send(fatal);
+    assert!(conversation.has_died(), "{version:?} survives {fatal}");
 }
 
 #[test]
 fn fatal_commands_are_withheld() {
-    kills(LdmsVersion::V44, &[], "set_stats");
+    assert_fatal(LdmsVersion::V44, &[], "set_stats");
     let sampler = ["load name=meminfo", "config name=meminfo producer=n1 instance=n1/meminfo"];
-    for imitation in EVERY_LINE {
-        kills(imitation, &sampler, "start name=meminfo interval=0");
+    for version in ALL_VERSIONS {
+        assert_fatal(version, &sampler, "start name=meminfo interval=0");
     }
     let producer = "prdcr_add name=p type=active xprt=sock host=127.0.0.1 port=1 reconnect=1s";
     let subscriptions = ["prdcr_subscribe regex=.* stream=s", "prdcr_subscribe regex=.* message_tag=t"];
-    for imitation in SINCE_4_5 {
+    for version in SINCE_4_5 {
         let before = [producer, subscriptions[0], subscriptions[1]];
-        kills(imitation, &before, "prdcr_unsubscribe regex=.* stream=s");
+        assert_fatal(version, &before, "prdcr_unsubscribe regex=.* stream=s");
 
-        let mut conversation = Conversation::new(imitation);
+        let mut conversation = Conversation::new(version);
         conversation.daemon.listen_failed();
         assert_eq!(conversation.withholds("xprt_stats"), Some(Hazard::TransportStatistics));
         conversation.send("xprt_stats");
@@ -105,13 +105,13 @@ fn harmless_commands_are_sent() {
 
 #[test]
 fn push_updater_is_fatal_and_withheld_only_on_development_branch() {
-    for imitation in EVERY_LINE {
-        let mut conversation = Conversation::new(imitation);
+    for version in ALL_VERSIONS {
+        let mut conversation = Conversation::new(version);
         conversation.learn();
         let withheld = conversation.withholds("updtr_add name=u interval=1000000 push=true");
-        assert_eq!(withheld.is_some(), imitation == LdmsVersion::Main, "{imitation:?}: {withheld:?}");
+        assert_eq!(withheld.is_some(), version == LdmsVersion::Main, "{version:?}: {withheld:?}");
 
-        let mut cluster = VirtualCluster::new(imitation, &["s1", "a"], NOW_US);
+        let mut cluster = VirtualCluster::new(version, &["s1", "a"], NOW_US);
         let named = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
         let by_regex = |command: Command| command.with(Attribute::Regex, ".*");
         for (daemon, command) in [
@@ -127,29 +127,29 @@ fn push_updater_is_fatal_and_withheld_only_on_development_branch() {
             assert_eq!(cluster.request(daemon, &command).map(|reply| reply.code), Some(0), "{command}");
         }
         cluster.run_for(10_000_000);
-        let lives = cluster.request("a", &Command::new(Verb::DaemonStatus)).is_some();
-        assert_eq!(lives, imitation != LdmsVersion::Main, "{imitation:?}");
+        let is_alive = cluster.request("a", &Command::new(Verb::DaemonStatus)).is_some();
+        assert_eq!(is_alive, version != LdmsVersion::Main, "{version:?}");
     }
 }
 
 #[test]
 fn storage_policy_is_not_lost_by_adding_it_twice() {
     let add = "strgp_add name=p plugin=store_csv container=c schema=meminfo";
-    for imitation in EVERY_LINE {
-        let mut conversation = Conversation::new(imitation);
+    for version in ALL_VERSIONS {
+        let mut conversation = Conversation::new(version);
         conversation.send("load name=store_csv");
         conversation.send("config name=store_csv path=/tmp");
-        assert!(conversation.withholds(add).is_some(), "nobody knows whether there is one");
+        assert!(conversation.withholds(add).is_some(), "the client does not know yet whether the policy exists");
         conversation.learn();
         assert_eq!(conversation.withholds(add), None);
         assert_eq!(conversation.send(add), 0);
         assert!(conversation.withholds(add).is_some());
-        // Sent all the same it is refused, and the policy is gone.
+        // If the command is sent anyway, the daemon rejects it and loses the existing policy.
         assert_eq!(conversation.send(add), 17);
         assert_eq!(conversation.send("strgp_status name=p"), 2);
         assert_eq!(conversation.withholds(add), None);
         assert_eq!(conversation.send(add), 0);
-        // The statistics keep it for ever.
+        // Querying the statistics leaks a reference to the policy, which can then never be deleted.
         assert_eq!(conversation.withholds("store_time_stats name=p"), Some(Hazard::StatisticsOfPolicy));
         conversation.send("store_time_stats name=p");
         assert_eq!(conversation.send("strgp_del name=p"), 16);

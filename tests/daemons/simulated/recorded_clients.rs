@@ -9,32 +9,32 @@ use super::site::Simulation;
 use crate::peer::Peer;
 use crate::recordings::{From, Recording};
 
-/// A deed of a server, without what differs from day to day.
+/// A server's action, without the details that vary between runs.
 #[derive(Debug, PartialEq)]
-enum Deed {
-    /// It accepted, with a connect message of so many bytes.
+enum ServerAction {
+    /// The server accepted the connection, with a connect message of this many bytes.
     Accepted(usize),
     Rejected(String),
-    /// A part of an answer.
+    /// A record that does not complete a response.
     Record,
-    /// An answer: message number, result code, and how long a record may be if one was too long.
+    /// A response: message number, result code, and the maximum record size if a record was too long.
     Answer(u32, i32, Option<usize>),
-    /// A message of the LDMS transport: its kind.
+    /// An LDMS transport message of this kind.
     Message(std::mem::Discriminant<LdmsMessage>),
     Closed,
 }
 
-fn deed(frame: Option<FrameBody>, records: &mut RecordAssembler) -> Deed {
-    let Some(body) = frame else { return Deed::Closed };
+fn server_action(frame: Option<FrameBody>, records: &mut RecordAssembler) -> ServerAction {
+    let Some(body) = frame else { return ServerAction::Closed };
     match body {
-        FrameBody::Accepted(data) => Deed::Accepted(data.len()),
-        FrameBody::Rejected(data) => Deed::Rejected(String::from_utf8(data).unwrap()),
+        FrameBody::Accepted(data) => ServerAction::Accepted(data.len()),
+        FrameBody::Rejected(data) => ServerAction::Rejected(String::from_utf8(data).unwrap()),
         FrameBody::SendRecv(data) => match LdmsMessage::decode(&data).unwrap() {
-            LdmsMessage::Send(record) => records.push(&record).unwrap().map_or(Deed::Record, |message| {
-                let answer = Response::decode(&message).unwrap();
-                Deed::Answer(answer.msg_no, answer.code, answer.max_record_bytes())
+            LdmsMessage::Send(record) => records.push(&record).unwrap().map_or(ServerAction::Record, |message| {
+                let response = Response::decode(&message).unwrap();
+                ServerAction::Answer(response.msg_no, response.code, response.max_record_bytes())
             }),
-            message => Deed::Message(std::mem::discriminant(&message)),
+            message => ServerAction::Message(std::mem::discriminant(&message)),
         },
         other => panic!("a server does not send {other:?}"),
     }
@@ -42,16 +42,16 @@ fn deed(frame: Option<FrameBody>, records: &mut RecordAssembler) -> Deed {
 
 /// Plays the client of a recording to a fresh daemon, and compares what the daemon does with what was recorded.
 async fn replay(recording: &Recording) {
-    let line = match recording.name.get(..4) {
+    let version = match recording.name.get(..4) {
         Some("b44-") => "4.4",
         Some("b45-") => "4.5",
         _ => "main",
     };
     let is_naive = recording.client().is_some_and(|client| client.auth_plugin == "naive");
     let daemon = if is_naive && recording.name != "reject-auth-mismatch" {
-        Simulation::authenticating(line, "plugin: naive").await
+        Simulation::authenticating(version, "plugin: naive").await
     } else {
-        Simulation::start(line).await
+        Simulation::start(version).await
     };
     let (mut connections, mut recorded) = (Vec::new(), Vec::new());
     for (index, entry) in recording.entries.iter().enumerate() {
@@ -68,19 +68,19 @@ async fn replay(recording: &Recording) {
             continue;
         }
         let expected = (!entry.bytes.is_empty()).then(|| entry.frame().unwrap().body);
-        let expected = deed(expected, &mut recorded[number]);
-        let done = deed(connection.frame().await, &mut connection.records);
-        assert_eq!(done, expected, "{} entry {index}", recording.name);
+        let expected = server_action(expected, &mut recorded[number]);
+        let actual = server_action(connection.frame().await, &mut connection.records);
+        assert_eq!(actual, expected, "{} entry {index}", recording.name);
     }
 }
 
 #[tokio::test]
 async fn recorded_clients_get_the_recorded_responses() {
-    let elsewhere = [
-        // Challenges and credentials are new at every connection.
+    let skipped = [
+        // Challenges and credentials differ for every connection.
         "ovis",
         "munge",
-        // A daemon that was prepared before, or changed by others meanwhile.
+        // The recorded daemon was configured beforehand, or changed by other clients during the recording.
         "large-",
         "dir",
         "set-delete",
@@ -89,12 +89,12 @@ async fn recorded_clients_get_the_recorded_responses() {
         "listen-auth",
         "auth_add-listen",
         "connect-quota-listen",
-        // A real daemon answers on the first connection of a rail; the simulated one where it was asked.
+        // A real daemon responds on a rail's first connection. The simulated daemon responds on the requesting one.
         "rail-2-endpoints",
     ];
     let mut replayed = 0;
     for recording in Recording::all() {
-        if elsewhere.iter().any(|part| recording.name.contains(part)) {
+        if skipped.iter().any(|part| recording.name.contains(part)) {
             continue;
         }
         replay(&recording).await;

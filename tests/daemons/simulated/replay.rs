@@ -11,20 +11,20 @@ use crate::recordings::{Exchange, Recording};
 
 const SECOND_US: u64 = 1_000_000;
 
-/// The daemon under test in a world with one sampler, to which port 10412 (10432 for the older lines) leads.
+/// The daemon under test, with one reachable sampler at port 10412 (10432 for LDMS 4.4 and 4.5).
 struct Replay {
-    imitation: LdmsVersion,
+    version: LdmsVersion,
     daemon: Daemon,
     now_us: u64,
 }
 
 impl Replay {
-    fn new(imitation: LdmsVersion) -> Replay {
-        Replay { imitation, daemon: Daemon::new(imitation), now_us: 1_795_328_000 * SECOND_US + 300_000 }
+    fn new(version: LdmsVersion) -> Replay {
+        Replay { version, daemon: Daemon::new(version), now_us: 1_795_328_000 * SECOND_US + 300_000 }
     }
 
-    /// Lets so much time pass, with the sampler answering at once.
-    fn pass(&mut self, us: u64) {
+    /// Advances the simulated time by `us` microseconds. The sampler responds immediately.
+    fn advance(&mut self, us: u64) {
         let end_us = self.now_us + us;
         loop {
             self.settle();
@@ -52,7 +52,7 @@ impl Replay {
                     }
                     Action::Connect { producer, .. } => self.daemon.disconnected(&producer),
                     Action::ReadDirectory { producer, ticket } => {
-                        let sets = recorded_directory(self.imitation);
+                        let sets = recorded_directory(self.version);
                         self.daemon.listing(&producer, Listing::Whole { ticket, sets }, self.now_us);
                     }
                     _ => {}
@@ -61,27 +61,27 @@ impl Replay {
         }
     }
 
-    /// Plays one recording to the daemon and compares every answer.
+    /// Replays one recording to the daemon and compares every response.
     fn play(&mut self, recording: &str) {
         self.play_while(recording, |_, _, _| {});
     }
 
-    /// The same; `meanwhile` does what happened to the recorded daemon before a request, which it is told with how often
-    /// the same came before.
-    fn play_while(&mut self, recording: &str, meanwhile: impl Fn(&mut Daemon, &str, usize)) {
+    /// Like `play`, but calls `before_request` to reproduce external events. The callback receives the request's name
+    /// and the number of earlier requests with that name.
+    fn play_while(&mut self, recording: &str, before_request: impl Fn(&mut Daemon, &str, usize)) {
         let mut times = BTreeMap::new();
         let exchanges = Recording::named(recording).exchanges();
         assert!(!exchanges.is_empty(), "{recording} has no requests");
         for Exchange { note, request, response } in exchanges {
             let before = times.entry(note.clone()).or_insert(0);
-            meanwhile(&mut self.daemon, &note, *before);
+            before_request(&mut self.daemon, &note, *before);
             *before += 1;
-            let reply = match request.to_command(self.imitation.numbering()) {
+            let reply = match request.to_command(self.version.numbering()) {
                 None => Reply::error(38, "The request is not implemented"),
                 Some(Command { verb, attributes }) => {
-                    // People and recorders look at a status after the daemon had time to do what it was told.
-                    if waits(verb) {
-                        self.pass(5 * SECOND_US);
+                    // The recording client gave the daemon time to carry out earlier commands before these.
+                    if needs_delay(verb) {
+                        self.advance(5 * SECOND_US);
                     }
                     let attributes: Vec<_> = attributes.iter().map(|(key, value)| (*key, value.as_str())).collect();
                     self.daemon.request(verb, &attributes, self.now_us)
@@ -92,7 +92,7 @@ impl Replay {
     }
 }
 
-fn waits(verb: Verb) -> bool {
+fn needs_delay(verb: Verb) -> bool {
     use Verb::{AdvertiserStop, PrdcrSetStatus, PrdcrStatus, PrdcrStop, UpdtrStatus};
     matches!(verb, PrdcrStatus | UpdtrStatus | PrdcrSetStatus | PrdcrStop | AdvertiserStop)
 }
@@ -105,8 +105,8 @@ fn compare(recording: &str, note: &str, reply: &Reply, recorded: &Response) {
     let text = reply.text.clone().unwrap_or_default();
     if recorded_json {
         match (serde_json::from_str(&text), serde_json::from_str(&recorded.text())) {
-            (Ok(ours), Ok(theirs)) => assert_eq!(normal(ours), normal(theirs), "{context}"),
-            // Neither is valid JSON: then the text itself has to agree.
+            (Ok(ours), Ok(theirs)) => assert_eq!(normalize(ours), normalize(theirs), "{context}"),
+            // If either is invalid JSON, the raw text must match.
             _ => assert_eq!(text, recorded.text(), "{context}"),
         }
     } else if !(recorded.text().contains("dlerror") || note.starts_with("store_time_stats")) {
@@ -114,22 +114,22 @@ fn compare(recording: &str, note: &str, reply: &Reply, recorded: &Response) {
     }
 }
 
-/// Leaves out what belongs to the recorded day: times, addresses, installation paths.
-fn normal(mut value: Value) -> Value {
+/// Removes values that vary between runs: times, addresses and installation paths.
+fn normalize(mut value: Value) -> Value {
     match &mut value {
-        Value::Array(elements) => elements.iter_mut().for_each(|element| *element = normal(element.take())),
+        Value::Array(elements) => elements.iter_mut().for_each(|element| *element = normalize(element.take())),
         Value::Object(fields) => {
             if fields.get("host").is_some_and(|host| host == "vm") {
                 // The recorded port of an advertised producer is an ephemeral one.
                 fields.insert("port".into(), Value::Null);
             }
             for (key, field) in fields.iter_mut() {
-                let of_the_day = key == "libpath" || key.starts_with("timestamp.") || key.starts_with("duration.");
+                let is_volatile = key == "libpath" || key.starts_with("timestamp.") || key.starts_with("duration.");
                 *field = match key.as_str() {
-                    _ if of_the_day => Value::Null,
-                    // An update that was under way when the daemon was asked.
+                    _ if is_volatile => Value::Null,
+                    // An update was in progress at the time of the query.
                     "state" if field == "UPDATING" => Value::from("READY"),
-                    _ => normal(field.take()),
+                    _ => normalize(field.take()),
                 };
             }
         }
@@ -139,18 +139,18 @@ fn normal(mut value: Value) -> Value {
 }
 
 /// The directory of the sampler that the recorded aggregators collected from.
-fn recorded_directory(imitation: LdmsVersion) -> Vec<MetricSet> {
-    let recording = Recording::named(if imitation == LdmsVersion::Main { "dir" } else { "b45-dir" });
+fn recorded_directory(version: LdmsVersion) -> Vec<MetricSet> {
+    let recording = Recording::named(if version == LdmsVersion::Main { "dir" } else { "b45-dir" });
     recording.directory().iter().flat_map(|text| read_directory(text).unwrap()).collect()
 }
 
 #[test]
-fn main_line_responds_as_recorded() {
+fn development_branch_responds_as_recorded() {
     let mut aggregator = Replay::new(LdmsVersion::Main);
     for recording in ["stream-msg-enable", "greeting", "bad-command", "prdcr", "updtr", "strgp", "auth_add-listen"] {
         aggregator.play(recording);
     }
-    // The sampler advertises itself between the requests, and goes away again.
+    // The sampler advertises itself between requests, and later disconnects.
     aggregator.play_while("prdcr_listen", |daemon, note, before| match (note, before) {
         ("prdcr_listen_status", 2) => {
             assert_eq!(daemon.advertised("vm", 10412, Ipv4Addr::LOCALHOST).as_deref(), Ok("vm:10412"));
@@ -164,10 +164,10 @@ fn main_line_responds_as_recorded() {
 }
 
 #[test]
-fn older_lines_respond_as_recorded() {
-    for (imitation, line) in [(LdmsVersion::V45, "b45"), (LdmsVersion::V44, "b44")] {
+fn released_versions_respond_as_recorded() {
+    for (version, line) in [(LdmsVersion::V45, "b45"), (LdmsVersion::V44, "b44")] {
         for subject in ["prdcr-updtr-strgp", "plugn", "advertiser", "prdcr_listen"] {
-            Replay::new(imitation).play(&format!("{line}-{subject}"));
+            Replay::new(version).play(&format!("{line}-{subject}"));
         }
     }
 }

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use maestro::simulation::site::{FreePort, Process, eventually, example};
 
-/// The secret of daemons that have one.
+/// The shared secret for `ovis` authentication.
 pub(crate) const SECRET: &str = "correct-horse-battery";
 
-/// A daemon that authenticates.
+/// A cluster configuration with one daemon that requires authentication.
 const CLUSTER: &str = "
 daemons:
   - names: d
@@ -27,7 +27,7 @@ pub(crate) struct Simulation {
 }
 
 impl Simulation {
-    /// A sampler and an aggregator that take everybody's word.
+    /// Starts a sampler and an aggregator without authentication.
     pub(crate) async fn start(version: &str) -> Simulation {
         let (sampler, aggregator) = (FreePort::reserve(), FreePort::reserve());
         let daemons = [format!("sampler={}", sampler.endpoint()), format!("aggregator={}", aggregator.endpoint())];
@@ -35,7 +35,8 @@ impl Simulation {
         Simulation::run(tempfile::tempdir().unwrap(), &arguments, sampler, aggregator).await
     }
 
-    /// A sampler alone, which authenticates by a plugin with its options. `SECRET` is the file with the secret.
+    /// Starts only a sampler, with the plugin and options in `auth`. `SECRET` in `auth` stands for the secret file's
+    /// path.
     pub(crate) async fn authenticating(version: &str, auth: &str) -> Simulation {
         let (sampler, aggregator, dir) = (FreePort::reserve(), FreePort::reserve(), tempfile::tempdir().unwrap());
         let (secret, yaml) = (dir.path().join("secret"), dir.path().join("cluster.yaml"));
@@ -56,9 +57,9 @@ impl Simulation {
         Simulation { dir, _process: process, sampler, aggregator }
     }
 
-    /// Gives the simulation an order.
-    pub(crate) fn order(&self, order: &str, arguments: &[&str]) -> Output {
+    /// Sends a control command to the simulator.
+    pub(crate) fn control(&self, subcommand: &str, arguments: &[&str]) -> Output {
         let mut command = Command::new(example("ldmsd_sim"));
-        command.arg(order).arg("--dir").arg(self.dir.path()).args(arguments).output().unwrap()
+        command.arg(subcommand).arg("--dir").arg(self.dir.path()).args(arguments).output().unwrap()
     }
 }

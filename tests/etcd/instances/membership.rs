@@ -19,7 +19,7 @@ async fn first_member_leads_and_rejoining_member_follows() {
     let third = join(&endpoints, 2);
     until_roles(&[(0, &first), (1, &second), (2, &third)], &[FOLLOWER, LEADER, FOLLOWER]).await;
 
-    // A member that resigns is gone at once, long before its lease runs out.
+    // A member that resigns is removed immediately, long before its lease expires.
     let begin = Instant::now();
     resign(second).await;
     until_roles(&[(0, &first), (2, &third)], &[LEADER, FOLLOWER]).await;
@@ -28,7 +28,7 @@ async fn first_member_leads_and_rejoining_member_follows() {
     let second = join(&endpoints, 1);
     until_roles(&[(0, &first), (1, &second), (2, &third)], &[LEADER, FOLLOWER, FOLLOWER]).await;
 
-    // A member that dies is gone with its lease, which etcd looks after twice a second.
+    // A member that crashes is removed when its lease expires. etcd checks leases twice a second.
     drop(first);
     let took = until_roles(&[(1, &second), (2, &third)], &[FOLLOWER, LEADER]).await;
     println!("replaced {took:?} after its death with a lease of {LEASE:?}");
@@ -44,23 +44,23 @@ async fn member_that_lost_its_lease_writes_nothing() {
         state.write(&[(key.clone(), Some(text.to_owned()))].into(), Some(token)).await
     };
     let one = join(&[etcd.endpoint()], 0);
-    let former = one.live.fencing_token(life_of(&one).await);
-    write("while it is alive", &former).await.unwrap();
+    let old_token = one.live.fencing_token(join_revision(&one).await);
+    write("while it is alive", &old_token).await.unwrap();
     resign(one).await;
-    let refused = write("after it", &former).await;
+    let refused = write("after it", &old_token).await;
     assert!(matches!(refused, Err(StoreError::Superseded { .. })), "{refused:?}");
-    // The same member lives again, and what it decided before is still void.
+    // After the member rejoins, its previous fencing token is still invalid.
     let again = join(&[etcd.endpoint()], 0);
-    let present = again.live.fencing_token(life_of(&again).await);
-    assert!(write("after it", &former).await.is_err());
-    write("in its next life", &present).await.unwrap();
+    let new_token = again.live.fencing_token(join_revision(&again).await);
+    assert!(write("after it", &old_token).await.is_err());
+    write("in its next life", &new_token).await.unwrap();
 }
 
 #[tokio::test]
 async fn member_slot_is_acquired_only_once() {
     let etcd = Etcd::start().await;
     let one = join(&[etcd.endpoint()], 0);
-    let since = life_of(&one).await;
+    let since = join_revision(&one).await;
     let another = join(&[etcd.endpoint()], 0);
     let process = std::process::id().to_string();
     eventually("the other one waits", DEADLINE, async || match &*another.live.presence().borrow() {
@@ -72,16 +72,17 @@ async fn member_slot_is_acquired_only_once() {
     })
     .await;
     drop(one);
-    assert!(life_of(&another).await > since);
+    assert!(join_revision(&another).await > since);
 }
 
 #[tokio::test]
 async fn expired_member_rejoins() {
     let etcd = Etcd::start().await;
     let membership = join(&[etcd.endpoint()], 0);
-    let since = life_of(&membership).await;
+    let since = join_revision(&membership).await;
     etcd.client().await.delete("/maestro/orion/instances/live/node-1:4411", None).await.unwrap();
-    eventually("it has another life", DEADLINE, async || (life_of(&membership).await > since).then_some(())).await;
+    eventually("it has another life", DEADLINE, async || (join_revision(&membership).await > since).then_some(()))
+        .await;
 }
 
 #[tokio::test]
@@ -89,7 +90,7 @@ async fn disconnected_member_steps_down_before_its_lease_expires() {
     let etcd = Etcd::start().await;
     let mut proxy = Proxy::to(etcd.endpoint()).await;
     let first = join(&[proxy.endpoint()], 0);
-    life_of(&first).await;
+    join_revision(&first).await;
     let (second, third) = (join(&[etcd.endpoint()], 1), join(&[etcd.endpoint()], 2));
     let all = [(0, &first), (1, &second), (2, &third)];
     eventually("the first leads", DEADLINE, async || {
@@ -98,7 +99,7 @@ async fn disconnected_member_steps_down_before_its_lease_expires() {
     .await;
 
     proxy.cut().await;
-    // From here on at no moment two lead.
+    // From here on, there must never be two leaders.
     eventually("another leads", DEADLINE, async || {
         let roles = roles(&all);
         let leaders = roles.iter().filter(|role| **role == LEADER).count();
@@ -122,14 +123,14 @@ async fn leases_survive_loss_of_an_etcd_member() {
     let mut etcd = Etcd::start_cluster().await;
     let endpoints = etcd.each_ref().map(Etcd::endpoint);
     let first = join(&endpoints, 0);
-    life_of(&first).await;
+    join_revision(&first).await;
     let second = join(&endpoints, 1);
     let both = [(0, &first), (1, &second)];
     until_roles(&both, &[LEADER, FOLLOWER]).await;
-    let lives = (life_of(&first).await, life_of(&second).await);
+    let revisions = (join_revision(&first).await, join_revision(&second).await);
     for lost in &mut etcd {
         lost.stop();
-        // Everybody goes on in the same life, at the latest when etcd has elected another leader.
+        // The members renew their leases without rejoining, at the latest once etcd has elected a new leader.
         let (before, mut presence) = (LeaseInstant::now(), first.live.presence());
         eventually("it was renewed", DEADLINE, async || match &*presence.borrow_and_update() {
             Presence::Present { valid_until, .. } => (*valid_until > before + LEASE).then_some(()),
@@ -137,7 +138,7 @@ async fn leases_survive_loss_of_an_etcd_member() {
         })
         .await;
         until_roles(&both, &[LEADER, FOLLOWER]).await;
-        assert_eq!((life_of(&first).await, life_of(&second).await), lives);
+        assert_eq!((join_revision(&first).await, join_revision(&second).await), revisions);
         lost.restart().await;
     }
 }
@@ -147,7 +148,7 @@ async fn hung_etcd_member_is_skipped() {
     let etcd = Etcd::start_cluster().await;
     let endpoints = etcd.each_ref().map(Etcd::endpoint);
     let membership = join(&endpoints, 0);
-    let since = life_of(&membership).await;
+    let since = join_revision(&membership).await;
     etcd[0].signal("STOP");
     let begin = LeaseInstant::now();
     let renewed = eventually("it was renewed", DEADLINE, async || match &*membership.live.presence().borrow() {
@@ -162,7 +163,7 @@ async fn hung_etcd_member_is_skipped() {
 async fn etcd_quorum_is_required() {
     let mut etcd = Etcd::start_cluster().await;
     let membership = join(&etcd.each_ref().map(Etcd::endpoint), 0);
-    life_of(&membership).await;
+    join_revision(&membership).await;
     etcd[1].stop();
     etcd[2].stop();
     until_roles(&[(0, &membership)], &[None]).await;
@@ -170,21 +171,21 @@ async fn etcd_quorum_is_required() {
     until_roles(&[(0, &membership)], &[SUSPENDED]).await;
 }
 
-/// An answer takes 3.6 s then: as 1.8 s with the default lease.
+/// Gives a round trip of 3.6 s with `LONG_LEASE`, which corresponds to 1.8 s with the default lease.
 const DELAY_EACH_WAY: Duration = Duration::from_millis(1800);
 
-const LOOK_PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The longest time within two leases in which a member did not count as alive, by the number of looks: a machine that is
-/// busy with other things delays them as well.
-async fn longest_doubt(membership: &Membership) -> Duration {
-    let (begin, mut doubts, mut most) = (Instant::now(), 0, 0);
+/// The longest period without a valid lease during two lease durations. The period is measured in polls instead of
+/// wall-clock time, because a busy machine delays the polls too.
+async fn longest_lease_gap(membership: &Membership) -> Duration {
+    let (begin, mut invalid_polls, mut longest) = (Instant::now(), 0, 0);
     while begin.elapsed() < 2 * LONG_LEASE {
-        doubts = if membership.live.presence().borrow().is_valid() { 0 } else { doubts + 1 };
-        most = most.max(doubts);
-        tokio::time::sleep(LOOK_PAUSE).await;
+        invalid_polls = if membership.live.presence().borrow().is_valid() { 0 } else { invalid_polls + 1 };
+        longest = longest.max(invalid_polls);
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    most * LOOK_PAUSE
+    longest * POLL_INTERVAL
 }
 
 #[tokio::test]
@@ -193,11 +194,11 @@ async fn member_joins_and_stays_alive_with_latency_over_half_a_lease() {
     let proxy = Proxy::to(etcd.endpoint()).await;
     proxy.delay_each_way(DELAY_EACH_WAY);
     let membership = store(&[proxy.endpoint()]).join("orion", &members()[0], LONG_LEASE).unwrap();
-    let since = life_of(&membership).await;
-    // Asking only after each answer would leave more than two seconds uncovered.
-    let doubt = longest_doubt(&membership).await;
-    assert!(doubt < Duration::from_secs(1), "{doubt:?}");
-    assert_eq!(life_of(&membership).await, since);
+    let since = join_revision(&membership).await;
+    // Sending each renewal only after the previous response would leave the lease invalid for more than 2 s.
+    let gap = longest_lease_gap(&membership).await;
+    assert!(gap < Duration::from_secs(1), "{gap:?}");
+    assert_eq!(join_revision(&membership).await, since);
 }
 
 #[tokio::test]
@@ -209,18 +210,18 @@ async fn hung_etcd_member_is_skipped_while_others_are_slow() {
     }
     let endpoints: Vec<String> = proxies.iter().map(Proxy::endpoint).collect();
     let membership = store(&endpoints).join("orion", &members()[0], LONG_LEASE).unwrap();
-    let since = life_of(&membership).await;
+    let since = join_revision(&membership).await;
     for proxy in &proxies {
         proxy.delay_each_way(DELAY_EACH_WAY / 2);
     }
     proxies[0].freeze();
-    let doubt = longest_doubt(&membership).await;
-    assert!(doubt < Duration::from_secs(1), "{doubt:?}");
-    assert_eq!(life_of(&membership).await, since);
+    let gap = longest_lease_gap(&membership).await;
+    assert!(gap < Duration::from_secs(1), "{gap:?}");
+    assert_eq!(join_revision(&membership).await, since);
 }
 
-/// Waits until somebody is kept out, and gives the reason.
-async fn until_kept_out(presence: tokio::sync::watch::Receiver<Presence>) -> String {
+/// Waits until an instance is locked out by another, and returns the reason.
+async fn until_locked_out(presence: tokio::sync::watch::Receiver<Presence>) -> String {
     eventually("it is kept out", DEADLINE, async || match &*presence.borrow() {
         Presence::Absent(Absence::Occupied(other)) => Some(other.clone()),
         _ => None,
@@ -242,24 +243,24 @@ async fn until_alive(claim: &LiveKey) {
 async fn standalone_maestro_and_members_exclude_each_other() {
     let etcd = Etcd::start().await;
     let endpoints = [etcd.endpoint()];
-    let mut alone = store(&endpoints).claim("orion", LEASE).unwrap();
-    until_alive(&alone).await;
+    let mut standalone = store(&endpoints).claim("orion", LEASE).unwrap();
+    until_alive(&standalone).await;
     let member = join(&endpoints, 0);
-    let reason = until_kept_out(member.live.presence()).await;
+    let reason = until_locked_out(member.live.presence()).await;
     assert_eq!(names_in(&reason), ["orion", "process", "`maestro_members`"], "{reason}");
     let other = store(&endpoints).claim("orion", LEASE).unwrap();
-    let reason = until_kept_out(other.presence()).await;
+    let reason = until_locked_out(other.presence()).await;
     assert_eq!(names_in(&reason), ["orion", "process"], "{reason}");
     drop(other);
 
-    alone.release().await;
-    life_of(&member).await;
+    standalone.release().await;
+    join_revision(&member).await;
     let second = join(&endpoints, 1);
-    life_of(&second).await;
-    let alone = store(&endpoints).claim("orion", LEASE).unwrap();
-    let reason = until_kept_out(alone.presence()).await;
+    join_revision(&second).await;
+    let standalone = store(&endpoints).claim("orion", LEASE).unwrap();
+    let reason = until_locked_out(standalone.presence()).await;
     assert_eq!(names_in(&reason), ["orion", "process", "node-1:4411"], "{reason}");
     resign(member).await;
     resign(second).await;
-    until_alive(&alone).await;
+    until_alive(&standalone).await;
 }

@@ -26,7 +26,7 @@ fn join(endpoints: &[String], member: usize) -> Membership {
     store(endpoints).join("orion", &members()[member], LEASE).unwrap()
 }
 
-/// The roles that some members see themselves in, by their places in the list of all.
+/// The role that each member computes for itself, or `None` without a valid lease. The indexes refer to `members()`.
 fn roles(memberships: &[(usize, &Membership)]) -> Vec<Option<Role>> {
     let members = members();
     let seen = |(index, membership): &(usize, &Membership)| match &*membership.live.presence().borrow() {
@@ -38,15 +38,15 @@ fn roles(memberships: &[(usize, &Membership)]) -> Vec<Option<Role>> {
     memberships.iter().map(seen).collect()
 }
 
-/// Waits until members see themselves in these roles, and gives how long that took.
+/// Waits until the members have these roles, and returns the elapsed time.
 async fn until_roles(memberships: &[(usize, &Membership)], wanted: &[Option<Role>]) -> Duration {
     let begin = Instant::now();
     eventually(&format!("roles are {wanted:?}"), DEADLINE, async || (roles(memberships) == wanted).then_some(())).await;
     begin.elapsed()
 }
 
-/// The revision at which a member came to life.
-async fn life_of(membership: &Membership) -> i64 {
+/// Waits until the member has joined, and returns the etcd revision at which it joined.
+async fn join_revision(membership: &Membership) -> i64 {
     eventually("it is alive", DEADLINE, async || match &*membership.live.presence().borrow() {
         Presence::Present { since_revision, .. } => Some(*since_revision),
         Presence::Absent(_) => None,
@@ -54,7 +54,7 @@ async fn life_of(membership: &Membership) -> i64 {
     .await
 }
 
-/// Gives up the place of a member.
+/// Releases the member's slot.
 async fn resign(mut membership: Membership) {
     membership.live.release().await;
 }
@@ -67,6 +67,6 @@ fn sampler(name: &str) -> Topic {
     Topic::Sampler(name.into())
 }
 
-fn of_first(topic: Topic, value: Option<Value>) -> Publication {
+fn from_first_member(topic: Topic, value: Option<Value>) -> Publication {
     Publication { member: members()[0].clone(), topic, value }
 }
