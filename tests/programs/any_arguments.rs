@@ -78,7 +78,7 @@ async fn no_argument_of_maestro_ctrl_crashes_it_or_the_running_maestro() {
         let _etcd = site.start_etcd().await;
         site.load();
         let mut maestro = site.maestro(&source);
-        maestro.until_well().await;
+        maestro.until_healthy().await;
         let program = maestro_ctrl_definition();
         let subcommands = program.get_subcommands().map(|command| (command.get_name(), command));
         for (name, command) in subcommands.chain([("", &program)]) {

@@ -4,9 +4,9 @@ use std::process::{Command, Stdio};
 
 use maestro::simulation::site::{Etcd, FreePort, Process, eventually};
 
-use crate::site::{Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, has_line_with, ran_in_own_network, store};
+use crate::site::{Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, has_line_with, ran_in_own_network, store};
 
-/// Changes of `cluster.yaml` that make it another cluster: the same names at other addresses.
+/// Edits that turn `cluster.yaml` into another cluster with the same names at other addresses.
 const OTHER_PORTS: [(&str, &str); 3] = [("10001", "11001"), ("10101", "11101"), ("10201", "11201")];
 
 /// Checks that a command fails with an error that contains all of `named`.
@@ -34,7 +34,7 @@ async fn mismatched_address_and_etcd_block_writes_even_with_equal_names() {
     site.ctrl_ok("--cluster test-etcd.yaml --prefix cluster --ldms_config test.yaml");
     let production = site.configured_maestro(&WITH_ETCD).await;
     let test = site.configured_maestro(&["--cluster", "test-etcd.yaml"]).await;
-    eventually("maestro is registered", PATIENCE, async || {
+    eventually("maestro is registered", TIMEOUT, async || {
         store(&production_etcd).instances("cluster").await.unwrap().pop()
     })
     .await;
@@ -148,7 +148,7 @@ async fn stale_cluster_of_same_name_in_default_etcd_is_not_written() {
     default_etcd.args(["--data-dir", "default-etcd"]).stdout(Stdio::null()).stderr(Stdio::null());
     let _default_etcd = Process::start(&mut default_etcd, "install etcd");
     let load = async || (site.ctrl("--ldms_config cluster.yaml").code == Some(0)).then_some(());
-    eventually("the default etcd has the cluster", PATIENCE, load).await;
+    eventually("the default etcd has the cluster", TIMEOUT, load).await;
     let maestro = site.configured_maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]).await;
     for command in ["--ldms_config cluster.yaml", "drain agg-1", "delete --yes"] {
         assert_refused(&site, &format!("--prefix cluster {command}"), &[&maestro.address, "127.0.0.1:2379"]);
@@ -169,7 +169,7 @@ async fn lost_cluster_can_be_loaded_through_another_address_of_its_etcd() {
     site.load();
     let first = site.configured_maestro(&WITH_ETCD).await;
     let copy = site.path("state/maestro/cluster.json");
-    eventually("maestro has a copy", PATIENCE, async || copy.exists().then_some(())).await;
+    eventually("maestro has a copy", TIMEOUT, async || copy.exists().then_some(())).await;
     assert_eq!(first.end("TERM").await, Some(0));
     site.ctrl_ok("--cluster etcd.yaml delete cluster --yes");
     let mut maestro = site.maestro(&WITH_ETCD);
@@ -197,7 +197,7 @@ async fn drain_is_not_written_if_maestro_uses_another_state_directory() {
     }
     let mut container = site.command("unshare");
     container.args(["--map-root-user", "--mount", "sh"]);
-    let mut maestro = site.maestro_behind(container, "mount --bind volume state", &WITH_FILE);
+    let mut maestro = site.maestro_with_setup(container, "mount --bind volume state", &WITH_FILE);
     maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
     let drain = format!("--address {} drain sampler-1", maestro.address);
     let state = site.path("state");

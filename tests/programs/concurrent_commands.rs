@@ -19,7 +19,7 @@ async fn concurrent_drains_leave_a_group_its_last_aggregator() {
         let _etcd = site.start_etcd().await;
         site.load();
         let mut maestro = site.maestro(&source);
-        maestro.until_well().await;
+        maestro.until_healthy().await;
         let place = format!("{place} --address {}", maestro.address);
         for _ in 0..3 {
             let finished = run_together(&site, AGGREGATORS.iter().map(|name| format!("{place} drain {name}")));
@@ -63,7 +63,7 @@ async fn drain_larger_than_one_transaction_is_stored_completely() {
 
 #[tokio::test]
 async fn names_exceeding_url_limit_get_same_response_as_their_hostlist() {
-    let (site, maestro) = Site::at_work().await;
+    let (site, maestro) = Site::with_maestro().await;
     let words = "sampler-1 sampler-2 sampler-3 ".repeat(4_000);
     let ctrl = |line: &str| site.ctrl_ok(&format!("--address {} {line}", maestro.address));
     assert!(ctrl(&format!("status {words}")).starts_with("OK: all 3 daemons"));

@@ -9,7 +9,7 @@ use maestro::report::status::Status;
 use maestro::simulation::site::eventually;
 use serde_json::Value;
 
-use crate::site::{Maestro, PATIENCE, Site, WITH_ETCD, WITH_FILE, condition, has_line_with, store};
+use crate::site::{Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, condition, has_line_with, store};
 
 /// The drain of a sampler or an aggregator, as the status shows it.
 fn drain_of(status: &Status, name: &str) -> Option<Exemption> {
@@ -57,7 +57,7 @@ async fn drain_follows_daemon_renamed_while_maestro_runs_or_is_stopped() {
         let _etcd = site.start_etcd().await;
         site.load();
         let mut maestro = site.maestro(&source);
-        maestro.until_well().await;
+        maestro.until_healthy().await;
         ctrl(&site, &maestro, "drain agg-2 --reason NIC --wait");
         let rename = |name: &str| {
             site.write("cluster.yaml", &[("\"agg-[1-3]\"", &format!("\"agg-1,{name},agg-3\""))]);
@@ -68,14 +68,14 @@ async fn drain_follows_daemon_renamed_while_maestro_runs_or_is_stopped() {
 
         rename("agg-2a");
         maestro.until("the drain has the new name", is_drained("agg-2a")).await;
-        site.at_rest().await;
+        site.until_stable().await;
         assert_eq!(site.reports()["agg-2"].collects, [""; 0]);
 
         assert_eq!(maestro.end("TERM").await, Some(0));
         rename("agg-2b");
         let mut maestro = site.maestro(&source);
         maestro.until("the drain has the newest name", is_drained("agg-2b")).await;
-        site.at_rest().await;
+        site.until_stable().await;
         assert_eq!(undrain(&site, &maestro, "agg-2b"), "agg-2b");
     }
 }
@@ -161,7 +161,7 @@ async fn damaged_drain_file_is_reported_and_kept_and_ends_no_drain() {
 
 #[tokio::test]
 async fn damaged_checkpoint_is_reported_and_kept() {
-    let (site, maestro) = Site::at_work().await;
+    let (site, maestro) = Site::with_maestro().await;
     assert_eq!(maestro.end("TERM").await, Some(0));
     let cut = fs::read(site.state_file("checkpoint")).unwrap()[..20].to_vec();
     fs::write(site.state_file("checkpoint"), &cut).unwrap();
@@ -201,7 +201,7 @@ async fn stored_times_after_the_year_9999_crash_neither_program() {
     store(&etcd).state("cluster").unwrap().write(&stored.into(), None).await.unwrap();
     // The sampler must be configured before it is paused.
     let mut maestro = site.maestro(&WITH_FILE);
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     assert_eq!(maestro.end("TERM").await, Some(0));
     let copy = site.state_file("json");
     fs::write(copy.with_extension("drained"), format!(r#"{{"agg-1":{entry},"sampler-1":{entry}}}"#)).unwrap();
@@ -209,14 +209,14 @@ async fn stored_times_after_the_year_9999_crash_neither_program() {
 
     for source in [WITH_FILE, WITH_ETCD] {
         let mut maestro = site.maestro(&source);
-        maestro.until_well().await;
+        maestro.until_healthy().await;
         let status = ctrl(&site, &maestro, "status");
         assert!(status.contains("9999-12-31"), "{status}");
         for command in ["status sampler-1", "nodes --output wide", "events", "undrain agg-1 sampler-1", "resume"] {
             ctrl(&site, &maestro, command);
         }
         let has_ended = async || maestro.status().await.unwrap().out_of_service.is_empty().then_some(());
-        eventually("the drain has ended", PATIENCE, has_ended).await;
+        eventually("the drain has ended", TIMEOUT, has_ended).await;
         assert_eq!(maestro.end("TERM").await, Some(0));
     }
     assert!(site.ctrl_ok("--cluster etcd.yaml history").contains("9999-12-31"));

@@ -4,7 +4,8 @@ use maestro::cli::operator;
 use maestro::report::status::Verdict;
 
 use crate::site::{
-    AGGREGATORS, Finished, HOME, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with,
+    AGGREGATORS, DEFAULT_PLACEMENT, Finished, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND,
+    has_line_with,
 };
 
 #[tokio::test]
@@ -18,19 +19,19 @@ async fn drained_aggregator_stays_drained_until_the_operator_ends_it() {
         assert_eq!(done.code, Some(0), "{done:?}");
         done
     };
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     ctrl(&maestro, &["drain", "agg-2", "--wait"]);
-    assert_eq!(site.reports()["agg-2"].collects, [""; 0], "it may be taken out of service");
+    assert_eq!(site.reports()["agg-2"].collects, [""; 0], "--wait returned before the handover was complete");
 
-    // A restart of the aggregator and of maestro, and another configuration.
-    site.order("restart", &["agg-2"]);
+    // The drain survives a restart of the aggregator, a restart of maestro, and a configuration change.
+    site.sim_command("restart", &["agg-2"]);
     assert_eq!(maestro.end("TERM").await, Some(0));
     let mut maestro = site.maestro(&WITH_ETCD);
     site.write("cluster.yaml", &[SLOWER]);
     site.load();
     site.until_sampled_every("meminfo", 500).await;
     site.until("it is up again", |reports| AGGREGATORS.iter().all(|name| reports[*name].producers == 8)).await;
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     site.until_placed(WITHOUT_SECOND).await;
 
     let undrained = ctrl(&maestro, &["undrain", "agg-[1-2]", "--wait", "--json"]);
@@ -38,7 +39,7 @@ async fn drained_aggregator_stays_drained_until_the_operator_ends_it() {
     let names = |name: &str| serde_json::json!({ "count": 1, "names": name });
     assert_eq!(done, serde_json::json!({ "changed": names("agg-2"), "unchanged": names("agg-1") }));
     assert_eq!(site.reports()["agg-2"].collects.len(), 3, "it has its producers back");
-    site.until_placed(HOME).await;
+    site.until_placed(DEFAULT_PLACEMENT).await;
 }
 
 #[tokio::test]
@@ -54,8 +55,8 @@ async fn drained_node_raises_no_alert_with_or_without_etcd() {
             let words: Vec<&str> = words.split_whitespace().collect();
             site.maestro_ctrl(&[place, &["--address", &maestro.address], &words].concat())
         };
-        maestro.until_well().await;
-        site.order("kill", &["sampler-3"]);
+        maestro.until_healthy().await;
+        site.sim_command("kill", &["sampler-3"]);
         maestro.until("it is missed", |status| status.verdict(0) != Verdict::Ok).await;
         let named = ctrl(&maestro, "nodes --down --output name");
         assert_eq!(named.stdout, "sampler-3\n", "{named:?}");
@@ -63,14 +64,14 @@ async fn drained_node_raises_no_alert_with_or_without_etcd() {
         assert_eq!(drained.code, Some(0), "{drained:?}");
         maestro.until("nobody misses it", |status| status.verdict(0) == Verdict::Ok).await;
 
-        // It outlives maestro, and ends when the node is up again.
+        // The drain survives a restart of maestro, and ends when the node is up again.
         assert_eq!(maestro.end("TERM").await, Some(0));
         let mut maestro = start();
         maestro.until("it is out of service", |status| status.out_of_service.len() == 1).await;
-        let said = ctrl(&maestro, "status");
-        assert!(has_line_with(&said.stdout, &["sampler-3", "[SAMPLER_DRAINED]"]), "{said:?}");
-        assert!(has_line_with(&said.stdout, &["DIMM", &operator()]), "{said:?}");
-        site.order("start", &["sampler-3"]);
+        let status_output = ctrl(&maestro, "status");
+        assert!(has_line_with(&status_output.stdout, &["sampler-3", "[SAMPLER_DRAINED]"]), "{status_output:?}");
+        assert!(has_line_with(&status_output.stdout, &["DIMM", &operator()]), "{status_output:?}");
+        site.sim_command("start", &["sampler-3"]);
         maestro.until("it is in service", |status| status.out_of_service.is_empty()).await;
         if with_etcd {
             let history = ctrl(&maestro, "history");
@@ -83,7 +84,7 @@ async fn drained_node_raises_no_alert_with_or_without_etcd() {
 async fn pause_leaves_daemons_alone_and_expires() {
     let site = Site::start().await;
     let mut maestro = site.maestro(&WITH_FILE);
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     let address = maestro.address.clone();
     let ctrl = |words: &[&str]| site.maestro_ctrl(&[&["--address", address.as_str()], words].concat());
     assert_eq!(ctrl(&["pause", "--for", "4s"]).code, Some(0));

@@ -25,7 +25,7 @@ async fn user_requires_password_and_maestro_fails_fast_on_bad_credentials() {
         assert!(!load.stderr.contains("hunter2"), "{load:?}");
     }
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--prefix", "orion"]].concat());
-    assert_eq!(maestro.process.exit_code_within(crate::site::PATIENCE).await, Some(1));
+    assert_eq!(maestro.process.exit_code_within(crate::site::TIMEOUT).await, Some(1));
     assert!(has_line_with(&maestro.log(), &[&endpoint, no_user]), "{}", maestro.log());
 }
 
@@ -57,6 +57,6 @@ async fn tls_requires_correct_files() {
         let failed = load(etcd, files);
         assert!(failed.code == Some(1) && has_line_with(&failed.stderr, named), "{files:?}: {failed:?}");
         let message = failed.stderr.replace(&etcd.endpoint(), "");
-        assert!(messages.insert(message), "{files:?} gets the message of another mistake: {failed:?}");
+        assert!(messages.insert(message), "{files:?} gets the message of another error: {failed:?}");
     }
 }

@@ -5,7 +5,9 @@ use etcd_client::DeleteOptions;
 use maestro::simulation::site::{FreePort, eventually};
 
 use crate::http::get;
-use crate::site::{HOME, MISTYPED, PATIENCE, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with, list};
+use crate::site::{
+    DEFAULT_PLACEMENT, MISTYPED, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with, list,
+};
 
 #[tokio::test]
 async fn maestro_uses_cached_copy_until_etcd_has_the_configuration() {
@@ -14,8 +16,8 @@ async fn maestro_uses_cached_copy_until_etcd_has_the_configuration() {
     let arguments = [&WITH_ETCD[..], &["--prefix", "cluster"]].concat();
     site.load();
     let mut maestro = site.maestro(&arguments);
-    maestro.until_well().await;
-    // All of etcd, all of the cluster, and the mark that it is whole.
+    maestro.until_healthy().await;
+    // Lose etcd itself, then all keys of the cluster, then the key that marks the configuration as complete.
     for lost in ["", "/cluster/", "/cluster/last_updated"] {
         assert_eq!(maestro.end("TERM").await, Some(0));
         if lost.is_empty() {
@@ -24,11 +26,11 @@ async fn maestro_uses_cached_copy_until_etcd_has_the_configuration() {
             let all = DeleteOptions::new().with_prefix();
             etcd.client().await.delete(lost, Some(all)).await.unwrap();
         }
-        site.order("kill", &["agg-2"]);
+        site.sim_command("kill", &["agg-2"]);
         maestro = site.maestro(&arguments);
         site.until_placed(WITHOUT_SECOND).await;
-        site.order("start", &["agg-2"]);
-        site.until_placed(HOME).await;
+        site.sim_command("start", &["agg-2"]);
+        site.until_placed(DEFAULT_PLACEMENT).await;
 
         if lost.is_empty() {
             etcd.restart().await;
@@ -42,14 +44,14 @@ async fn maestro_uses_cached_copy_until_etcd_has_the_configuration() {
     }
 }
 
-/// maestro has nothing to write while all is well.
+/// maestro writes nothing while the cluster is healthy, so it cannot rely on a failed write.
 #[tokio::test]
 async fn full_etcd_is_reported_before_maestro_has_to_write() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--prefix", "cluster"]].concat());
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     etcd.set_out_of_space(true).await;
     maestro.until_condition("ETCD_FULL").await;
@@ -64,7 +66,7 @@ async fn stale_copy_yields_to_newer_configuration_of_another_maestro() {
     site.load();
     let start = |copies| site.maestro(&[&WITH_ETCD[..], &["--state-dir", copies]].concat());
     let mut here = start("here");
-    here.until_well().await;
+    here.until_healthy().await;
     assert_eq!(here.end("TERM").await, Some(0));
     site.write("cluster.yaml", &MISTYPED);
     let load = [&WITH_ETCD[..], &WITH_FILE, &["--max-removed", "100"]].concat();
@@ -75,20 +77,20 @@ async fn stale_copy_yields_to_newer_configuration_of_another_maestro() {
 
     etcd.stop();
     let _here = start("here");
-    site.until_placed(HOME).await;
+    site.until_placed(DEFAULT_PLACEMENT).await;
     etcd.restart().await;
     site.until_placed([&[1], &[], &[]]).await;
 }
 
 #[tokio::test]
-async fn maestro_waits_for_etcd_without_a_copy_or_as_one_of_several() {
+async fn maestro_waits_for_etcd_without_cached_copy_or_as_a_member() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&WITH_ETCD);
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     assert_eq!(maestro.end("TERM").await, Some(0));
-    let counters = site.at_rest().await;
+    let counters = site.until_stable().await;
     etcd.stop();
     let member = FreePort::reserve();
     let instances = format!("maestro_members: [ {} ]\n", list(&[member.endpoint()]));
@@ -103,7 +105,7 @@ async fn maestro_waits_for_etcd_without_a_copy_or_as_one_of_several() {
         maestro.until_event("ETCD_UNREACHABLE").await;
         assert!(get(&maestro.address, "/livez", "").0.starts_with("HTTP/1.0 200 "));
         assert!(get(&maestro.address, "/readyz", "").0.starts_with("HTTP/1.0 503 "));
-        assert_eq!(maestro.end("TERM").await, Some(0), "it ends at once");
+        assert_eq!(maestro.end("TERM").await, Some(0), "maestro exits cleanly while waiting");
     }
     assert_eq!(site.counters().await, counters);
 }
@@ -114,12 +116,15 @@ async fn maestro_ctrl_discovers_maestro_through_etcd_and_during_outage() {
     let mut etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&WITH_ETCD);
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     let status = || site.maestro_ctrl(&["status", "--cluster", "etcd.yaml"]);
-    eventually("all is well", PATIENCE, async || (status().code == Some(0)).then_some(())).await;
+    eventually("all is well", TIMEOUT, async || (status().code == Some(0)).then_some(())).await;
     etcd.stop();
-    let told = status();
-    assert!(told.code == Some(0) && told.stdout.starts_with("OK: All 8 producers are collected\n"), "{told:?}");
-    let last_line = told.stdout.lines().last().unwrap();
-    assert!(has_line_with(last_line, &[&etcd.endpoint(), &maestro.address]), "{told:?}");
+    let finished = status();
+    assert!(
+        finished.code == Some(0) && finished.stdout.starts_with("OK: All 8 producers are collected\n"),
+        "{finished:?}"
+    );
+    let last_line = finished.stdout.lines().last().unwrap();
+    assert!(has_line_with(last_line, &[&etcd.endpoint(), &maestro.address]), "{finished:?}");
 }

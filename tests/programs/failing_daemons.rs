@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use crate::site::{HOME, Site, WITH_FILE, WITHOUT_SECOND};
+use crate::site::{DEFAULT_PLACEMENT, Site, WITH_FILE, WITHOUT_SECOND};
 
 #[tokio::test]
 async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
@@ -10,14 +10,14 @@ async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
     let slow = ("mode: pull, interval: 200ms", "mode: pull, interval: 1s, offset: 400ms");
     let site = Site::of(&[slow, ("name: meminfo, interval: 200ms", "name: meminfo, interval: 1s")]).await;
     let _maestro = site.maestro(&WITH_FILE);
-    site.until_placed(HOME).await;
+    site.until_placed(DEFAULT_PLACEMENT).await;
     site.until_samples(16).await;
     let before = SystemTime::now();
-    site.order("kill", &["agg-2"]);
+    site.sim_command("kill", &["agg-2"]);
     site.until_placed(WITHOUT_SECOND).await;
     site.until_samples(32).await;
-    site.order("start", &["agg-2"]);
-    site.until_placed(HOME).await;
+    site.sim_command("start", &["agg-2"]);
+    site.until_placed(DEFAULT_PLACEMENT).await;
     site.until_samples(48).await;
     for set in site.gaps_since(before) {
         let stays = !["sampler-4", "sampler-5", "sampler-6"].contains(&&*set.sampler);
@@ -30,12 +30,12 @@ async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
 async fn hung_aggregator_is_marked_down_after_deadline() {
     let site = Site::start().await;
     let _maestro = site.maestro(&[&WITH_FILE[..], &["--probe-deadline", "700ms"]].concat());
-    site.until_placed(HOME).await;
-    site.order("pause", &["agg-1", "sampler-8"]);
+    site.until_placed(DEFAULT_PLACEMENT).await;
+    site.sim_command("pause", &["agg-1", "sampler-8"]);
     let has_all =
         |reports: &crate::site::Reports| reports["agg-2"].collects.len() + reports["agg-3"].collects.len() >= 7;
     site.until("the others collect all", has_all).await;
-    // It wakes with all its producers, which the others have meanwhile.
-    site.order("resume", &["agg-1", "sampler-8"]);
-    site.until_placed(HOME).await;
+    // The aggregator resumes with all its producers, which the other aggregators have taken over.
+    site.sim_command("resume", &["agg-1", "sampler-8"]);
+    site.until_placed(DEFAULT_PLACEMENT).await;
 }

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::http::get;
-use crate::site::{Maestro, PATIENCE, Site};
+use crate::site::{Maestro, Site, TIMEOUT};
 
 #[track_caller]
 fn ctrl(site: &Site, maestro: &Maestro, line: &str) -> String {
@@ -27,15 +27,15 @@ fn field(json: &str, key: &str) -> Vec<String> {
 }
 
 async fn until_output(site: &Site, maestro: &Maestro, line: &str, wanted: impl Fn(&str) -> bool) {
-    eventually(line, PATIENCE, async || wanted(&ctrl(site, maestro, line)).then_some(())).await;
+    eventually(line, TIMEOUT, async || wanted(&ctrl(site, maestro, line)).then_some(())).await;
 }
 
 #[tokio::test]
 async fn nodes_and_status_show_drained_paused_and_down_samplers() {
-    let (site, mut maestro) = Site::at_work().await;
+    let (site, mut maestro) = Site::with_maestro().await;
     ctrl(&site, &maestro, "drain sampler-3 --reason DIMM --for 7d");
     ctrl(&site, &maestro, "pause sampler-4 --reason debugging");
-    site.order("kill", &["sampler-5"]);
+    site.sim_command("kill", &["sampler-5"]);
     maestro
         .until("one sampler each is drained, paused and down", |status| {
             status.out_of_service.len() == 1 && status.paused.len() == 1 && status.samplers.down.len() == 1
@@ -80,15 +80,15 @@ async fn nodes_and_status_show_drained_paused_and_down_samplers() {
 
 #[tokio::test]
 async fn events_are_filtered_by_code() {
-    let (site, maestro) = Site::at_work().await;
+    let (site, maestro) = Site::with_maestro().await;
     let mut follow = site.ctrl_command(&format!("--address {} events --follow --code sampler_down", maestro.address));
     follow.stdout(File::create(site.path("followed")).unwrap());
     let _following = Process::start(&mut follow, "cargo builds it for this test");
-    site.order("kill", &["agg-2"]);
+    site.sim_command("kill", &["agg-2"]);
     until_output(&site, &maestro, "events", |text| text.contains(" [AGGREGATOR_DOWN]\n")).await;
-    site.order("kill", &["sampler-1"]);
+    site.sim_command("kill", &["sampler-1"]);
     until_output(&site, &maestro, "events", |text| text.contains(" [SAMPLER_DOWN]\n")).await;
-    site.order("start", &["sampler-1"]);
+    site.sim_command("start", &["sampler-1"]);
     until_output(&site, &maestro, "events", |text| text.contains(" [SAMPLER_DOWN resolved]\n")).await;
 
     let codes = |json: &str| {
@@ -108,7 +108,7 @@ async fn events_are_filtered_by_code() {
     let warnings = parse::<LoggedEvent>(&events("--code SAMPLER_DOWN --warnings"));
     assert!(!warnings.is_empty() && warnings.iter().all(|event| event.is_warning || event.gap.is_some()));
 
-    let followed = eventually("--follow shows the recovery", PATIENCE, async || {
+    let followed = eventually("--follow shows the recovery", TIMEOUT, async || {
         Some(read_to_string(site.path("followed")).unwrap()).filter(|text| text.contains(" [SAMPLER_DOWN resolved]"))
     })
     .await;

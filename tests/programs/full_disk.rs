@@ -11,10 +11,10 @@ async fn full_disk_is_reported_until_space_is_freed() {
     let disk = site.path("disk");
     fs::create_dir(&disk).unwrap();
     site.write("cluster.yaml", &[("/nowhere", disk.to_str().unwrap())]);
-    // A small disk that only this maestro sees, and that is gone with it.
+    // A small tmpfs in a private mount namespace, which disappears when maestro exits.
     let mut shell = site.command("unshare");
     shell.args(["--map-root-user", "--mount", "sh"]);
-    let mut maestro = site.maestro_behind(shell, "mount -t tmpfs -o size=64k tmpfs disk", &WITH_FILE);
+    let mut maestro = site.maestro_with_setup(shell, "mount -t tmpfs -o size=64k tmpfs disk", &WITH_FILE);
     maestro.until("it is at work", |status| !status.groups.is_empty()).await;
     let seen_by_maestro = format!("/proc/{}/root{}/all", maestro.process.id(), disk.display());
     let container = Path::new(&seen_by_maestro);

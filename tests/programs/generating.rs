@@ -8,7 +8,7 @@ use crate::site::{Site, WITH_ETCD, WITH_FILE, has_line_with, numbers_in};
 
 const GENERATE: [&str; 2] = ["--generate-config-path", "conf/v4"];
 
-/// The texts and the inode numbers of the files, by name.
+/// Returns the content and inode number of each generated file, by name. Checks that the mode is 0600.
 fn files(site: &Site) -> BTreeMap<String, (String, u64)> {
     let file = |entry: fs::DirEntry| {
         let metadata = entry.metadata().unwrap();
@@ -28,7 +28,7 @@ async fn only_changed_files_are_written_and_stale_files_are_kept_and_listed() {
     };
     generate(WITH_FILE);
     let first = files(&site);
-    // An earlier maestro_ctrl wrote them for everybody.
+    // An earlier release of maestro_ctrl made the files world-readable.
     for name in first.keys() {
         fs::set_permissions(site.path("conf/v4").join(name), Permissions::from_mode(0o644)).unwrap();
     }
@@ -39,15 +39,15 @@ async fn only_changed_files_are_written_and_stale_files_are_kept_and_listed() {
     assert_eq!(first.len(), 12);
     assert_eq!(changed, ["top.conf"]);
 
-    // Without the YAML, the cluster is taken from etcd.
+    // Without a YAML file, the cluster configuration is read from etcd.
     let _etcd = site.start_etcd().await;
     site.load();
     fs::rename(site.path("conf/v4/sampler-8.conf"), site.path("conf/v4/sampler-9.conf")).unwrap();
-    let told = generate(WITH_ETCD);
-    assert!(has_line_with(&told, &["warning: ", "sampler-9.conf"]), "{told}");
+    let stderr = generate(WITH_ETCD);
+    assert!(has_line_with(&stderr, &["warning: ", "sampler-9.conf"]), "{stderr}");
     assert!(site.path("conf/v4/sampler-9.conf").exists());
-    let summary = told.lines().find_map(|line| line.strip_prefix("conf/v4: ")).unwrap();
-    assert_eq!(numbers_in(summary), [1, 11], "written and unchanged files: {told}");
+    let summary = stderr.lines().find_map(|line| line.strip_prefix("conf/v4: ")).unwrap();
+    assert_eq!(numbers_in(summary), [1, 11], "written and unchanged files: {stderr}");
 }
 
 #[test]

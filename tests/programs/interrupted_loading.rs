@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use etcd_client::{Client, GetOptions, PutOptions};
 use maestro::simulation::site::{Etcd, Process, eventually};
 
-use crate::site::{PATIENCE, Site, store};
+use crate::site::{Site, TIMEOUT, store};
 
 const LOCK: &str = "/maestro/cluster/save-lock";
 
-/// Samplers enough for a load to take a hundred transactions.
+/// A cluster with enough samplers that loading it takes about 100 transactions.
 const LARGE: &str = "
 daemons:
   - { names: 'agg-[1-2]', hosts: 'a-[1-2]', endpoints: { names: 'agg-[1-2]-ep', ports: 411, maestro_comm: true } }
@@ -19,11 +19,11 @@ aggregators:
     peers: { endpoints: 's-[1-800]-ep', reconnect: 1s, type: active, updaters: { interval: 1s } }
 ";
 
-/// A `maestro_ctrl` that is at work, and the file that has what it writes.
+/// A running `maestro_ctrl`, and the file that captures its output.
 struct Running(Process, PathBuf);
 
 impl Running {
-    /// Starts it where nobody watches, or at a terminal where somebody types an answer.
+    /// Starts `maestro_ctrl`. If `at_terminal` is set, runs it on a pseudo-terminal and types that answer.
     fn start(site: &Site, arguments: &str, at_terminal: Option<&str>) -> Running {
         let line = format!("{} --cluster etcd.yaml {arguments}", env!("CARGO_BIN_EXE_maestro_ctrl"));
         let output = (1..).map(|n| site.path(&format!("ctrl-{n}.log"))).find(|path| !path.exists()).unwrap();
@@ -45,7 +45,7 @@ impl Running {
     }
 
     async fn ends_with(&mut self, code: i32) -> String {
-        assert_eq!(self.0.exit_code_within(PATIENCE).await, Some(code), "{}", self.output());
+        assert_eq!(self.0.exit_code_within(TIMEOUT).await, Some(code), "{}", self.output());
         self.output()
     }
 }
@@ -73,10 +73,10 @@ async fn interrupted_load_is_reported_changes_nothing_and_blocks_no_other() {
     for signal in ["INT", "TERM"] {
         let begin = revision().await;
         let mut load = Running::start(&site, LOAD, None);
-        eventually("it writes", PATIENCE, async || (revision().await >= begin + 5).then_some(())).await;
+        eventually("it writes", TIMEOUT, async || (revision().await >= begin + 5).then_some(())).await;
         load.0.signal(signal);
-        let told = load.ends_with(1).await;
-        assert!(told.lines().count() == 1 && told.contains("cluster"), "{told}");
+        let output = load.ends_with(1).await;
+        assert!(output.lines().count() == 1 && output.contains("cluster"), "{output}");
         assert_eq!(etcd.client().await.get(LOCK, None).await.unwrap().count(), 0, "the lock is released");
         assert!(store(&etcd).load("cluster").await.unwrap().unwrap().tree == small, "a mixture of two configurations");
     }
@@ -89,19 +89,14 @@ async fn terminal_shows_what_load_waits_for_and_prompts_before_delete() {
     let lease = client.lease_grant(300, None).await.unwrap().id();
     client.put(LOCK, "process 4711 on node-9", Some(PutOptions::new().with_lease(lease))).await.unwrap();
     let (mut plain, mut watched) = (Running::start(&site, LOAD, None), Running::start(&site, LOAD, Some("")));
-    eventually("it is told", PATIENCE, async || watched.output().contains("process 4711 on node-9").then_some(()))
-        .await;
+    eventually("it is told", TIMEOUT, async || watched.output().contains("process 4711 on node-9").then_some(())).await;
     client.delete(LOCK, None).await.unwrap();
     watched.ends_with(0).await;
-    assert_eq!(
-        plain.ends_with(0).await.lines().count(),
-        2,
-        "where nobody watches, there are two lines and nothing else"
-    );
+    assert_eq!(plain.ends_with(0).await.lines().count(), 2, "without a terminal, the output is exactly two lines");
 
     for (answer, code, left) in [("n", 1, 1), ("y", 0, 0)] {
-        let told = Running::start(&site, "delete", Some(answer)).ends_with(code).await;
-        assert!(told.contains("[y/N]"), "{told}");
+        let output = Running::start(&site, "delete", Some(answer)).ends_with(code).await;
+        assert!(output.contains("[y/N]"), "{output}");
         assert_eq!(store(&etcd).clusters().await.unwrap().len(), left);
     }
 }

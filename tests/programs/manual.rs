@@ -30,12 +30,12 @@ fn man_page_lists_every_option_in_the_help() {
 fn shell_completes_commands_options_and_names() {
     let site = Site::without_daemons();
     assert!(site.command(env!("CARGO_BIN_EXE_maestro_ctrl")).args(["--manual", "."]).status().unwrap().success());
-    let asked = [
+    let cases = [
         ("maestro_ctrl und", "undrain"),
         ("maestro_ctrl status --tol", "--tolerate"),
         ("maestro_ctrl drain ag", "agg-1 agg-2"),
     ];
-    for (words, completed) in asked {
+    for (words, completed) in cases {
         let mut bash = Command::new("bash");
         bash.args([
             "-c",

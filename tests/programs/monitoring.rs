@@ -9,26 +9,26 @@ use regex::Regex;
 use serde_json::Value;
 
 use crate::http::get;
-use crate::site::{PATIENCE, Site, WITH_ETCD};
+use crate::site::{Site, TIMEOUT, WITH_ETCD};
 
 const ALERTS: &str = include_str!("../../config/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../config/grafana.json");
-const ADVICE: &str = "install it (Debian: apt-get install prometheus)";
+const INSTALL_HINT: &str = "install it (Debian: apt-get install prometheus)";
 
 #[test]
 fn each_alert_fires_only_when_expected() {
     for arguments in [["check", "rules", "config/alerts.yaml"], ["test", "rules", "tests/fixtures/alerts.yaml"]] {
-        let said = Command::new("promtool").args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output();
-        let said = said.expect(ADVICE);
-        assert!(said.status.success(), "{said:?}");
+        let output = Command::new("promtool").args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output();
+        let output = output.expect(INSTALL_HINT);
+        assert!(output.status.success(), "{output:?}");
     }
 }
 
 #[tokio::test]
 async fn conditions_metric_counts_a_condition_until_it_clears() {
-    let (site, maestro) = Site::at_work().await;
+    let (site, maestro) = Site::with_maestro().await;
     let until_nonzero_series = async |wanted: &[&str]| {
-        eventually(&format!("the series above 0 are {wanted:?}"), PATIENCE, async || {
+        eventually(&format!("the series above 0 are {wanted:?}"), TIMEOUT, async || {
             let metrics = get(&maestro.address, "/metrics", "").1;
             let series = metrics.lines().filter_map(|line| line.strip_prefix("maestro_conditions"));
             let (zero, nonzero): (Vec<&str>, Vec<&str>) = series.partition(|line| line.ends_with(" 0.0"));
@@ -38,9 +38,9 @@ async fn conditions_metric_counts_a_condition_until_it_clears() {
         .await;
     };
     until_nonzero_series(&[]).await;
-    site.order("kill", &["agg-2"]);
+    site.sim_command("kill", &["agg-2"]);
     until_nonzero_series(&[r#"{code="AGGREGATOR_DOWN",severity="warning"} 1.0"#]).await;
-    site.order("start", &["agg-2"]);
+    site.sim_command("start", &["agg-2"]);
     until_nonzero_series(&[]).await;
 }
 
@@ -59,7 +59,7 @@ fn expressions(value: &Value) -> Vec<String> {
     }
 }
 
-/// A daemon refuses the second metric set of one name.
+/// Configures two metric sets with the same name. The daemon rejects the second.
 const ONE_SET_TWICE: [(&str, &str); 2] = [
     ("samplers:\n", "samplers:\n  - { daemons: sampler-1, plugins: [ net-1, net-2 ] }\n"),
     (
@@ -73,14 +73,14 @@ const ONE_SET_TWICE: [(&str, &str); 2] = [
 
 #[tokio::test]
 async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
-    // Some series are only there once a daemon has refused something, or an aggregator has been lost.
+    // Some series exist only after a daemon has rejected a command or an aggregator has failed.
     let site = Site::of(&ONE_SET_TWICE).await;
     let _etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--rebalance", "sets"]].concat());
-    let is_at_work = |status: &Status| !status.refusals.is_empty() && status.groups.iter().all(|group| group.is_placed);
-    maestro.until("a daemon has refused something", is_at_work).await;
-    site.order("kill", &["agg-3"]);
+    let is_ready = |status: &Status| !status.refusals.is_empty() && status.groups.iter().all(|group| group.is_placed);
+    maestro.until("a daemon has refused something", is_ready).await;
+    site.sim_command("kill", &["agg-3"]);
 
     let rules: Value = serde_yaml::from_str(ALERTS).unwrap();
     let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
@@ -88,11 +88,11 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     let (all, name) = (expressions.join("\n"), Regex::new(r"\bmaestro_\w+").unwrap());
     for name in name.find_iter(&all).map(|found| found.as_str()) {
         let series = format!("# TYPE {} ", name.strip_suffix("_bucket").unwrap_or(name));
-        let is_told = async || get(&maestro.address, "/metrics", "").1.contains(&series).then_some(());
-        eventually(&format!("there is {name}"), PATIENCE, is_told).await;
+        let is_exported = async || get(&maestro.address, "/metrics", "").1.contains(&series).then_some(());
+        eventually(&format!("there is {name}"), TIMEOUT, is_exported).await;
     }
 
-    // Here each alert fires at once.
+    // Remove the `for:` clauses, so that alerts fire immediately.
     let is_kept = |line: &&str| !line.trim_start().starts_with("for: ");
     site.write_text("alerts.yaml", &ALERTS.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));
     site.write_text(
@@ -107,24 +107,24 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     let (prometheus, mut command) = (FreePort::reserve(), site.command("prometheus"));
     command.args(["--config.file=prometheus.yaml", "--storage.tsdb.path=prometheus"]);
     command.arg(format!("--web.listen-address={}", prometheus.endpoint())).stdout(Stdio::null()).stderr(Stdio::null());
-    let _prometheus = Process::start(&mut command, ADVICE);
+    let _prometheus = Process::start(&mut command, INSTALL_HINT);
     let query = async |expression: &str| {
         let mut path = form_urlencoded::Serializer::new("/api/v1/query?".to_owned());
-        get_json::<Value>(&prometheus.endpoint(), &path.append_pair("query", expression).finish(), None, PATIENCE).await
+        get_json::<Value>(&prometheus.endpoint(), &path.append_pair("query", expression).finish(), None, TIMEOUT).await
     };
-    let has_result = |answer: &Value| answer["data"]["result"].as_array().is_some_and(|found| !found.is_empty());
+    let has_result = |response: &Value| response["data"]["result"].as_array().is_some_and(|found| !found.is_empty());
     let until = async |expression: &str| {
-        eventually(expression, PATIENCE, async || query(expression).await.ok().filter(has_result)).await
+        eventually(expression, TIMEOUT, async || query(expression).await.ok().filter(has_result)).await
     };
     until("maestro_leader == 1").await;
     for expression in &expressions {
-        let answer = query(expression).await;
-        assert!(answer.as_ref().is_ok_and(|answer| answer["status"] == "success"), "{expression}: {answer:?}");
+        let response = query(expression).await;
+        assert!(response.as_ref().is_ok_and(|response| response["status"] == "success"), "{expression}: {response:?}");
     }
 
     let alert = r#"ALERTS{alertname="LdmsNoAggregator", alertstate="firing"}"#;
     assert!(!has_result(&query(alert).await.unwrap()));
-    site.order("kill", &["top"]);
+    site.sim_command("kill", &["top"]);
     let fired = until(alert).await;
     assert_eq!(fired["data"]["result"][0]["metric"]["group"], "top", "{fired}");
 }

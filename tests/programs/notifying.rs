@@ -10,47 +10,48 @@ use std::time::{Duration, Instant};
 use maestro::simulation::site::eventually;
 use serde_json::Value;
 
-use crate::site::{HOME, Maestro, PATIENCE, Site, WITH_FILE, numbers_in};
+use crate::site::{DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_FILE, numbers_in};
 
-/// A command that writes down what it is told.
-pub(crate) const NOTED: &str = "cat >> told";
+/// A notification script that appends its input to the file `told`.
+pub(crate) const RECORDING_SCRIPT: &str = "cat >> told";
 
 /// The `key` of notifications about samplers that are down.
 const SAMPLERS_DOWN: &str = "samplers";
 
 impl Site {
-    /// Writes `notify.sh`, the command.
+    /// Atomically writes the notification script `notify.sh`.
     pub(crate) fn write_command(&self, script: &str) {
         self.write_text("new.sh", &format!("#!/bin/sh\n{script}\n"));
         std::fs::set_permissions(self.path("new.sh"), Permissions::from_mode(0o755)).unwrap();
         std::fs::rename(self.path("new.sh"), self.path("notify.sh")).unwrap();
     }
 
-    /// Waits until the command has been told this of lost aggregators, and nothing else.
-    pub(crate) async fn until_told_of_loss(&self, wanted: &[&str]) -> Vec<Value> {
+    /// Waits until the notifications about down aggregators have exactly these values of `event`.
+    pub(crate) async fn until_loss_notified(&self, wanted: &[&str]) -> Vec<Value> {
         self.until_notified("down agg-[1-3]", wanted).await
     }
 
     /// Returns all notifications that the command has recorded.
     fn notifications(&self) -> Vec<Value> {
-        let told = read_to_string(self.path("told")).unwrap_or_default();
-        told.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        let received = read_to_string(self.path("told")).unwrap_or_default();
+        received.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
     /// Waits until the notifications with this key have exactly these values of `event`, and returns them.
     async fn until_notified(&self, key: &str, wanted: &[&str]) -> Vec<Value> {
-        eventually("the command is told", PATIENCE, async || {
-            let mut told = self.notifications();
-            told.retain(|news| news["key"] == key);
-            let events: Vec<&str> = told.iter().map(|news| news["event"].as_str().unwrap()).collect();
-            assert!(wanted.starts_with(&events), "{told:?}");
-            (events == wanted).then_some(told)
+        eventually("the command is told", TIMEOUT, async || {
+            let mut received = self.notifications();
+            received.retain(|notification| notification["key"] == key);
+            let events: Vec<&str> =
+                received.iter().map(|notification| notification["event"].as_str().unwrap()).collect();
+            assert!(wanted.starts_with(&events), "{received:?}");
+            (events == wanted).then_some(received)
         })
         .await
     }
 
-    /// A maestro that runs the command, and has found out what lasts already.
-    async fn notifying(&self) -> Maestro {
+    /// Starts maestro with `--notify`, and waits until notifications are enabled.
+    async fn notifying_maestro(&self) -> Maestro {
         let maestro = self.maestro(&[&WITH_FILE[..], &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
         maestro.until_event("NOTIFICATIONS_ENABLED").await;
         maestro
@@ -61,28 +62,31 @@ impl Site {
 async fn problem_start_and_end_are_notified_once_across_restarts() {
     let site = Site::start().await;
     // The command is still running when maestro is told to exit.
-    site.write_command(&format!("{NOTED}; sleep 0.5"));
-    let maestro = site.notifying().await;
-    site.order("kill", &["agg-2"]);
-    site.until_told_of_loss(&["begins"]).await;
-    // The next one knows that it lasts.
+    site.write_command(&format!("{RECORDING_SCRIPT}; sleep 0.5"));
+    let maestro = site.notifying_maestro().await;
+    site.sim_command("kill", &["agg-2"]);
+    site.until_loss_notified(&["begins"]).await;
+    // The restarted maestro knows that the ongoing problem has already been notified.
     assert_eq!(maestro.end("TERM").await, Some(0));
-    let _maestro = site.notifying().await;
-    site.order("start", &["agg-2"]);
-    let told = site.until_told_of_loss(&["begins", "ends"]).await;
-    for news in &told {
-        assert_eq!([&news["code"], &news["tone"], &news["group"]], ["AGGREGATOR_DOWN", "warning", "agg-[1-3]"]);
-        assert!(news["what"].as_str().unwrap().contains("agg-2"), "{news}");
+    let _maestro = site.notifying_maestro().await;
+    site.sim_command("start", &["agg-2"]);
+    let received = site.until_loss_notified(&["begins", "ends"]).await;
+    for notification in &received {
+        assert_eq!(
+            [&notification["code"], &notification["tone"], &notification["group"]],
+            ["AGGREGATOR_DOWN", "warning", "agg-[1-3]"]
+        );
+        assert!(notification["what"].as_str().unwrap().contains("agg-2"), "{notification}");
     }
-    assert_eq!(told[0]["since"], told[1]["since"]);
-    send_by_examples(&site, &told[1]);
+    assert_eq!(received[0]["since"], received[1]["since"]);
+    check_example_scripts(&site, &received[1]);
 }
 
-/// The examples make a mail of the end of a loss, and a message in a chat.
-fn send_by_examples(site: &Site, news: &Value) {
-    site.write_text("news", &news.to_string());
-    let what = news["what"].as_str().unwrap();
-    let doing = news["doing"].as_str().unwrap();
+/// Checks that the example scripts turn a recovery notification into an email and a chat message.
+fn check_example_scripts(site: &Site, notification: &Value) {
+    site.write_text("news", &notification.to_string());
+    let what = notification["what"].as_str().unwrap();
+    let doing = notification["doing"].as_str().unwrap();
     let example = |name: &str| {
         let mut command = site.command(Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(name));
         command.stdin(File::open(site.path("news")).unwrap());
@@ -110,35 +114,35 @@ fn send_by_examples(site: &Site, news: &Value) {
 async fn hung_command_is_killed_with_its_children_and_delays_nothing() {
     let site = Site::start().await;
     site.write_command("sleep 1000 & echo $! > sleeping; wait");
-    let _maestro = site.notifying().await;
-    site.order("kill", &["agg-2"]);
-    let sleeping = eventually("the command hangs", PATIENCE, async || {
+    let _maestro = site.notifying_maestro().await;
+    site.sim_command("kill", &["agg-2"]);
+    let sleeping = eventually("the command hangs", TIMEOUT, async || {
         read_to_string(site.path("sleeping")).ok().filter(|pid| pid.ends_with('\n'))
     })
     .await;
-    site.order("start", &["agg-2"]);
-    site.until_placed(HOME).await;
-    // Without a parent, it may stay as a zombie, which has no command line.
+    site.sim_command("start", &["agg-2"]);
+    site.until_placed(DEFAULT_PLACEMENT).await;
+    // An orphaned process may remain as a zombie, which has an empty command line.
     let hangs = || std::fs::read(format!("/proc/{}/cmdline", sleeping.trim_end())).is_ok_and(|line| !line.is_empty());
     assert!(hangs());
-    eventually("it is ended", PATIENCE, async || (!hangs()).then_some(())).await;
+    eventually("it is ended", TIMEOUT, async || (!hangs()).then_some(())).await;
 }
 
 #[tokio::test]
 async fn missing_or_failing_command_is_reported_until_it_works() {
     let site = Site::start().await;
-    let mut maestro = site.notifying().await;
+    let mut maestro = site.notifying_maestro().await;
     assert!(maestro.until_condition("NOTIFICATION_FAILED").await.doing.contains("./notify.sh"));
     site.write_command("exit 7");
     maestro.until_cleared("NOTIFICATION_FAILED").await;
-    site.order("kill", &["agg-2"]);
+    site.sim_command("kill", &["agg-2"]);
     let failure = maestro.until_condition("NOTIFICATION_FAILED").await;
     assert!(failure.doing.contains("./notify.sh") && numbers_in(&failure.doing) == [7], "{failure:?}");
-    site.write_command(NOTED);
+    site.write_command(RECORDING_SCRIPT);
     maestro.until_cleared("NOTIFICATION_FAILED").await;
-    site.until_told_of_loss(&["begins"]).await;
-    site.order("start", &["agg-2"]);
-    site.until_told_of_loss(&["begins", "ends"]).await;
+    site.until_loss_notified(&["begins"]).await;
+    site.sim_command("start", &["agg-2"]);
+    site.until_loss_notified(&["begins", "ends"]).await;
 }
 
 #[tokio::test]
@@ -149,10 +153,10 @@ async fn notification_that_fails_once_is_delivered_by_a_retry() {
         "grep AGGREGATOR_DOWN > news || exit 0
         if [ -e rejected ]; then cat news >> told; else mv news rejected; exit 1; fi",
     );
-    let mut maestro = site.notifying().await;
+    let mut maestro = site.notifying_maestro().await;
     let killed = Instant::now();
-    site.order("kill", &["agg-2"]);
-    let delivered = site.until_told_of_loss(&["begins"]).await;
+    site.sim_command("kill", &["agg-2"]);
+    let delivered = site.until_loss_notified(&["begins"]).await;
     let rejected: Value = serde_json::from_str(&read_to_string(site.path("rejected")).unwrap()).unwrap();
     for field in ["event", "code", "key", "since"] {
         assert_eq!(delivered[0][field], rejected[field], "{rejected}");
@@ -165,9 +169,9 @@ async fn notification_that_fails_once_is_delivered_by_a_retry() {
 #[tokio::test]
 async fn sampler_drained_after_notification_stays_muted_until_up() {
     let site = Site::start().await;
-    site.write_command(NOTED);
-    let mut maestro = site.notifying().await;
-    site.order("kill", &["sampler-3"]);
+    site.write_command(RECORDING_SCRIPT);
+    let mut maestro = site.notifying_maestro().await;
+    site.sim_command("kill", &["sampler-3"]);
     site.until_notified(SAMPLERS_DOWN, &["begins"]).await;
     site.ctrl_ok(&format!("--address {} drain sampler-3", maestro.address));
     maestro.until_cleared("SAMPLER_DOWN").await;
@@ -175,9 +179,9 @@ async fn sampler_drained_after_notification_stays_muted_until_up() {
     tokio::time::sleep(Duration::from_secs(4)).await;
     assert_eq!(site.notifications().len(), 1, "{:?}", site.notifications());
 
-    site.order("start", &["sampler-3"]);
-    let told = site.until_notified(SAMPLERS_DOWN, &["begins", "ends"]).await;
-    assert!(told.iter().all(|news| news["code"] == "SAMPLER_DOWN"), "{told:?}");
-    assert_eq!(told[0]["since"], told[1]["since"]);
-    assert_eq!(site.notifications(), told);
+    site.sim_command("start", &["sampler-3"]);
+    let received = site.until_notified(SAMPLERS_DOWN, &["begins", "ends"]).await;
+    assert!(received.iter().all(|notification| notification["code"] == "SAMPLER_DOWN"), "{received:?}");
+    assert_eq!(received[0]["since"], received[1]["since"]);
+    assert_eq!(site.notifications(), received);
 }

@@ -7,9 +7,9 @@ use crate::site::{SLOWER, Site, WITH_ETCD};
 
 #[tokio::test]
 async fn file_is_watched_and_invalid_edit_changes_nothing() {
-    let (site, mut maestro) = Site::at_work().await;
-    let counters = site.at_rest().await;
-    // Without etcd, a new one is compared with the one that maestro has in force.
+    let (site, mut maestro) = Site::with_maestro().await;
+    let counters = site.until_stable().await;
+    // Without etcd, `--diff` compares the new file with the active configuration of maestro.
     site.write("new.yaml", &[SLOWER]);
     let diff = site.ctrl_json(&format!("--ldms_config new.yaml --diff --json --address {}", maestro.address));
     assert_eq!(diff["changes"][0]["options"], json!([{ "name": "interval", "old": "200ms", "new": "500ms" }]));
@@ -19,7 +19,7 @@ async fn file_is_watched_and_invalid_edit_changes_nothing() {
     site.write("cluster.yaml", &[SLOWER]);
     site.until_sampled_every("meminfo", 500).await;
 
-    // A sampler less: its producer goes from all aggregators, and the others are shared anew.
+    // Removing a sampler deletes its producer from all aggregators and redistributes the other producers.
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-7]"), ("NETWORK.[1-8]", "NETWORK.[1-7]"), SLOWER]);
     site.until_placed([&[1, 2, 3], &[4, 5], &[6, 7]]).await;
     site.until("nobody knows sampler-8", |reports| reports["agg-1"].producers == 7).await;
@@ -31,13 +31,13 @@ async fn signal_reloads_etcd_yaml() {
     let mut etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&WITH_ETCD);
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     site.write_text("etcd.yaml", "members:\n  - host: 127.0.0.1\n    prot: 2379\n");
     maestro.process.signal("HUP");
-    // The mistake leaves the way to etcd as it is, and is quoted in the log only.
+    // The invalid file leaves the etcd connection unchanged, and is quoted only in the log.
     assert!(maestro.until_event("ETCD_SETTINGS_NOT_RELOADED").await.is_warning);
     assert!(!get(&maestro.address, "/events", "").1.contains("prot"));
-    // Then etcd has moved, and its cluster has changed.
+    // etcd moves to another address, and the cluster configuration changes.
     let _moved = site.start_etcd().await;
     site.load();
     site.write("cluster.yaml", &[SLOWER]);

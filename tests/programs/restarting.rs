@@ -4,7 +4,7 @@ use std::net::TcpListener;
 
 use maestro::simulation::site::FreePort;
 
-use crate::site::{AGGREGATORS, HOME, Maestro, Site, WITH_ETCD, WITH_FILE};
+use crate::site::{AGGREGATORS, DEFAULT_PLACEMENT, Maestro, Site, WITH_ETCD, WITH_FILE};
 
 /// Restarts maestro with the same configuration, and then with one that has changed while no maestro ran.
 async fn restart(with: [&str; 2]) {
@@ -12,13 +12,13 @@ async fn restart(with: [&str; 2]) {
     let _etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&with);
-    maestro.until_well().await;
-    let counters = site.at_rest().await;
+    maestro.until_healthy().await;
+    let counters = site.until_stable().await;
     for signal in ["TERM", "INT"] {
         assert_eq!(maestro.end(signal).await, Some(0), "SIG{signal}");
         maestro = site.maestro(&with);
-        maestro.until_well().await;
-        assert_eq!(site.at_rest().await, counters, "after SIG{signal}");
+        maestro.until_healthy().await;
+        assert_eq!(site.until_stable().await, counters, "after SIG{signal}");
     }
 
     assert_eq!(maestro.end("TERM").await, Some(0));
@@ -59,14 +59,14 @@ async fn down_since_time_survives_restart() {
             [sampler.since_ms.unwrap(), aggregator.since_ms.unwrap()]
         };
         let mut maestro = site.maestro(&source);
-        maestro.until_well().await;
-        site.order("kill", &["sampler-3", "agg-2"]);
+        maestro.until_healthy().await;
+        site.sim_command("kill", &["sampler-3", "agg-2"]);
         let before = down_since(&mut maestro).await;
-        site.at_rest().await;
+        site.until_stable().await;
         assert_eq!(maestro.end("TERM").await, Some(0));
 
         let after = down_since(&mut site.maestro(&source)).await;
-        // Converting between clocks is not exact. Coming to rest has taken 1.5 s or more.
+        // Converting between clocks is not exact. Waiting for stable counters has taken at least 1.5 s.
         let is_same = before.iter().zip(after).all(|(before, after)| before.abs_diff(after) < 500);
         assert!(is_same, "{source:?}: {before:?} became {after:?}");
     }
@@ -79,7 +79,7 @@ async fn maestro_runs_without_port_and_state_directory_and_warns_once() {
     let port = FreePort::reserve();
     let taken = TcpListener::bind(port.endpoint()).unwrap();
     let maestro = site.maestro(&[&WITH_FILE[..], &["--listen", &port.endpoint()]].concat());
-    site.until_placed(HOME).await;
+    site.until_placed(DEFAULT_PLACEMENT).await;
     drop(taken);
     maestro.until_event("LISTEN_FAILED").await;
     assert_eq!(maestro.count_in_log("CHECKPOINT_WRITE_FAILED"), 1, "{}", maestro.log());
@@ -88,11 +88,11 @@ async fn maestro_runs_without_port_and_state_directory_and_warns_once() {
 #[tokio::test]
 async fn maestro_stops_immediately_even_while_daemons_hang() {
     let site = Site::start().await;
-    site.order("pause", &["agg-1", "sampler-[1-4]"]);
+    site.sim_command("pause", &["agg-1", "sampler-[1-4]"]);
     let mut maestro = site.maestro(&WITH_FILE);
     maestro.until("it is at work", |status| !status.groups.is_empty()).await;
     let begin = std::time::Instant::now();
     assert_eq!(maestro.end("TERM").await, Some(0));
-    // Far below the 15 s that a connection may take.
+    // Well below the connection timeout of 15 s.
     assert!(begin.elapsed().as_secs() < 5, "{:?}", begin.elapsed());
 }

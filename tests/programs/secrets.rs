@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use maestro::simulation::site::FreePort;
 
 use crate::http::get;
-use crate::site::{HOME, Site, WITH_ETCD, WITH_FILE};
+use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITH_FILE};
 
 const PASSWORD: (&str, &str) = ("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]");
 
@@ -23,7 +23,7 @@ async fn wrong_secret_affects_one_daemon_is_reported_once_and_can_be_fixed() {
     write_secret(&site, "correct-horse-battery");
     site.simulate().await;
 
-    // From now on everybody but the daemon itself reads another secret.
+    // The daemon keeps the original secret, but maestro now reads a different one.
     write_secret(&site, "staple-staple-staple");
     let maestro = site.maestro(&WITH_FILE);
     site.until("the others are at work", |reports| reports["agg-1"].ready_sets == 6).await;
@@ -32,38 +32,38 @@ async fn wrong_secret_affects_one_daemon_is_reported_once_and_can_be_fixed() {
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     assert_eq!(maestro.count_in_log("AGGREGATOR_DOWN"), 1, "{}", maestro.log());
     write_secret(&site, "correct-horse-battery");
-    site.until_placed(HOME).await;
+    site.until_placed(DEFAULT_PLACEMENT).await;
 }
 
 #[tokio::test]
 async fn password_is_hidden_except_in_logged_excerpt_of_an_error() {
     let site = Site::of(&[PASSWORD]).await;
     let mut maestro = site.maestro(&[&WITH_FILE[..], &["--log-level", "debug"]].concat());
-    maestro.until_well().await;
+    maestro.until_healthy().await;
     assert!(maestro.log().contains("password=(hidden)") && !maestro.log().contains("hunter2"), "{}", maestro.log());
     site.write("cluster.yaml", &[PASSWORD, ("interval: 200ms, config", "interval: 200xs, config")]);
     maestro.until_condition("CONFIG_INVALID").await;
     assert!(maestro.log().contains("hunter2"), "{}", maestro.log());
     for path in ["/status", "/events"] {
-        let (_, told) = get(&maestro.address, path, "");
-        assert!(told.contains("CONFIG_INVALID") && !told.contains("hunter2"), "{told}");
+        let (_, output) = get(&maestro.address, path, "");
+        assert!(output.contains("CONFIG_INVALID") && !output.contains("hunter2"), "{output}");
     }
 }
 
 #[test]
 fn password_file_readable_by_others_gets_one_warning() {
     let site = Site::without_daemons();
-    let nobody = FreePort::reserve().endpoint();
-    site.write_etcd_yaml("etcd.yaml", &[nobody], "user: maestro\npassword: hunter2\n");
+    let unused_endpoint = FreePort::reserve().endpoint();
+    site.write_etcd_yaml("etcd.yaml", &[unused_endpoint], "user: maestro\npassword: hunter2\n");
     site.write("cluster.yaml", &[PASSWORD]);
     for (mode, warnings) in [(0o644, 1), (0o600, 0)] {
         for file in ["etcd.yaml", "cluster.yaml"] {
             std::fs::set_permissions(site.path(file), Permissions::from_mode(mode)).unwrap();
         }
-        let told = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat()).stderr;
+        let output = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat()).stderr;
         for file in ["etcd.yaml", "cluster.yaml"] {
             let remedy = format!("chmod o-r {file}");
-            assert_eq!(told.matches(&remedy).count(), warnings, "{told}");
+            assert_eq!(output.matches(&remedy).count(), warnings, "{output}");
         }
     }
 }

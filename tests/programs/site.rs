@@ -19,57 +19,57 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Long enough for any step on a busy machine; a step that takes it has failed.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
+/// The timeout for every wait. Long enough for any step on a busy machine.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
 pub(crate) const AGGREGATORS: [&str; 3] = ["agg-1", "agg-2", "agg-3"];
 
 pub(crate) const WITH_FILE: [&str; 2] = ["--ldms_config", "cluster.yaml"];
 pub(crate) const WITH_ETCD: [&str; 2] = ["--cluster", "etcd.yaml"];
 
-/// The samplers that each aggregator collects where all are up, and where `agg-2` is down.
-pub(crate) const HOME: [&[usize]; 3] = [&[1, 2, 3], &[4, 5, 6], &[7, 8]];
+/// The samplers that each aggregator collects: with all aggregators up, and with `agg-2` down.
+pub(crate) const DEFAULT_PLACEMENT: [&[usize]; 3] = [&[1, 2, 3], &[4, 5, 6], &[7, 8]];
 pub(crate) const WITHOUT_SECOND: [&[usize]; 3] = [&[1, 2, 3, 4], &[], &[5, 6, 7, 8]];
 
-/// For each daemon that is up: its process, and the number of its changes. It is as it was as long as these are equal.
+/// The PID and configuration counter of each daemon that is up. Equal values mean that it has not changed.
 pub(crate) type Counters = BTreeMap<String, (Option<u32>, Option<u64>)>;
 
-/// A change of `cluster.yaml`: the plugin meminfo samples every 500 ms in place of 200 ms.
+/// An edit of `cluster.yaml`: the meminfo plugin samples every 500 ms instead of 200 ms.
 pub(crate) const SLOWER: (&str, &str) = ("name: meminfo, interval: 200ms", "name: meminfo, interval: 500ms");
 
-/// A mistake in `cluster.yaml` that removes seven of the eight samplers.
+/// A typo in `cluster.yaml` that removes seven of the eight samplers.
 pub(crate) const MISTYPED: [(&str, &str); 2] = [("sampler-[1-8]", "sampler-[1]"), ("NETWORK.[1-8]", "NETWORK.[1]")];
 
-/// A directory with the configuration of a cluster, whose simulated daemons run.
+/// A temporary directory with a cluster configuration, and optionally the simulated daemons of that cluster.
 pub(crate) struct Site {
     network: LoopbackNetwork,
     directory: TempDir,
     simulation: Option<Process>,
 }
 
-/// The report of the simulation on a daemon.
+/// The state of one daemon, as the simulator reports it.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Report {
     name: String,
-    /// The producers that it knows.
+    /// The number of configured producers.
     pub(crate) producers: usize,
     /// The producers that it collects from.
     pub(crate) collects: Vec<String>,
-    /// The metric sets that it has of them.
+    /// The number of metric sets that it has from those producers.
     pub(crate) ready_sets: usize,
-    /// The metric sets that it samples.
+    /// The number of metric sets that it samples.
     pub(crate) own_sets: usize,
     /// The samples that it has collected since the simulation began.
     pub(crate) samples: u64,
 }
 
-/// The fate of the samples of a metric set on one level of aggregators, as the simulation knows it.
+/// The simulator's sample loss statistics for one metric set on one aggregator level.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Gaps {
     pub(crate) sampler: String,
     level: usize,
     pub(crate) samples: usize,
-    /// The number of those that nobody collected.
+    /// The number of samples that no aggregator collected.
     pub(crate) missed: usize,
     pub(crate) collectors: Vec<String>,
 }
@@ -77,12 +77,12 @@ pub(crate) struct Gaps {
 pub(crate) type Reports = BTreeMap<String, Report>;
 
 impl Site {
-    /// The cluster with all daemons up and without configuration.
+    /// Starts the cluster with all daemons up but unconfigured.
     pub(crate) async fn start() -> Site {
         Site::of(&[]).await
     }
 
-    /// The same with some texts of `cluster.yaml` replaced.
+    /// Like [`Site::start`], with text replacements in `cluster.yaml`.
     pub(crate) async fn of(replacements: &[(&str, &str)]) -> Site {
         let mut site = Site::without_daemons();
         site.write("cluster.yaml", replacements);
@@ -90,15 +90,15 @@ impl Site {
         site
     }
 
-    /// The cluster with a maestro that follows the file, and has made all as it should be.
-    pub(crate) async fn at_work() -> (Site, Maestro) {
+    /// Starts the cluster and a maestro that watches `cluster.yaml`, and waits until the cluster is healthy.
+    pub(crate) async fn with_maestro() -> (Site, Maestro) {
         let site = Site::start().await;
         let mut maestro = site.maestro(&WITH_FILE);
-        maestro.until_well().await;
+        maestro.until_healthy().await;
         (site, maestro)
     }
 
-    /// The directory alone, with `cluster.yaml`.
+    /// Creates only the directory with `cluster.yaml`.
     pub(crate) fn without_daemons() -> Site {
         let site =
             Site { network: LoopbackNetwork::reserve(), directory: tempfile::tempdir().unwrap(), simulation: None };
@@ -113,10 +113,10 @@ impl Site {
         command.stdout(Stdio::null());
         self.simulation = Some(Process::start(&mut command, "build it with `cargo build --example ldmsd_sim`"));
         let ready = self.path("sim/ready");
-        eventually("the simulation is ready", PATIENCE, async || ready.exists().then_some(())).await;
+        eventually("the simulation is ready", TIMEOUT, async || ready.exists().then_some(())).await;
     }
 
-    /// The first three numbers of the addresses.
+    /// The first three octets of the daemons' addresses.
     pub(crate) fn network(&self) -> String {
         self.network.prefix()
     }
@@ -125,7 +125,7 @@ impl Site {
         self.directory.path().join(file)
     }
 
-    /// The YAML of the cluster with some texts replaced.
+    /// Returns the cluster configuration with text replacements applied.
     pub(crate) fn yaml(&self, replacements: &[(&str, &str)]) -> String {
         let mut text = include_str!("../fixtures/programs/cluster.yaml").to_owned();
         for (old, new) in replacements {
@@ -135,7 +135,7 @@ impl Site {
         text.replace("NETWORK", &self.network())
     }
 
-    /// Writes the YAML of the cluster with some texts replaced, in one step as editors do.
+    /// Atomically writes the cluster configuration with text replacements applied.
     pub(crate) fn write(&self, file: &str, replacements: &[(&str, &str)]) {
         self.write_text(file, &self.yaml(replacements));
     }
@@ -146,7 +146,7 @@ impl Site {
         std::fs::rename(new, self.path(file)).unwrap();
     }
 
-    /// Writes an etcd.yaml with these members, and with further lines.
+    /// Writes an etcd.yaml with these members, followed by the lines in `more`.
     pub(crate) fn write_etcd_yaml(&self, file: &str, members: &[String], more: &str) {
         self.write_text(file, &format!("members: [ {} ]\n{more}", list(members)));
     }
@@ -162,13 +162,13 @@ impl Site {
     pub(crate) fn command(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new(program.as_ref());
         command.current_dir(self.directory.path());
-        // The notes for the next run stay in the site.
+        // Keep maestro's state directory inside the site.
         command.env_remove("STATE_DIRECTORY").env("XDG_STATE_HOME", self.path("state"));
         command.env_remove("MAESTRO_ADDRESS").env_remove("MAESTRO_CLUSTER").env_remove("MAESTRO_PREFIX");
         command
     }
 
-    /// Runs `maestro_ctrl` to its end.
+    /// Runs `maestro_ctrl` to completion.
     pub(crate) fn maestro_ctrl(&self, arguments: &[&str]) -> Finished {
         self.command(env!("CARGO_BIN_EXE_maestro_ctrl")).args(arguments).output().unwrap().into()
     }
@@ -185,7 +185,7 @@ impl Site {
         command
     }
 
-    /// Runs [`Site::ctrl_command`] to its end.
+    /// Runs [`Site::ctrl_command`] to completion.
     pub(crate) fn ctrl(&self, line: &str) -> Finished {
         self.ctrl_command(line).output().unwrap().into()
     }
@@ -225,78 +225,82 @@ impl Site {
         assert_eq!(loaded.code, Some(0), "{}", loaded.stderr);
     }
 
-    /// Writes the cluster with some texts replaced to etcd, as a program does that checks nothing.
+    /// Saves the edited cluster configuration directly to etcd, bypassing the checks of `maestro_ctrl`.
     pub(crate) async fn save_unchecked(&self, etcd: &Etcd, replacements: &[(&str, &str)]) {
         let (cluster, _) = maestro::config::parse::read_cluster("cluster.yaml", &self.yaml(replacements));
         let tree = maestro::config_store::layout::write(&cluster.unwrap());
         store(etcd).save("cluster", &tree, |_| {}).await.unwrap();
     }
 
-    /// Starts `maestro`, with a quick hand.
+    /// Starts `maestro` with a short probe interval and return delay.
     pub(crate) fn maestro(&self, arguments: &[&str]) -> Maestro {
-        self.maestro_by(self.command(env!("CARGO_BIN_EXE_maestro")), arguments)
+        self.spawn_maestro(self.command(env!("CARGO_BIN_EXE_maestro")), arguments)
     }
 
-    /// Starts `maestro` behind a command of the shell that changes what it finds.
-    pub(crate) fn maestro_behind(&self, mut shell: Command, change: &str, arguments: &[&str]) -> Maestro {
+    /// Starts `maestro` from a shell, after a setup command such as `ulimit` or `mount`.
+    pub(crate) fn maestro_with_setup(&self, mut shell: Command, change: &str, arguments: &[&str]) -> Maestro {
         shell.args(["-c", &format!("{change} && exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_maestro")]);
-        self.maestro_by(shell, arguments)
+        self.spawn_maestro(shell, arguments)
     }
 
-    fn maestro_by(&self, mut command: Command, arguments: &[&str]) -> Maestro {
-        // Each has a log of its own, also when the former one has ended.
+    fn spawn_maestro(&self, mut command: Command, arguments: &[&str]) -> Maestro {
+        // Each process gets its own log file, even if the previous process has exited.
         let log = (1..).map(|n| self.path(&format!("maestro-{n}.log"))).find(|path| !path.exists()).unwrap();
         let file = File::create(&log).unwrap();
         command.args(["--probe-interval", "100ms", "--return-delay", "500ms"]).args(arguments);
-        // A member listens where its name says.
-        let told = arguments.iter().position(|argument| ["--member", "--listen"].contains(argument));
+        // `--member` sets the listen address too.
+        let address_option = arguments.iter().position(|argument| ["--member", "--listen"].contains(argument));
         let port = FreePort::reserve();
-        let address = told.map_or_else(|| port.endpoint(), |option| arguments[option + 1].to_owned());
-        if told.is_none() {
+        let address = address_option.map_or_else(|| port.endpoint(), |option| arguments[option + 1].to_owned());
+        if address_option.is_none() {
             command.args(["--listen", &address]);
         }
         command.stdout(file.try_clone().unwrap()).stderr(file);
         Maestro { process: Process::start(&mut command, "cargo builds it for this test"), log, address, _port: port }
     }
 
-    /// Gives the simulation an order.
-    pub(crate) fn order(&self, order: &str, arguments: &[&str]) -> String {
-        let output = self.command(example("ldmsd_sim")).args([order, "--dir", "sim"]).args(arguments).output().unwrap();
-        assert!(output.status.success(), "{order} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    /// Runs an `ldmsd_sim` subcommand, and returns its standard output.
+    pub(crate) fn sim_command(&self, subcommand: &str, arguments: &[&str]) -> String {
+        let output =
+            self.command(example("ldmsd_sim")).args([subcommand, "--dir", "sim"]).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{subcommand} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
     }
 
     /// The reports on all daemons.
     pub(crate) fn reports(&self) -> Reports {
-        let reports: Vec<Report> = serde_json::from_str(&self.order("status", &["--json"])).unwrap();
+        let reports: Vec<Report> = serde_json::from_str(&self.sim_command("status", &["--json"])).unwrap();
         reports.into_iter().map(|report| (report.name.clone(), report)).collect()
     }
 
-    /// The fate of the samples that were taken since then, on the first level of aggregators, but for the youngest: they are
-    /// on their way.
+    /// Returns the sample loss on the first aggregator level since a given time. Samples from the last second are
+    /// excluded because they may still be in transit.
     pub(crate) fn gaps_since(&self, since: SystemTime) -> Vec<Gaps> {
         let since_s = since.duration_since(UNIX_EPOCH).unwrap().as_secs_f64();
-        let gaps = self.order("gaps", &["--since", &since_s.to_string(), "--margin", "1s", "--json"]);
+        let gaps = self.sim_command("gaps", &["--since", &since_s.to_string(), "--margin", "1s", "--json"]);
         let mut gaps: Vec<Gaps> = serde_json::from_str(&gaps).unwrap();
         gaps.retain(|set| set.level == 1);
         assert!(gaps.iter().all(|set| set.samples > 0), "{gaps:?}");
         gaps
     }
 
-    /// Waits until the reports are as wanted.
+    /// Polls the simulator until its reports satisfy `wanted`.
     pub(crate) async fn until(&self, what: &str, wanted: impl Fn(&Reports) -> bool) {
-        let give_up = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let reports = self.reports();
             if wanted(&reports) {
                 return;
             }
-            assert!(Instant::now() < give_up, "not within {PATIENCE:?}: {what}; but {reports:#?}");
+            assert!(
+                Instant::now() < deadline,
+                "timed out after {TIMEOUT:?} waiting until {what}; reports: {reports:#?}"
+            );
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Waits until each aggregator collects the given samplers, by their numbers, and the second level has all their sets.
+    /// Waits until each aggregator collects the samplers with these numbers, and `top` has all their metric sets.
     pub(crate) async fn until_placed(&self, wanted: [&[usize]; 3]) {
         let sets: usize = wanted.iter().map(|samplers| 2 * samplers.len()).sum();
         self.until(&format!("the samplers are collected as {wanted:?}"), |reports| {
@@ -307,7 +311,7 @@ impl Site {
         .await;
     }
 
-    /// Waits until the second level has collected so many samples more.
+    /// Waits until `top` has collected `more` additional samples.
     pub(crate) async fn until_samples(&self, more: u64) {
         let enough = self.reports()["top"].samples + more;
         self.until(&format!("{more} samples have come"), |reports| reports["top"].samples >= enough).await;
@@ -323,27 +327,27 @@ impl Site {
         Client::connect(ConnectOptions::new(self.network.address(host), port, auth)).await
     }
 
-    /// The answer of a daemon to a question.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, daemon: &str, verb: Verb) -> T {
-        let answer = self.connect(daemon).await.unwrap().request(ldmsd::Command::new(verb)).await.unwrap();
-        assert!(answer.is_ok(), "{daemon}: {verb:?} {} {}", answer.code, answer.text());
-        answer.json().unwrap()
+    /// Sends a request to a daemon, and parses the JSON response.
+    pub(crate) async fn query<T: DeserializeOwned>(&self, daemon: &str, verb: Verb) -> T {
+        let response = self.connect(daemon).await.unwrap().request(ldmsd::Command::new(verb)).await.unwrap();
+        assert!(response.is_ok(), "{daemon}: {verb:?} {} {}", response.code, response.text());
+        response.json().unwrap()
     }
 
     pub(crate) async fn counters(&self) -> Counters {
         let mut counters = Counters::new();
         for daemon in self.reports().into_keys() {
             let Ok(mut client) = self.connect(&daemon).await else { continue };
-            let answer = client.request(ldmsd::Command::new(Verb::CfgCntr)).await.unwrap();
-            counters.insert(daemon, (client.peer_pid(), answer.config_counter()));
+            let response = client.request(ldmsd::Command::new(Verb::CfgCntr)).await.unwrap();
+            counters.insert(daemon, (client.peer_pid(), response.config_counter()));
         }
         counters
     }
 
-    /// Waits until nobody changes a daemon any more, and gives the counters.
-    pub(crate) async fn at_rest(&self) -> Counters {
+    /// Waits until no daemon has been reconfigured or restarted for 1.5 s, and returns the counters.
+    pub(crate) async fn until_stable(&self) -> Counters {
         let (mut before, mut since) = (self.counters().await, Instant::now());
-        eventually("no daemon is changed any more", PATIENCE, async || {
+        eventually("no daemon is changed any more", TIMEOUT, async || {
             let now = self.counters().await;
             if now != before {
                 (before, since) = (now, Instant::now());
@@ -353,12 +357,12 @@ impl Site {
         .await
     }
 
-    /// Waits until all samplers sample a schema in an interval, by the hints that the metric sets carry.
+    /// Waits until all samplers sample a schema at this interval, according to the update hints of their sets.
     pub(crate) async fn until_sampled_every(&self, schema: &str, interval_ms: u64) {
-        eventually(&format!("{schema} is sampled every {interval_ms} ms"), PATIENCE, async || {
+        eventually(&format!("{schema} is sampled every {interval_ms} ms"), TIMEOUT, async || {
             for sampler in 1..=8 {
                 let mut client = self.connect(&format!("sampler-{sampler}")).await.unwrap();
-                let directory = client.directory(PATIENCE).await.unwrap();
+                let directory = client.directory(TIMEOUT).await.unwrap();
                 let set = directory.iter().find(|set| set.schema == schema)?;
                 set.update_hint.filter(|hint| hint.interval_us == 1000 * interval_ms)?;
             }
@@ -383,7 +387,7 @@ pub(crate) fn ran_in_own_network() -> bool {
     true
 }
 
-/// These addresses, `HOST:PORT`, as the members in an etcd.yaml.
+/// Formats `HOST:PORT` addresses as a member list for etcd.yaml.
 pub(crate) fn list(members: &[String]) -> String {
     let member = |member: &String| {
         let (host, port) = member.split_once(':').unwrap();
@@ -411,7 +415,7 @@ pub(crate) fn numbers_in(message: &str) -> Vec<u64> {
     message.split(|character: char| !character.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
 }
 
-/// A program that has ended.
+/// The exit code and output of a process that has exited.
 #[derive(Debug)]
 pub(crate) struct Finished {
     pub(crate) code: Option<i32>,
@@ -436,7 +440,7 @@ pub(crate) struct Maestro {
 }
 
 impl Maestro {
-    /// All that it has written so far.
+    /// Returns the standard output and standard error so far.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
     }
@@ -447,30 +451,30 @@ impl Maestro {
     }
 
     pub(crate) async fn status(&self) -> Result<Status, QueryError> {
-        http::get_json(&self.address, "/status", None, PATIENCE).await
+        http::get_json(&self.address, "/status", None, TIMEOUT).await
     }
 
-    /// Waits until its status is as wanted.
+    /// Polls the status until it satisfies `wanted`. Panics if maestro exits or the wait times out.
     pub(crate) async fn until(&mut self, what: &str, wanted: impl Fn(&Status) -> bool) -> Status {
-        let give_up = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let status = self.status().await;
             if let Some(status) = status.as_ref().ok().filter(|status| wanted(status)) {
                 return status.clone();
             }
-            let waits = self.process.is_running() && Instant::now() < give_up;
-            assert!(waits, "not so: {what}; but {status:#?}, and the log has\n{}", self.log());
+            let waits = self.process.is_running() && Instant::now() < deadline;
+            assert!(waits, "gave up waiting until {what}; status: {status:#?}; log:\n{}", self.log());
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Waits until all is as it should be.
-    pub(crate) async fn until_well(&mut self) -> Status {
-        let is_well = |status: &Status| {
-            let is_calm = status.groups.iter().all(|group| group.is_placed && group.moving.is_empty());
-            is_calm && status.verdict(0) == Verdict::Ok && status.configuration.trouble.is_none()
+    /// Waits until the status is OK, all producers are assigned, and no handover is in progress.
+    pub(crate) async fn until_healthy(&mut self) -> Status {
+        let is_healthy = |status: &Status| {
+            let is_settled = status.groups.iter().all(|group| group.is_placed && group.moving.is_empty());
+            is_settled && status.verdict(0) == Verdict::Ok && status.configuration.trouble.is_none()
         };
-        self.until("all is well", is_well).await
+        self.until("all is well", is_healthy).await
     }
 
     /// Waits until the status has a condition with this code, and returns the condition.
@@ -500,27 +504,27 @@ impl Maestro {
     }
 
     async fn until_event_matching(&self, code: &str, wanted: impl Fn(&LoggedEvent) -> bool) -> LoggedEvent {
-        let give_up = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let events: Vec<LoggedEvent> =
-                http::get_json(&self.address, "/events", None, PATIENCE).await.unwrap_or_default();
+                http::get_json(&self.address, "/events", None, TIMEOUT).await.unwrap_or_default();
             if let Some(event) = events.into_iter().find(|event| event.code.as_str() == code && wanted(event)) {
                 return event;
             }
-            assert!(Instant::now() < give_up, "no matching {code} event; the log has\n{}", self.log());
+            assert!(Instant::now() < deadline, "no matching {code} event; the log has\n{}", self.log());
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Waits until it only waits for the end of another maestro.
+    /// Waits until this instance reports that it is waiting for another instance to exit.
     pub(crate) async fn until_waiting(&self) {
         let waits = async || matches!(self.status().await, Err(QueryError::Waiting { .. })).then_some(());
-        eventually("it waits for the end of another maestro", PATIENCE, waits).await;
+        eventually("it waits for the end of another maestro", TIMEOUT, waits).await;
     }
 
-    /// Sends a signal and gives the exit code.
+    /// Sends a signal, waits for maestro to exit, and returns the exit code.
     pub(crate) async fn end(mut self, signal: &str) -> Option<i32> {
         self.process.signal(signal);
-        self.process.exit_code_within(PATIENCE).await
+        self.process.exit_code_within(TIMEOUT).await
     }
 }

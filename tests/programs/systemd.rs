@@ -6,27 +6,27 @@ use std::time::Duration;
 use maestro::simulation::site::{Process, eventually};
 use tokio::net::UnixDatagram;
 
-use crate::site::{HOME, PATIENCE, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
+use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
 
-/// The socket that a unit names, which listens.
+/// A simulated systemd: the receiving end of `NOTIFY_SOCKET`.
 struct Systemd(UnixDatagram);
 
 impl Systemd {
-    /// Starts `maestro` as a unit does whose watchdog waits for two seconds.
+    /// Starts `maestro` with the environment of a unit that has a watchdog timeout of 2 s.
     fn start(site: &Site, arguments: &[&str]) -> (Systemd, Process) {
         let socket = UnixDatagram::bind(site.path("notify")).unwrap();
         let mut command = site.command(env!("CARGO_BIN_EXE_maestro"));
         command.env("NOTIFY_SOCKET", site.path("notify")).env("WATCHDOG_USEC", "2000000");
-        // A blocked thread holds up all of maestro.
+        // With one worker thread, any blocking call stalls all of maestro.
         command.env("TOKIO_WORKER_THREADS", "1");
         command.args(["--listen", "off", "--probe-interval", "100ms"]).args(arguments);
         (Systemd(socket), Process::start(&mut command, "cargo builds it for this test"))
     }
 
-    /// Waits until it is told something, and gives what it was told before.
-    async fn until_told(&self, wanted: &str) -> Vec<String> {
+    /// Waits for a message that contains `wanted`, and returns the messages received before it.
+    async fn until_received(&self, wanted: &str) -> Vec<String> {
         let mut before = Vec::new();
-        let heard = tokio::time::timeout(PATIENCE, async {
+        let received = tokio::time::timeout(TIMEOUT, async {
             loop {
                 let mut message = [0; 1000];
                 let length = self.0.recv(&mut message).await.unwrap();
@@ -37,8 +37,8 @@ impl Systemd {
                 before.push(message);
             }
         });
-        let heard = heard.await.is_ok();
-        assert!(heard, "no {wanted:?} in {before:?}");
+        let received = received.await.is_ok();
+        assert!(received, "no {wanted:?} in {before:?}");
         before
     }
 }
@@ -50,21 +50,21 @@ async fn systemd_receives_cluster_status_and_watchdog_pings() {
     site.load();
     etcd.stop();
     let (systemd, maestro) = Systemd::start(&site, &WITH_ETCD);
-    let before = systemd.until_told(&etcd.endpoint()).await;
+    let before = systemd.until_received(&etcd.endpoint()).await;
     assert!(!before.iter().any(|message| message.contains("READY")), "{before:?}");
     etcd.restart().await;
-    systemd.until_told("READY=1").await;
-    systemd.until_told("STATUS=All 8 producers are collected").await;
-    site.order("kill", &["agg-2"]);
-    systemd.until_told("1 aggregator is down").await;
-    systemd.until_told("WATCHDOG=1").await;
+    systemd.until_received("READY=1").await;
+    systemd.until_received("STATUS=All 8 producers are collected").await;
+    site.sim_command("kill", &["agg-2"]);
+    systemd.until_received("1 aggregator is down").await;
+    systemd.until_received("WATCHDOG=1").await;
 
-    // A maestro that hangs says nothing for as long as the watchdog waits, but for what was under way.
+    // Apart from messages in flight, a hung maestro sends nothing for a whole watchdog timeout.
     maestro.signal("STOP");
     let next = async || tokio::time::timeout(Duration::from_secs(2), systemd.0.recv(&mut [0; 1000])).await;
-    eventually("the watchdog bites", PATIENCE, async || next().await.err()).await;
+    eventually("the watchdog bites", TIMEOUT, async || next().await.err()).await;
     maestro.signal("CONT");
-    systemd.until_told("WATCHDOG=1").await;
+    systemd.until_received("WATCHDOG=1").await;
 }
 
 #[tokio::test]
@@ -74,7 +74,7 @@ async fn blocked_systemd_socket_does_not_stall_maestro() {
     let other = Blocking::unbound().unwrap();
     other.set_nonblocking(true).unwrap();
     while other.send_to(b"no room is left", site.path("notify")).is_ok() {}
-    site.until_placed(HOME).await;
-    site.order("kill", &["agg-2"]);
+    site.until_placed(DEFAULT_PLACEMENT).await;
+    site.sim_command("kill", &["agg-2"]);
     site.until_placed(WITHOUT_SECOND).await;
 }

@@ -4,9 +4,10 @@ use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::{ObservedPolicy, ObservedUpdater};
 use maestro::simulation::site::eventually;
 
-use crate::site::{PATIENCE, Site};
+use crate::site::{Site, TIMEOUT};
 
-/// The eighth sampler, collected by `top`, with a storage policy and a store that are called like those of the others.
+/// The second cluster: `top` collects `sampler-8`. Its storage policy and store have the same names as those of the
+/// first cluster.
 const SECOND: &str = "
 daemons:
   - { names: sampler-8, hosts: NETWORK.8, endpoints: [ { names: sampler-8-ep, ports: 10001, maestro_comm: true } ] }
@@ -25,27 +26,27 @@ async fn clusters_share_an_aggregator_without_interfering() {
     let mut maestros = Vec::new();
     for file in ["first.yaml", "second.yaml"] {
         maestros.push(site.maestro(&["--ldms_config", file]));
-        maestros.last_mut().unwrap().until_well().await;
+        maestros.last_mut().unwrap().until_healthy().await;
     }
     for restarted in [false, true] {
         let wanted = [("load", "^agg-[0-9]+-ep$"), ("memory", "^agg-[0-9]+-ep$"), ("second_memory", "^sampler-8-ep$")];
-        eventually("each policy stores from its own producers", PATIENCE, async || {
-            let policies: Vec<ObservedPolicy> = site.ask("top", Verb::StrgpStatus).await;
+        eventually("each policy stores from its own producers", TIMEOUT, async || {
+            let policies: Vec<ObservedPolicy> = site.query("top", Verb::StrgpStatus).await;
             let stored = policies.iter().map(|one| (&*one.name, one.producers.join(" ")));
             stored.eq(wanted.map(|(name, producers)| (name, producers.to_owned()))).then_some(())
         })
         .await;
-        eventually("each updater fetches from its own producers", PATIENCE, async || {
-            let updaters: Vec<ObservedUpdater> = site.ask("top", Verb::UpdtrStatus).await;
-            // A replaced updater has a number behind its name.
-            let is_called = |one: &ObservedUpdater, name| one.name.split('.').next() == Some(name);
-            let fetched = |name| updaters.iter().find(|one| is_called(one, name)).map(|one| one.producers.len());
+        eventually("each updater fetches from its own producers", TIMEOUT, async || {
+            let updaters: Vec<ObservedUpdater> = site.query("top", Verb::UpdtrStatus).await;
+            // The name of a replaced updater has a numeric suffix.
+            let is_named = |one: &ObservedUpdater, name| one.name.split('.').next() == Some(name);
+            let fetched = |name| updaters.iter().find(|one| is_named(one, name)).map(|one| one.producers.len());
             ((fetched("updtr_1"), fetched("second_updtr_0")) == (Some(3), Some(1))).then_some(())
         })
         .await;
-        site.at_rest().await;
+        site.until_stable().await;
         if !restarted {
-            site.order("restart", &["top"]);
+            site.sim_command("restart", &["top"]);
         }
     }
 }

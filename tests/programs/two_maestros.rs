@@ -2,43 +2,43 @@
 
 use maestro::simulation::site::Proxy;
 
-use crate::site::{HOME, Site, WITH_ETCD, WITHOUT_SECOND, store};
+use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITHOUT_SECOND, store};
 
 #[tokio::test]
 async fn second_maestro_waits_for_first_to_exit_not_for_its_lease() {
     let site = Site::start().await;
     let etcd = site.start_etcd().await;
     site.load();
-    // No step here waits so long.
+    // The lease is longer than any timeout in this test.
     let arguments = [&WITH_ETCD[..], &["--member-lease", "1m"]].concat();
     let mut first = site.maestro(&arguments);
-    first.until_well().await;
+    first.until_healthy().await;
     let mut second = site.maestro(&arguments);
     second.until_waiting().await;
-    let told = site.maestro_ctrl(&["status", "--address", &second.address]);
-    assert!(told.code == Some(2) && told.stdout.contains(&second.address), "{told:?}");
-    let counters = site.at_rest().await;
+    let finished = site.maestro_ctrl(&["status", "--address", &second.address]);
+    assert!(finished.code == Some(2) && finished.stdout.contains(&second.address), "{finished:?}");
+    let counters = site.until_stable().await;
     let address = Some(first.address.clone());
     assert_eq!(first.end("TERM").await, Some(0));
     let left = store(&etcd).instances("cluster").await.unwrap();
     assert!(left.iter().all(|instance| instance.address != address), "{left:?}");
-    second.until_well().await;
-    assert_eq!(site.at_rest().await, counters);
+    second.until_healthy().await;
+    assert_eq!(site.until_stable().await, counters);
 
-    // A maestro that starts after a crash on the same machine finds that the one before is dead.
+    // After a crash, a new instance on the same host detects that the previous instance is dead.
     drop(second);
-    site.maestro(&arguments).until_well().await;
+    site.maestro(&arguments).until_healthy().await;
 }
 
 #[tokio::test]
 async fn second_maestro_on_same_file_waits_for_first_to_exit() {
-    let (site, first) = Site::at_work().await;
+    let (site, first) = Site::with_maestro().await;
     let mut second = site.maestro(&["--ldms_config", "./cluster.yaml"]);
     second.until_waiting().await;
-    let counters = site.at_rest().await;
+    let counters = site.until_stable().await;
     drop(first);
-    second.until_well().await;
-    assert_eq!(site.at_rest().await, counters);
+    second.until_healthy().await;
+    assert_eq!(site.until_stable().await, counters);
 }
 
 #[tokio::test]
@@ -49,21 +49,21 @@ async fn maestro_continues_without_etcd_until_another_takes_over() {
     let mut proxy = Proxy::to(etcd.endpoint()).await;
     site.write_etcd_yaml("by-proxy.yaml", &[proxy.endpoint()], "");
     let mut first = site.maestro(&["--cluster", "by-proxy.yaml"]);
-    first.until_well().await;
+    first.until_healthy().await;
     proxy.cut().await;
-    // Longer than its lease lasts.
+    // Wait until the lease has expired.
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;
-    site.order("kill", &["agg-2"]);
+    site.sim_command("kill", &["agg-2"]);
     site.until_placed(WITHOUT_SECOND).await;
 
     let mut second = site.maestro(&WITH_ETCD);
     second.until("it has taken over", |status| status.groups.iter().all(|group| group.is_placed)).await;
     proxy.restore().await;
     first.until_waiting().await;
-    site.order("start", &["agg-2"]);
-    site.until_placed(HOME).await;
+    site.sim_command("start", &["agg-2"]);
+    site.until_placed(DEFAULT_PLACEMENT).await;
     assert_eq!(second.end("TERM").await, Some(0));
-    first.until_well().await;
+    first.until_healthy().await;
 }
 
 #[tokio::test]
@@ -74,7 +74,7 @@ async fn maestro_runs_and_reports_why_it_cannot_write_to_etcd() {
     etcd.set_out_of_space(true).await;
     let maestro = site.maestro(&WITH_ETCD);
     maestro.until_event("ETCD_FULL").await;
-    site.until_placed(HOME).await;
+    site.until_placed(DEFAULT_PLACEMENT).await;
     etcd.set_out_of_space(false).await;
     maestro.until_resolved("INSTANCE_NOT_REGISTERED").await;
 }

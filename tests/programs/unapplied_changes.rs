@@ -3,11 +3,11 @@
 use maestro::report::status::Status;
 use maestro::simulation::site::eventually;
 
-use crate::site::{Finished, MISTYPED, PATIENCE, Site, condition};
+use crate::site::{Finished, MISTYPED, Site, TIMEOUT, condition};
 
 /// Checks that a change of `cluster.yaml` causes a warning with this code, until the change is reverted.
 async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {
-    let (site, mut maestro) = Site::at_work().await;
+    let (site, mut maestro) = Site::with_maestro().await;
     let status_command = format!("status --address {}", maestro.address);
     let label = format!("[{code}]");
 
@@ -16,7 +16,7 @@ async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {
     // After it has applied a configuration, maestro waits for samples for a moment.
     let is_collected = |finished: &Finished| finished.stdout.starts_with("WARNING: All 8 producers are collected\n");
     let warning = async || Some(site.ctrl(&status_command)).filter(is_collected);
-    let text = eventually("the status is a warning without a loss", PATIENCE, warning).await;
+    let text = eventually("the status is a warning without a loss", TIMEOUT, warning).await;
     assert!(text.code == Some(1) && text.stdout.contains(&label), "{text:?}");
     let json = site.ctrl(&format!("{status_command} --json"));
     assert_eq!(json.code, Some(1), "{json:?}");
@@ -26,7 +26,7 @@ async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {
     site.write("cluster.yaml", &[]);
     maestro.until_resolved(code).await;
     let is_ok = async || Some(site.ctrl(&status_command)).filter(|finished| finished.code == Some(0));
-    let text = eventually("the status is OK again", PATIENCE, is_ok).await;
+    let text = eventually("the status is OK again", TIMEOUT, is_ok).await;
     assert!(text.stdout.starts_with("OK: ") && !text.stdout.contains(&label), "{text:?}");
 }
 

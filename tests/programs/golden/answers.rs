@@ -8,8 +8,8 @@ use crate::site::{MISTYPED, SLOWER, Site};
 
 const MAESTRO: &str = env!("CARGO_BIN_EXE_maestro");
 
-/// Two mistakes in `cluster.yaml`: a text, and what is written in its place.
-const MISTAKES: [(&str, &str); 2] =
+/// Text replacements that introduce two errors into `cluster.yaml`.
+const CONFIG_ERRORS: [(&str, &str); 2] =
     [("container: all, schema: meminfo", "contanier: all, schema: meminfo"), ("daemons: *samplers", "daemons: nobody")];
 
 const AGGREGATOR: &str = "listen xprt=sock port=10101 host=a
@@ -24,7 +24,7 @@ const PRODUCER: &str = "prdcr_add name=n1 host=n1 port=411 xprt=sock type=active
 prdcr_start name=n1
 ";
 
-/// Two daemons, whose hosts are none that this machine is.
+/// Two daemons on hosts other than this machine.
 const ELSEWHERE: &str = "daemons:
   - names: far-[1-2]
     hosts: 198.51.100.[4-5]
@@ -34,12 +34,12 @@ const ELSEWHERE: &str = "daemons:
 #[test]
 fn output_without_etcd() {
     let site = Site::without_daemons();
-    let mut seen = Transcript::of(&site);
+    let mut transcript = Transcript::of(&site);
     let port = FreePort::reserve();
     let absent = port.endpoint();
     site.write_etcd_yaml("etcd.yaml", &[port.endpoint()], "");
 
-    seen.chapter("wrong usage");
+    transcript.chapter("wrong usage");
     let wrong = [
         "",
         "--no-such-option",
@@ -59,7 +59,7 @@ fn output_without_etcd() {
         "apply -f cluster.yaml",
         "import",
     ];
-    seen.ctrl_each(&wrong, "");
+    transcript.ctrl_each(&wrong, "");
     let wrong = [
         "--no-such-option",
         "cluster.yaml",
@@ -74,42 +74,42 @@ fn output_without_etcd() {
         "--rebalance bytes",
         "--max-removed 101",
         "--log-level loud",
-        // Right, in either spelling, but for the file.
+        // The options are valid with hyphens or underscores. Only the file is missing.
         "--ldms-config missing.yaml --log_level DEBUG --probe_deadline=1s --timeout 2.5 --listen off",
     ];
-    seen.run_each(MAESTRO, &wrong, "");
+    transcript.run_each(MAESTRO, &wrong, "");
 
-    seen.chapter("a YAML that is right, is missing, and has two mistakes");
-    seen.ctrl("--check --ldms_config cluster.yaml");
-    seen.ctrl("--check --ldms-config missing.yaml");
-    site.write("cluster.yaml", &MISTAKES);
-    seen.ctrl_each(&["--check", "--cluster etcd.yaml"], "--ldms_config cluster.yaml");
-    seen.run_each(MAESTRO, &["--ldms_config cluster.yaml"], "--listen off");
+    transcript.chapter("a YAML that is right, is missing, and has two mistakes");
+    transcript.ctrl("--check --ldms_config cluster.yaml");
+    transcript.ctrl("--check --ldms-config missing.yaml");
+    site.write("cluster.yaml", &CONFIG_ERRORS);
+    transcript.ctrl_each(&["--check", "--cluster etcd.yaml"], "--ldms_config cluster.yaml");
+    transcript.run_each(MAESTRO, &["--ldms_config cluster.yaml"], "--listen off");
     site.write("cluster.yaml", &[]);
 
-    seen.chapter("files for daemons");
-    seen.ctrl_each(&["--daemon_name top", "--daemon_name samplr-1"], "--ldms_config cluster.yaml");
+    transcript.chapter("files for daemons");
+    transcript.ctrl_each(&["--daemon_name top", "--daemon_name samplr-1"], "--ldms_config cluster.yaml");
     for path in ["conf", "conf", "cluster.yaml"] {
-        seen.ctrl(&format!("--ldms_config cluster.yaml --generate-config-path {path}"));
+        transcript.ctrl(&format!("--ldms_config cluster.yaml --generate-config-path {path}"));
     }
     site.write("unfit.yaml", &[("container: all, schema: meminfo", "container: 'for all', schema: meminfo")]);
-    seen.ctrl("--ldms_config unfit.yaml --generate-config-path unfit");
+    transcript.ctrl("--ldms_config unfit.yaml --generate-config-path unfit");
     site.write_text("elsewhere.yaml", ELSEWHERE);
     let with_ldmsd = ["--local --ldmsd /bin/true", "--local --ldmsd missing"];
-    seen.ctrl_each(&with_ldmsd, "--local_path files --ldms_config elsewhere.yaml");
+    transcript.ctrl_each(&with_ldmsd, "--local_path files --ldms_config elsewhere.yaml");
 
-    seen.chapter("import");
+    transcript.chapter("import");
     site.write_text("a.conf", AGGREGATOR);
     site.write_text("producers-1.conf", PRODUCER);
     for arguments in
         ["a.conf", "a.conf --output new.yaml", "a.conf --output new.yaml", "a.conf --output new.yaml --force"]
     {
-        seen.ctrl(&format!("import {arguments}"));
+        transcript.ctrl(&format!("import {arguments}"));
     }
-    seen.ctrl("--check --ldms_config new.yaml");
-    seen.ctrl_each(&["import missing.conf", &format!("import --live {absent}")], "");
+    transcript.ctrl("--check --ldms_config new.yaml");
+    transcript.ctrl_each(&["import missing.conf", &format!("import --live {absent}")], "");
 
-    seen.chapter("no etcd there");
+    transcript.chapter("no etcd there");
     let with_etcd = [
         "--ldms_config cluster.yaml",
         "--ldms_config cluster.yaml --diff",
@@ -121,23 +121,23 @@ fn output_without_etcd() {
         "drain agg-2",
         "undrain agg-2",
     ];
-    seen.ctrl_each(&with_etcd, "--cluster etcd.yaml");
+    transcript.ctrl_each(&with_etcd, "--cluster etcd.yaml");
     let with_maestro = ["status", "status agg-1", "status --json", "plan", "events"];
-    seen.ctrl_each(&with_maestro, &format!("--cluster etcd.yaml --address {absent}"));
+    transcript.ctrl_each(&with_maestro, &format!("--cluster etcd.yaml --address {absent}"));
     site.write_text("wrong.yaml", "members:\n  - host: 127.0.0.1\n    prot: 2379\n");
-    seen.ctrl_each(&["dump --cluster wrong.yaml", "dump --cluster missing.yaml"], "");
-    compare("programs/answers.txt", seen.text());
+    transcript.ctrl_each(&["dump --cluster wrong.yaml", "dump --cluster missing.yaml"], "");
+    compare("programs/answers.txt", transcript.text());
 }
 
 #[tokio::test]
 async fn output_with_etcd() {
     let site = Site::without_daemons();
     let _etcd = site.start_etcd().await;
-    let mut seen = Transcript::of(&site);
+    let mut transcript = Transcript::of(&site);
     let with_etcd = "--cluster etcd.yaml";
     let nothing_there = ["dump", "history", "rollback", "delete", "--generate-config-path conf", "drain agg-2"];
-    seen.ctrl_each(&nothing_there, with_etcd);
-    seen.run_each(MAESTRO, &[with_etcd], "--listen off");
+    transcript.ctrl_each(&nothing_there, with_etcd);
+    transcript.run_each(MAESTRO, &[with_etcd], "--listen off");
     site.write("slower.yaml", &[SLOWER, ("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]")]);
     site.write("mistyped.yaml", &MISTYPED);
     for arguments in [
@@ -161,13 +161,13 @@ async fn output_with_etcd() {
         "undrain agg-2",
         "drain agg-7",
     ] {
-        seen.ctrl(&format!("{arguments} {with_etcd}"));
+        transcript.ctrl(&format!("{arguments} {with_etcd}"));
     }
-    seen.ctrl_each(&["status", "status agg-2", "plan", "events"], with_etcd);
-    seen.ctrl(&format!("--ldms_config slower.yaml --prefix second {with_etcd}"));
-    seen.run_each(MAESTRO, &[with_etcd, "--cluster etcd.yaml --prefix third"], "--listen off");
+    transcript.ctrl_each(&["status", "status agg-2", "plan", "events"], with_etcd);
+    transcript.ctrl(&format!("--ldms_config slower.yaml --prefix second {with_etcd}"));
+    transcript.run_each(MAESTRO, &[with_etcd, "--cluster etcd.yaml --prefix third"], "--listen off");
     for arguments in ["delete cluster", "delete other --yes", "delete cluster --yes"] {
-        seen.ctrl(&format!("{arguments} {with_etcd}"));
+        transcript.ctrl(&format!("{arguments} {with_etcd}"));
     }
-    compare("programs/answers-with-etcd.txt", seen.text());
+    compare("programs/answers-with-etcd.txt", transcript.text());
 }

@@ -6,30 +6,30 @@ use maestro::simulation::site::{FreePort, eventually};
 
 use super::compare::compare;
 use super::transcript::Transcript;
-use crate::site::{MISTYPED, Maestro, PATIENCE, SLOWER, Site, WITH_ETCD, list};
+use crate::site::{MISTYPED, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, list};
 
-/// No daemon, and no maestro either, is taken for dead on a busy machine.
-pub(super) const PATIENT: [&str; 6] = ["--timeout", "60", "--probe-deadline", "30s", "--member-lease", "10s"];
+/// Timeouts long enough that no daemon or maestro instance is marked as down on a busy machine.
+pub(super) const LONG_TIMEOUTS: [&str; 6] = ["--timeout", "60", "--probe-deadline", "30s", "--member-lease", "10s"];
 
 /// The codes that maestro logs when it has placed the producers of both groups.
 const BALANCED: [&str; 2] = ["GROUP_BALANCED"; 2];
 
-/// A log is at rest that has been the same for so long.
-const REST: Duration = Duration::from_secs(1);
+/// A log counts as complete once it has not grown for this long.
+const QUIET_PERIOD: Duration = Duration::from_secs(1);
 
-/// A maestro, and how much of its log is written down.
-struct Followed(Maestro, usize);
+/// A running maestro, and the number of bytes of its log that are already in the transcript.
+struct LogFollower(Maestro, usize);
 
-impl Followed {
-    fn start(site: &Site, arguments: &[&str]) -> Followed {
-        Followed(site.maestro(&[&PATIENT, arguments].concat()), 0)
+impl LogFollower {
+    fn start(site: &Site, arguments: &[&str]) -> LogFollower {
+        LogFollower(site.maestro(&[&LONG_TIMEOUTS, arguments].concat()), 0)
     }
 
-    /// Writes down what maestro logs because of something, once all these codes are there and nothing more comes.
-    /// A code that is listed twice must be logged twice.
-    async fn tells(&mut self, seen: &mut Transcript<'_>, cause: &str, codes: &[&str]) {
+    /// Waits until all these codes are logged and the log is quiet, then records the new lines under `cause`. A code
+    /// that is listed twice must be logged twice.
+    async fn record(&mut self, transcript: &mut Transcript<'_>, cause: &str, codes: &[&str]) {
         let (mut length, mut since) = (0, Instant::now());
-        let log = eventually(&format!("{codes:?} is logged"), PATIENCE, async || {
+        let log = eventually(&format!("{codes:?} is logged"), TIMEOUT, async || {
             let log = self.0.log();
             let is_logged = |code: &&str| {
                 let wanted = codes.iter().filter(|other| *other == code).count();
@@ -38,10 +38,10 @@ impl Followed {
             if log.len() != length || !codes.iter().all(is_logged) {
                 (length, since) = (log.len(), Instant::now());
             }
-            (since.elapsed() > REST).then_some(log)
+            (since.elapsed() > QUIET_PERIOD).then_some(log)
         })
         .await;
-        seen.write(&format!("\n# {cause}\n{}\n", log[self.1..].trim_end()));
+        transcript.write(&format!("\n# {cause}\n{}\n", log[self.1..].trim_end()));
         self.1 = log.len();
     }
 }
@@ -49,68 +49,68 @@ impl Followed {
 #[tokio::test]
 async fn configuration_in_a_file() {
     let site = Site::start().await;
-    let seen = &mut Transcript::of(&site);
-    let mut maestro = Followed::start(&site, &["--ldms_config", "cluster.yaml"]);
-    maestro.tells(seen, "a maestro starts", &BALANCED).await;
+    let transcript = &mut Transcript::of(&site);
+    let mut maestro = LogFollower::start(&site, &["--ldms_config", "cluster.yaml"]);
+    maestro.record(transcript, "a maestro starts", &BALANCED).await;
     site.write("cluster.yaml", &[("container: all, schema: meminfo", "contanier: all, schema: meminfo")]);
-    maestro.tells(seen, "the file has a mistake", &["CONFIG_INVALID"]).await;
+    maestro.record(transcript, "the file has a mistake", &["CONFIG_INVALID"]).await;
     site.write("cluster.yaml", &MISTYPED);
-    maestro.tells(seen, "the file has most samplers no more", &["CONFIG_HELD_BACK"]).await;
+    maestro.record(transcript, "the file has most samplers no more", &["CONFIG_HELD_BACK"]).await;
     site.write("cluster.yaml", &[]);
-    maestro.tells(seen, "the file is whole again", &["CONFIG_HELD_BACK resolved"]).await;
+    maestro.record(transcript, "the file is whole again", &["CONFIG_HELD_BACK resolved"]).await;
     std::fs::rename(site.path("cluster.yaml"), site.path("away.yaml")).unwrap();
-    maestro.tells(seen, "the file is away", &["CONFIG_UNREADABLE"]).await;
+    maestro.record(transcript, "the file is away", &["CONFIG_UNREADABLE"]).await;
     std::fs::rename(site.path("away.yaml"), site.path("cluster.yaml")).unwrap();
-    maestro.tells(seen, "the file is back", &["CONFIG_UNREADABLE resolved"]).await;
+    maestro.record(transcript, "the file is back", &["CONFIG_UNREADABLE resolved"]).await;
     maestro.0.process.signal("HUP");
-    maestro.tells(seen, "SIGHUP", &["CONFIG_UNCHANGED"]).await;
+    maestro.record(transcript, "SIGHUP", &["CONFIG_UNCHANGED"]).await;
     site.write("cluster.yaml", &[SLOWER]);
-    maestro.tells(seen, "the file has another interval", &["CONFIG_APPLIED", "CONFIG_CHANGE"]).await;
+    maestro.record(transcript, "the file has another interval", &["CONFIG_APPLIED", "CONFIG_CHANGE"]).await;
     maestro.0.process.signal("TERM");
-    maestro.tells(seen, "SIGTERM", &["MAESTRO_STOPPING"]).await;
-    compare("programs/configuration-in-a-file.txt", seen.text());
+    maestro.record(transcript, "SIGTERM", &["MAESTRO_STOPPING"]).await;
+    compare("programs/configuration-in-a-file.txt", transcript.text());
 }
 
 #[tokio::test]
 async fn configuration_in_etcd() {
     let site = Site::start().await;
     let mut etcd = site.start_etcd().await;
-    let seen = &mut Transcript::of(&site);
+    let transcript = &mut Transcript::of(&site);
     site.load();
-    let start = || Followed::start(&site, &WITH_ETCD);
+    let start = || LogFollower::start(&site, &WITH_ETCD);
     let mut first = start();
-    first.tells(seen, "a maestro starts", &BALANCED).await;
+    first.record(transcript, "a maestro starts", &BALANCED).await;
     site.save_unchecked(&etcd, &MISTYPED).await;
-    first.tells(seen, "etcd has most samplers no more", &["CONFIG_HELD_BACK"]).await;
+    first.record(transcript, "etcd has most samplers no more", &["CONFIG_HELD_BACK"]).await;
     site.load();
-    first.tells(seen, "all are loaded again", &["CONFIG_HELD_BACK resolved"]).await;
+    first.record(transcript, "all are loaded again", &["CONFIG_HELD_BACK resolved"]).await;
     let mut client = etcd.client().await;
     client.put("/cluster/daemons/agg-1/endpoints/agg-1-ep/port", "none", None).await.unwrap();
     client.put("/cluster/last_updated", "1", None).await.unwrap();
-    first.tells(seen, "a key is damaged", &["CONFIG_INVALID"]).await;
+    first.record(transcript, "a key is damaged", &["CONFIG_INVALID"]).await;
     site.load();
-    first.tells(seen, "the file is loaded again", &["CONFIG_INVALID resolved"]).await;
+    first.record(transcript, "the file is loaded again", &["CONFIG_INVALID resolved"]).await;
     site.write_text("etcd.yaml.right", &std::fs::read_to_string(site.path("etcd.yaml")).unwrap());
     site.write_text("etcd.yaml", "members:\n  - host: 127.0.0.1\n    prot: 2379\n");
     first.0.process.signal("HUP");
-    first.tells(seen, "etcd.yaml has a mistake, and SIGHUP", &["ETCD_SETTINGS_NOT_RELOADED"]).await;
+    first.record(transcript, "etcd.yaml has a mistake, and SIGHUP", &["ETCD_SETTINGS_NOT_RELOADED"]).await;
     std::fs::rename(site.path("etcd.yaml.right"), site.path("etcd.yaml")).unwrap();
     etcd.stop();
-    first.tells(seen, "etcd stops", &["ETCD_UNREACHABLE"]).await;
+    first.record(transcript, "etcd stops", &["ETCD_UNREACHABLE"]).await;
     etcd.restart().await;
-    first.tells(seen, "etcd is back", &["ETCD_UNREACHABLE resolved"]).await;
+    first.record(transcript, "etcd is back", &["ETCD_UNREACHABLE resolved"]).await;
 
     let mut second = start();
-    second.tells(seen, "a second maestro starts", &["CONFIG_APPLIED", "INSTANCE_WAITING"]).await;
+    second.record(transcript, "a second maestro starts", &["CONFIG_APPLIED", "INSTANCE_WAITING"]).await;
     assert_eq!(first.0.end("TERM").await, Some(0));
-    second.tells(seen, "the first one has ended", &BALANCED).await;
+    second.record(transcript, "the first one has ended", &BALANCED).await;
     assert_eq!(second.0.end("TERM").await, Some(0));
     etcd.stop();
     let mut third = start();
-    third.tells(seen, "a maestro starts without etcd", &BALANCED).await;
+    third.record(transcript, "a maestro starts without etcd", &BALANCED).await;
     etcd.restart().await;
-    third.tells(seen, "etcd is back", &BALANCED).await;
-    compare("programs/configuration-in-etcd.txt", seen.text());
+    third.record(transcript, "etcd is back", &BALANCED).await;
+    compare("programs/configuration-in-etcd.txt", transcript.text());
 }
 
 #[tokio::test]
@@ -119,31 +119,31 @@ async fn several_maestros() {
     let etcd = site.start_etcd().await;
     site.load();
     let mut ports = [(); 3].map(|()| FreePort::reserve());
-    // The first in counting order leads.
+    // The instances are ranked by address.
     ports.sort_by_key(FreePort::number);
     let members = ports.each_ref().map(FreePort::endpoint);
     site.write_etcd_yaml("etcd.yaml", &[etcd.endpoint()], &format!("maestro_members: [ {} ]\n", list(&members)));
     site.write_etcd_yaml("two.yaml", &[etcd.endpoint()], &format!("maestro_members: [ {} ]\n", list(&members[..2])));
     let start = |member: usize, arguments: &[&str]| {
-        Followed::start(&site, &[&["--member", &members[member]], arguments].concat())
+        LogFollower::start(&site, &[&["--member", &members[member]], arguments].concat())
     };
-    let seen = &mut Transcript::of(&site);
+    let transcript = &mut Transcript::of(&site);
     for (number, member) in (1..).zip(&members) {
-        seen.name(member, &format!("<maestro {number}>"));
+        transcript.name(member, &format!("<maestro {number}>"));
     }
-    // Two maestros with different lists may both have a daemon, and then one of them may see what the other does.
-    seen.replace(r"\n.* \[EXTERNAL_CHANGE\]", "");
+    // Instances with different member lists may both manage a daemon, and report each other's changes.
+    transcript.replace(r"\n.* \[EXTERNAL_CHANGE\]", "");
     let mut first = start(0, &WITH_ETCD);
-    first.tells(seen, "the first of three maestros starts", &["CONFIG_APPLIED", "INSTANCE_SUSPENDED"]).await;
+    first.record(transcript, "the first of three maestros starts", &["CONFIG_APPLIED", "INSTANCE_SUSPENDED"]).await;
     let second = start(1, &["--cluster", "two.yaml"]);
     let codes = [&BALANCED[..], &["INSTANCE_MISMATCH"]].concat();
-    first.tells(seen, "the second one starts, with another list", &codes).await;
+    first.record(transcript, "the second one starts, with another list", &codes).await;
     let third = start(2, &["--cluster", "etcd.yaml", "--standby"]);
     let codes = [&BALANCED[..], &["INSTANCE_DOWN resolved", "INSTANCE_MISMATCH"]].concat();
-    first.tells(seen, "the third one starts, with another option", &codes).await;
+    first.record(transcript, "the third one starts, with another option", &codes).await;
     for (member, number, code) in [(third, "third", "INSTANCE_DOWN"), (second, "second", "INSTANCE_SUSPENDED")] {
         assert_eq!(member.0.end("TERM").await, Some(0));
-        first.tells(seen, &format!("the {number} one ends"), &[code]).await;
+        first.record(transcript, &format!("the {number} one ends"), &[code]).await;
     }
-    compare("programs/members.txt", seen.text());
+    compare("programs/members.txt", transcript.text());
 }

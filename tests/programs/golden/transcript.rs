@@ -9,10 +9,10 @@ use serde_json::Value;
 
 use crate::site::{Finished, Site};
 
-/// A word for whatever matches. Of a match with groups, the word takes the place of the last one.
+/// A pattern and its placeholder. If the pattern has groups, the placeholder replaces only the last matched group.
 type Rule = (Regex, String);
 
-/// The codes of the messages that come in any order, because daemons take their time.
+/// The codes of messages whose order depends on timing.
 const UNORDERED: [&str; 14] = [
     "[CONFIG_APPLIED]",
     "[CONFIG_CHANGE]",
@@ -30,7 +30,7 @@ const UNORDERED: [&str; 14] = [
     "[INSTANCE_WAITING]",
 ];
 
-/// All that the users of a site have seen.
+/// The normalized user-visible output of a test, for comparison with a golden file.
 pub(super) struct Transcript<'s> {
     site: &'s Site,
     rules: Vec<Rule>,
@@ -59,49 +59,50 @@ impl<'s> Transcript<'s> {
             (r"127\.0\.0\.1:(\d{5})\b".into(), "<port>"),
             (r"\b(?:process|pid) (\d+)".into(), "<pid>"),
             (r#""(?:at|since)_ms": ?(\d+)"#.into(), "<time>"),
-            // The network of a site is written with more digits or fewer.
+            // The size varies with the number of digits in the network prefix of the site.
             (r#""yaml_bytes": ?(\d+)"#.into(), "<size>"),
             (format!(r#"(?:"|\b(?:maestro|instance|leader:|on) )({})\b"#, regex::escape(host)), "<host>"),
             (r"\b\d+(?:\.\d+)? (?:s|min)\b".into(), "<age>"),
-            // Times of different length move the events, and what belongs to them.
+            // The width of the age column shifts events and their continuation lines.
             (r"(?m)^( +)<age> ago".into(), "  "),
             (r"(?m)^( {10,})\S+ -> ".into(), "              "),
-            // Of several producers, another one is the newest each time.
+            // The producer with the newest sample varies between runs.
             (r#""producer": ?"([^"]*)",\s*"age_ms""#.into(), "<producer>"),
             (r#""age_ms": ?(\d+)"#.into(), "<age>"),
             (r"this host, (\S+ \([^)]*\))".into(), "<host and its addresses>"),
         ];
-        let rules = rules.into_iter().map(|(pattern, word)| (Regex::new(&pattern).unwrap(), word.to_owned()));
+        let rules =
+            rules.into_iter().map(|(pattern, placeholder)| (Regex::new(&pattern).unwrap(), placeholder.to_owned()));
         Transcript { site, rules: rules.collect(), gaps: Regex::new(r"(\S) {2,}").unwrap(), text: String::new() }
     }
 
-    /// Has a word take the place of what matches.
-    pub(super) fn replace(&mut self, pattern: &str, word: &str) {
-        self.rules.push((Regex::new(pattern).unwrap(), word.to_owned()));
+    /// Adds a rule that replaces matches of a pattern with a placeholder.
+    pub(super) fn replace(&mut self, pattern: &str, placeholder: &str) {
+        self.rules.push((Regex::new(pattern).unwrap(), placeholder.to_owned()));
     }
 
-    /// Has a word take the place of a text, before that of any rule.
-    pub(super) fn name(&mut self, text: &str, word: &str) {
-        self.rules.insert(0, (Regex::new(&regex::escape(text)).unwrap(), word.to_owned()));
+    /// Adds a rule that replaces a literal text with a placeholder, before all other rules.
+    pub(super) fn name(&mut self, text: &str, placeholder: &str) {
+        self.rules.insert(0, (Regex::new(&regex::escape(text)).unwrap(), placeholder.to_owned()));
     }
 
-    /// Begins a chapter.
+    /// Writes a section heading.
     pub(super) fn chapter(&mut self, title: &str) {
         let gap = if self.text.is_empty() { "" } else { "\n\n" };
         writeln!(self.text, "{gap}=== {title} ===").unwrap();
     }
 
-    /// Runs `maestro_ctrl` with arguments that have no spaces, and writes down what it answers.
+    /// Runs `maestro_ctrl` with whitespace-separated arguments, and records the output.
     pub(super) fn ctrl(&mut self, arguments: &str) {
         self.ctrl_each(&[arguments], "");
     }
 
-    /// The same for several that do not depend on each other, at the same time, each with `more` behind its own arguments.
+    /// Runs independent `maestro_ctrl` commands concurrently, each with `more` appended, and records the output.
     pub(super) fn ctrl_each(&mut self, all: &[&str], more: &str) {
         self.run_each(env!("CARGO_BIN_EXE_maestro_ctrl"), all, more);
     }
 
-    /// The same for any program. Neighbours with the same answer share it.
+    /// Like [`Self::ctrl_each`], for any program. Identical output of consecutive commands is recorded once.
     pub(super) fn run_each(&mut self, program: &str, all: &[&str], more: &str) {
         let site = self.site;
         let answers: Vec<(String, String)> = thread::scope(|scope| {
@@ -117,46 +118,47 @@ impl<'s> Transcript<'s> {
         let mut answers = answers.iter().peekable();
         while let Some((command, answer)) = answers.next() {
             self.write(&format!("\n{command}"));
-            while let Some((command, _)) = answers.next_if(|(_, next)| self.seen(next) == self.seen(answer)) {
+            while let Some((command, _)) = answers.next_if(|(_, next)| self.normalized(next) == self.normalized(answer))
+            {
                 self.write(command);
             }
             self.write(answer);
         }
     }
 
-    /// Writes down a JSON.
+    /// Records a JSON value.
     pub(super) fn json(&mut self, json: &Value) {
-        self.lines("  ", &laid_out(json, ""));
+        self.lines("  ", &format_json(json, ""));
     }
 
-    /// Writes down a text behind a margin.
+    /// Records a text, with `margin` before each line.
     pub(super) fn lines(&mut self, margin: &str, text: &str) {
-        for line in in_order(&self.seen(text)).lines() {
+        for line in sort_unordered(&self.normalized(text)).lines() {
             self.text += format!("{margin}{line}").trim_end();
             self.text.push('\n');
         }
     }
 
-    /// Writes down a text.
+    /// Records a text.
     pub(super) fn write(&mut self, text: &str) {
         self.lines("", text);
     }
 
-    /// A text with the words in their places.
-    pub(super) fn seen(&self, text: &str) -> String {
-        let put = |text: String, (pattern, word): &Rule| {
+    /// Returns the text with all placeholder rules applied.
+    pub(super) fn normalized(&self, text: &str) -> String {
+        let put = |text: String, (pattern, placeholder): &Rule| {
             let put = |found: &Captures<'_>| {
                 let whole = found.get(0).unwrap();
                 let part = found.iter().flatten().last().unwrap();
                 let (before, after) = (part.start() - whole.start(), part.end() - whole.start());
-                format!("{}{word}{}", &whole.as_str()[..before], &whole.as_str()[after..])
+                format!("{}{placeholder}{}", &whole.as_str()[..before], &whole.as_str()[after..])
             };
             pattern.replace_all(&text, put).into_owned()
         };
-        let seen = self.rules.iter().fold(text.to_owned(), put);
-        // The column of a table is as wide as the time that it holds.
-        let has_wide_column = ["down for <age>", "drained for <age>"].iter().any(|state| seen.contains(state));
-        if has_wide_column { self.gaps.replace_all(&seen, "$1  ").into_owned() } else { seen }
+        let normalized = self.rules.iter().fold(text.to_owned(), put);
+        // The width of a table column depends on the duration in it.
+        let has_wide_column = ["down for <age>", "drained for <age>"].iter().any(|state| normalized.contains(state));
+        if has_wide_column { self.gaps.replace_all(&normalized, "$1  ").into_owned() } else { normalized }
     }
 
     pub(super) fn text(&self) -> &str {
@@ -164,11 +166,11 @@ impl<'s> Transcript<'s> {
     }
 }
 
-/// The exit status of a program and all that it has written, standard error behind `!`. Of wrong usage, the complaint is
-/// enough.
+/// Formats the exit status and output of a program, with `!` before each line of standard error. For a usage error,
+/// keeps only the first paragraph of standard error.
 fn answer(finished: &Finished) -> String {
     let stdout = match serde_json::from_str(&finished.stdout) {
-        Ok(json @ (Value::Object(_) | Value::Array(_))) => laid_out(&json, ""),
+        Ok(json @ (Value::Object(_) | Value::Array(_))) => format_json(&json, ""),
         _ => finished.stdout.clone(),
     };
     let is_usage = finished.code == Some(2);
@@ -177,17 +179,17 @@ fn answer(finished: &Finished) -> String {
     format!("[exit status {}]{}{}", finished.code.unwrap(), lines("  ", &stdout), lines("! ", stderr))
 }
 
-/// A JSON with a line for each part that has no more than two levels.
-fn laid_out(json: &Value, margin: &str) -> String {
+/// Pretty-prints JSON, with each value that is at most two levels deep on one line.
+fn format_json(json: &Value, margin: &str) -> String {
     let deeper = format!("{margin}  ");
     let (ends, parts): (_, Vec<String>) = match json {
         _ if levels(json) <= 2 => return json.to_string(),
         Value::Object(fields) => {
-            let field = |(key, value): (&String, &Value)| format!("{deeper}\"{key}\": {}", laid_out(value, &deeper));
+            let field = |(key, value): (&String, &Value)| format!("{deeper}\"{key}\": {}", format_json(value, &deeper));
             (["{", "}"], fields.iter().map(field).collect())
         }
         Value::Array(items) => {
-            (["[", "]"], items.iter().map(|item| format!("{deeper}{}", laid_out(item, &deeper))).collect())
+            (["[", "]"], items.iter().map(|item| format!("{deeper}{}", format_json(item, &deeper))).collect())
         }
         scalar => return scalar.to_string(),
     };
@@ -202,9 +204,9 @@ fn levels(json: &Value) -> usize {
     }
 }
 
-/// The lines, with neighbours that come in any order in that of the alphabet. What is far to the right belongs to the line
-/// above.
-fn in_order(text: &str) -> String {
+/// Sorts each run of consecutive [`UNORDERED`] messages. A line indented by 10 or more spaces continues the previous
+/// message.
+fn sort_unordered(text: &str) -> String {
     let mut entries: Vec<String> = Vec::new();
     for line in text.lines() {
         match entries.last_mut().filter(|_| line.starts_with("          ")) {

@@ -12,15 +12,15 @@ use tokio::net::unix::pipe;
 use tokio::time::timeout;
 
 /// Long enough for a browser to start on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A browser with one page.
 pub(crate) struct Browser {
-    orders: pipe::Sender,
-    answers: BufReader<pipe::Receiver>,
-    /// The number of the last order.
-    number: u64,
-    /// The page that orders are for.
+    requests: pipe::Sender,
+    responses: BufReader<pipe::Receiver>,
+    /// The ID of the last DevTools request.
+    last_id: u64,
+    /// The DevTools session of the page.
     session: Option<String>,
     _process: Process,
     _directory: TempDir,
@@ -33,46 +33,46 @@ impl Browser {
         let made = Command::new("mkfifo").args(["orders", "answers"]).current_dir(directory.path()).status();
         assert!(made.is_ok_and(|status| status.success()), "mkfifo, of coreutils, has failed");
         let mut pipe = pipe::OpenOptions::new();
-        // So opened, a pipe does not wait for its other end.
+        // Opening a FIFO for reading and writing does not block until the other end is opened.
         pipe.read_write(true);
-        let orders = pipe.open_sender(directory.path().join("orders")).unwrap();
-        let answers = BufReader::new(pipe.open_receiver(directory.path().join("answers")).unwrap());
+        let requests = pipe.open_sender(directory.path().join("orders")).unwrap();
+        let responses = BufReader::new(pipe.open_receiver(directory.path().join("answers")).unwrap());
         let process =
             Process::start(&mut chromium(directory.path(), width, height), "tests/prerequisites.sh installs it");
         let mut browser =
-            Browser { orders, answers, number: 0, session: None, _process: process, _directory: directory };
-        let page = browser.order("Target.createTarget", json!({ "url": url })).await;
+            Browser { requests, responses, last_id: 0, session: None, _process: process, _directory: directory };
+        let page = browser.request("Target.createTarget", json!({ "url": url })).await;
         let attached = json!({ "targetId": page["targetId"], "flatten": true });
-        let session = browser.order("Target.attachToTarget", attached).await;
+        let session = browser.request("Target.attachToTarget", attached).await;
         browser.session = session["sessionId"].as_str().map(str::to_owned);
         browser
     }
 
-    /// Gives an order of the DevTools protocol, and waits for its answer.
-    pub(crate) async fn order(&mut self, method: &str, parameters: Value) -> Value {
-        self.number += 1;
-        let mut order = json!({ "id": self.number, "method": method, "params": parameters });
+    /// Sends a DevTools protocol request, and returns its result.
+    pub(crate) async fn request(&mut self, method: &str, parameters: Value) -> Value {
+        self.last_id += 1;
+        let mut request = json!({ "id": self.last_id, "method": method, "params": parameters });
         if let Some(session) = &self.session {
-            order["sessionId"] = json!(session);
+            request["sessionId"] = json!(session);
         }
-        self.orders.write_all(format!("{order}\0").as_bytes()).await.unwrap();
-        let answer = async {
+        self.requests.write_all(format!("{request}\0").as_bytes()).await.unwrap();
+        let response = async {
             loop {
-                let mut answer = Vec::new();
-                self.answers.read_until(0, &mut answer).await.unwrap();
-                let answer: Value = serde_json::from_slice(answer.strip_suffix(&[0]).unwrap()).unwrap();
-                if answer["id"] == self.number {
-                    assert!(answer["error"].is_null(), "{method}: {answer}");
-                    return answer["result"].clone();
+                let mut response = Vec::new();
+                self.responses.read_until(0, &mut response).await.unwrap();
+                let response: Value = serde_json::from_slice(response.strip_suffix(&[0]).unwrap()).unwrap();
+                if response["id"] == self.last_id {
+                    assert!(response["error"].is_null(), "{method}: {response}");
+                    return response["result"].clone();
                 }
             }
         };
-        timeout(PATIENCE, answer).await.unwrap_or_else(|_| panic!("Chromium does not answer {method}"))
+        timeout(TIMEOUT, response).await.unwrap_or_else(|_| panic!("Chromium does not answer {method}"))
     }
 
     /// The value of a JavaScript expression.
     pub(crate) async fn value(&mut self, expression: &str) -> Value {
-        let result = self.order("Runtime.evaluate", json!({ "expression": expression, "returnByValue": true })).await;
+        let result = self.request("Runtime.evaluate", json!({ "expression": expression, "returnByValue": true })).await;
         assert!(result["exceptionDetails"].is_null(), "{expression}: {result}");
         result["result"]["value"].clone()
     }
@@ -87,7 +87,7 @@ impl Browser {
     pub(crate) async fn until(&mut self, selector: &str, text: &str) {
         let mut shown = String::new();
         let what = format!("{selector} shows {text:?}");
-        eventually(&what, PATIENCE, async || {
+        eventually(&what, TIMEOUT, async || {
             let now = self.text(selector).await;
             if now != shown {
                 eprintln!("{selector}: {now}");
@@ -113,7 +113,7 @@ impl Browser {
     /// Waits until an element that matches a selector is visible.
     pub(crate) async fn until_visible(&mut self, selector: &str) {
         let what = format!("{selector} is visible");
-        eventually(&what, PATIENCE, async || (self.count(selector).await > 0).then_some(())).await;
+        eventually(&what, TIMEOUT, async || (self.count(selector).await > 0).then_some(())).await;
     }
 
     /// Clicks the center of an element with the mouse, as soon as the element is visible.
@@ -127,19 +127,19 @@ impl Browser {
         let y = center("y", "height");
         for kind in ["mousePressed", "mouseReleased"] {
             let event = json!({ "type": kind, "x": x, "y": y, "button": "left", "clickCount": 1 });
-            self.order("Input.dispatchMouseEvent", event).await;
+            self.request("Input.dispatchMouseEvent", event).await;
         }
     }
 
     /// Sets the size of the page, which can be narrower than Chromium's smallest window.
     pub(crate) async fn resize(&mut self, width: u32, height: u32) {
         let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
-        self.order("Emulation.setDeviceMetricsOverride", metrics).await;
+        self.request("Emulation.setDeviceMetricsOverride", metrics).await;
     }
 
     /// Types a text where the focus is, and then a key such as `Enter`.
     pub(crate) async fn type_text(&mut self, text: &str, key: &str) {
-        self.order("Input.insertText", json!({ "text": text })).await;
+        self.request("Input.insertText", json!({ "text": text })).await;
         self.press(key).await;
     }
 
@@ -152,14 +152,14 @@ impl Browser {
         };
         let pressed =
             json!({ "type": "keyDown", "key": key, "code": key, "windowsVirtualKeyCode": code, "text": text });
-        self.order("Input.dispatchKeyEvent", pressed).await;
+        self.request("Input.dispatchKeyEvent", pressed).await;
         let released = json!({ "type": "keyUp", "key": key, "code": key, "windowsVirtualKeyCode": code });
-        self.order("Input.dispatchKeyEvent", released).await;
+        self.request("Input.dispatchKeyEvent", released).await;
     }
 }
 
 fn chromium(directory: &Path, width: u32, height: u32) -> Command {
-    // Chromium takes orders from the file 3 and answers to the file 4.
+    // Chromium reads requests from file descriptor 3 and writes responses to file descriptor 4.
     let mut command = Command::new("sh");
     command.args(["-c", "exec chromium \"$@\" 3<orders 4>answers", "sh", "--headless", "--remote-debugging-pipe"]);
     // Chromium refuses to start as root with its sandbox.
@@ -167,7 +167,7 @@ fn chromium(directory: &Path, width: u32, height: u32) -> Command {
         command.arg("--no-sandbox");
     }
     command.args(["--disable-gpu", "--no-first-run", "--user-data-dir=profile"]);
-    // By itself it would call its makers.
+    // Prevent Chromium from contacting external services.
     command.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
     command.arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1");
     command.arg(format!("--window-size={width},{height}"));

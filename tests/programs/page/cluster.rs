@@ -7,10 +7,10 @@ use maestro::report::status::{
 };
 use maestro::util::{Name, NameSet};
 
-/// So many samplers below so many aggregators, and `top` above them, which stores. All is well.
+/// Returns the status of a healthy cluster: samplers, first-level aggregators, and `top`, which stores the data.
 pub(crate) fn cluster(samplers: usize, aggregators: usize) -> Status {
     let first = (1..=aggregators).map(|n| {
-        // The same blocks as maestro makes.
+        // Assign contiguous blocks of samplers, as maestro does.
         let until = |n: usize| (n * samplers).div_ceil(aggregators);
         aggregator(format!("agg-{n}"), names("sampler", until(n - 1) + 1..=until(n)))
     });
@@ -70,7 +70,7 @@ fn aggregator(name: String, producers: NameSet) -> Aggregator {
     Aggregator { sets: producers.len(), producers, ..Aggregator::new(name.into(), DaemonState::Up) }
 }
 
-/// Names with these numbers.
+/// Returns `STEM-N` for each number.
 pub(crate) fn names(stem: &str, numbers: impl Iterator<Item = usize>) -> NameSet {
     numbers.map(|n| Name::from(format!("{stem}-{n}"))).collect()
 }

@@ -7,7 +7,7 @@ use maestro::report::status::{Uncollected, UncollectedReason};
 
 use super::browser::Browser;
 use super::cluster::{cluster, configuration, exempted, names, samplers_down};
-use super::{knowing, open};
+use super::{open, overview_of};
 
 const NODES: usize = 5_000;
 const AGGREGATORS: usize = 10;
@@ -29,12 +29,12 @@ async fn with_large_cluster(check: impl AsyncFnOnce(&mut Browser)) {
     let configuration = Arc::new(configuration(NODES, AGGREGATORS));
 
     let (mut port, _free, mut page) = open().await;
-    let overview = || Overview { cluster: Arc::clone(&configuration), ..knowing(status.clone()) };
-    let looking = async {
+    let overview = || Overview { cluster: Arc::clone(&configuration), ..overview_of(status.clone()) };
+    let checks = async {
         page.until_visible("#events").await;
         check(&mut page).await;
     };
-    port.serve_while(overview, looking).await;
+    port.serve_while(overview, checks).await;
 }
 
 async fn open_table(page: &mut Browser) {

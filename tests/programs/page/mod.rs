@@ -15,10 +15,10 @@ use maestro::simulation::site::{FreePort, eventually};
 
 use cluster::{cluster, down, exempted, names, samplers_down};
 
-/// The screen of an operations room.
+/// The size of a wall display in an operations room, in pixels.
 const WALL: (u32, u32) = (1920, 1080);
 
-/// The port of a maestro, and a browser that shows its page.
+/// Starts maestro's HTTP server, and opens the web UI in a browser.
 async fn open() -> (HttpServer, FreePort, Browser) {
     let free = FreePort::reserve();
     let port = HttpServer::open(
@@ -36,7 +36,7 @@ async fn open() -> (HttpServer, FreePort, Browser) {
     (port, free, page)
 }
 
-fn knowing(status: Status) -> Overview {
+fn overview_of(status: Status) -> Overview {
     let me = status.maestros[0].name.clone();
     Overview { me, status, cluster: Default::default(), unready: None, is_waiting: false, others: Vec::new() }
 }
@@ -45,7 +45,7 @@ fn knowing(status: Status) -> Overview {
 async fn open_page_shows_failures_and_maestro_actions() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
-    let looking = async {
+    let checks = async {
         page.until("h1", "All 8 producers are collected").await;
         assert_eq!(page.text("#matters").await, "", "all is well");
         page.until("#levels li:nth-child(3)", "agg-3 2").await;
@@ -54,7 +54,7 @@ async fn open_page_shows_failures_and_maestro_actions() {
         assert_eq!(zone, true, "{}", page.text("#subtitle").await);
         page.value("document.querySelector('#levels li:nth-child(3) a').focus()").await;
     };
-    port.serve_while(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| overview_of(status.clone()), checks).await;
 
     let group = &mut status.groups[0];
     group.aggregators[1].state = down("connection lost");
@@ -65,7 +65,7 @@ async fn open_page_shows_failures_and_maestro_actions() {
         producers,
         ..Uncollected::default()
     }];
-    let looking = async {
+    let checks = async {
         page.until("h1", "3 of 8 producers are not collected").await;
         page.until("#matters [data-code=AGGREGATOR_DOWN] .names", "agg-2").await;
         assert_eq!(page.text("#matters [data-code=AGGREGATOR_DOWN] .code").await, "AGGREGATOR_DOWN");
@@ -73,16 +73,16 @@ async fn open_page_shows_failures_and_maestro_actions() {
         let focused = page.value("document.activeElement.querySelector('b').innerText").await;
         assert_eq!(focused, "agg-3", "the focus stays");
     };
-    port.serve_while(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| overview_of(status.clone()), checks).await;
 
     status.groups[0].uncollected.clear();
-    let looking = async {
-        // As `maestro_ctrl status` says it.
+    let checks = async {
+        // The same wording as in `maestro_ctrl status`.
         page.until("body[data-tone=well] h1", "OK: All 8 producers are collected, 1 aggregator is down").await;
         page.until("#matters [data-code=AGGREGATOR_DOWN][data-tone=noted] .names", "agg-2").await;
         assert_eq!(page.count("#matters li").await, 1);
     };
-    port.serve_while(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| overview_of(status.clone()), checks).await;
 
     drop(port);
     page.until("body.old[data-tone=alarm] h1", "CRITICAL").await;
@@ -97,11 +97,11 @@ async fn cluster_without_a_store_is_red() {
     status.groups.truncate(1);
     status.groups[0].stores = names("csv", 1..=1);
     status.groups[0].aggregators[0].state = down("connection lost");
-    let looking = async {
+    let checks = async {
         page.until("body[data-tone=alarm] h1", "nothing is stored: agg-1 is down").await;
         page.until("#levels li[data-tone=alarm]", "agg-1 down").await;
     };
-    port.serve_while(|| knowing(status.clone()), looking).await;
+    port.serve_while(|| overview_of(status.clone()), checks).await;
 }
 
 #[tokio::test]
@@ -111,10 +111,10 @@ async fn drain_is_shown_from_its_first_hand_over_to_its_end() {
     for (left, tone) in [(2, "moving"), (0, "drained")] {
         status.groups[0].aggregators[0].drained = Some(Drained { left, ..Drained::default() });
         let names = format!("#matters [data-code=AGGREGATOR_DRAINED][data-tone={tone}] .names");
-        port.serve_while(|| knowing(status.clone()), page.until(&names, "agg-1")).await;
+        port.serve_while(|| overview_of(status.clone()), page.until(&names, "agg-1")).await;
         assert_eq!(page.text(&format!("#levels [data-tone={tone}] b")).await, "agg-1");
     }
-    port.serve_while(|| knowing(status.clone()), page.until("h1", "All 8 producers are collected")).await;
+    port.serve_while(|| overview_of(status.clone()), page.until("h1", "All 8 producers are collected")).await;
 }
 
 #[tokio::test]
@@ -122,7 +122,7 @@ async fn paused_aggregator_is_marked_on_its_tile() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
     status.paused = vec![exempted("agg-2", status.at_ms)];
-    port.serve_while(|| knowing(status.clone()), page.until_visible("#levels [data-key=agg-2] .paused")).await;
+    port.serve_while(|| overview_of(status.clone()), page.until_visible("#levels [data-key=agg-2] .paused")).await;
     assert_eq!(page.count("#levels .paused").await, 1);
 }
 
@@ -132,18 +132,18 @@ async fn text_from_daemons_is_never_interpreted_as_html() {
     let mut status = cluster(8, 3);
     status.groups[0].aggregators[1].state = down("<b id=foreign>no</b>");
     status.cluster = "<b id=foreign>orion</b>".to_owned();
-    port.serve_while(|| knowing(status.clone()), page.until("#matters", "<b id=foreign>no</b>")).await;
+    port.serve_while(|| overview_of(status.clone()), page.until("#matters", "<b id=foreign>no</b>")).await;
     assert!(page.value("document.getElementById('foreign')").await.is_null());
 }
 
 #[tokio::test]
-async fn three_thousand_nodes_fit_on_a_screen() {
+async fn three_thousand_nodes_fit_the_width_and_two_screen_heights() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(3000, 64);
     // Names that cannot be folded to a short list.
     status.samplers.down.push(samplers_down(names("sampler", (1..=3000).step_by(2))));
     status.groups[0].aggregators[1].state = DaemonState::Returning { in_s: 3 };
-    port.serve_while(|| knowing(status.clone()), page.until("#levels", "agg-64")).await;
+    port.serve_while(|| overview_of(status.clone()), page.until("#levels", "agg-64")).await;
     let mut size = async |edge| page.value(&format!("document.documentElement.scroll{edge}")).await.as_u64().unwrap();
     let (width, height) = (size("Width").await, size("Height").await);
     assert!(width <= u64::from(WALL.0), "the page is {width} pixels wide");

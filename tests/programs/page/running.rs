@@ -6,24 +6,24 @@ use crate::site::Site;
 
 #[tokio::test]
 async fn page_shows_killed_aggregator_until_failback_and_finds_samplers() {
-    let (site, maestro) = Site::at_work().await;
+    let (site, maestro) = Site::with_maestro().await;
     let mut page = Browser::open(&format!("http://{}/", maestro.address), WALL.0, WALL.1).await;
     page.until("h1", "All 8 producers are collected").await;
     page.press("Tab").await;
     page.type_text("sampler-5", "Enter").await;
     page.until("#found .way", "sampler-5 agg-2 top").await;
     page.until("#found .way li:last-child", "load, memory").await;
-    site.order("kill", &["agg-2"]);
+    site.sim_command("kill", &["agg-2"]);
     page.until("#matters [data-code=AGGREGATOR_DOWN] .names", "agg-2").await;
     page.until("h1", "All 8 producers are collected, 1 aggregator is down").await;
     page.until("#events", "AGGREGATOR_DOWN").await;
     page.until("#events", "agg-2").await;
-    site.order("start", &["agg-2"]);
+    site.sim_command("start", &["agg-2"]);
     page.until("#levels", "agg-2 3").await;
     page.until("body[data-tone=well] h1", "All 8 producers are collected").await;
 
-    // A dead node is seen among all, and stands in the list of those that are down.
-    site.order("kill", &["sampler-3"]);
+    // A dead node is marked in the node grid and listed by the filter for down nodes.
+    site.sim_command("kill", &["sampler-3"]);
     page.until_visible("#glance [data-name=sampler-3][data-tone=alarm]").await;
     page.click(".legend [data-tone=alarm] a").await;
     page.until_visible("#nodes tbody tr").await;
