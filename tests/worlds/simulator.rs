@@ -9,10 +9,11 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use super::harness::world::{MS_US, SECOND_US};
 
 const BEGIN_US: u64 = 1_795_328_000 * SECOND_US;
-const EVERY_LINE: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
+const ALL_VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 const SET: &str = "s/meminfo";
 
-/// The sampler `s`, the aggregators `a` and `b`, of which `a` collects, and `top` above both, which stores.
+/// A sampler `s`, aggregators `a` and `b`, and a downstream aggregator `top` that writes to a store. Initially, only
+/// `a` collects from `s`.
 struct Tree(VirtualCluster);
 
 impl Tree {
@@ -22,13 +23,13 @@ impl Tree {
         for aggregator in ["a", "b", "top"] {
             tree.configure(aggregator);
         }
-        tree.say("a", "prdcr_start_regex regex=.*");
-        tree.say("top", "prdcr_start_regex regex=.*");
+        tree.send("a", "prdcr_start_regex regex=.*");
+        tree.send("top", "prdcr_start_regex regex=.*");
         tree.0.run_for(10 * SECOND_US);
         tree
     }
 
-    /// A daemon hangs, or else its host loses the network.
+    /// Hangs the daemon if `hangs` is set, and otherwise disconnects its host from the network.
     fn fall_silent(&mut self, name: &str, hangs: bool) {
         if hangs { self.0.hang(name) } else { self.0.cut_off(name) }
     }
@@ -37,7 +38,7 @@ impl Tree {
         if hung { self.0.resume(name) } else { self.0.rejoin(name) }
     }
 
-    /// Makes an empty daemon what it is, its producers apart, which are stopped.
+    /// Configures an unconfigured daemon for its role, but leaves its producers stopped.
     fn configure(&mut self, name: &str) {
         let lines: &[&str] = match name {
             "s" => &[
@@ -63,28 +64,28 @@ impl Tree {
         ];
         let updater = updater.iter().filter(|_| name != "s").map(String::as_str);
         for line in lines.iter().copied().chain(updater) {
-            self.say(name, line);
+            self.send(name, line);
         }
     }
 
     #[track_caller]
-    fn say(&mut self, daemon: &str, line: &str) -> String {
+    fn send(&mut self, daemon: &str, line: &str) -> String {
         let command = Command::from_words(line.split(' ')).unwrap();
         let reply = self.0.request(daemon, &command).unwrap();
-        // The 4.4 line answers 1 to a start that has worked.
+        // LDMS 4.4 returns 1 for a successful `prdcr_start_regex`.
         assert!(reply.code == 0 || line.starts_with("prdcr_start_regex"), "{daemon}: {line}: {reply:?}");
         reply.text.unwrap_or_default()
     }
 
     fn state(&mut self, daemon: &str, producer: &str) -> String {
-        let text = self.say(daemon, &format!("prdcr_status name={producer}"));
+        let text = self.send(daemon, &format!("prdcr_status name={producer}"));
         let found: serde_json::Value = serde_json::from_str(&text).unwrap();
         found[0]["state"].as_str().unwrap().to_owned()
     }
 
-    /// What the top knows of the set: by producer its state, and when it was sampled.
+    /// Returns the state and timestamp of each copy of the set on `top`, by producer.
     fn copies(&mut self) -> BTreeMap<String, (String, String)> {
-        let text = self.say("top", &format!("prdcr_set_status instance={SET}"));
+        let text = self.send("top", &format!("prdcr_set_status instance={SET}"));
         let found: Vec<BTreeMap<String, String>> = serde_json::from_str(&text).unwrap();
         let copy = |set: BTreeMap<String, String>| {
             (set["producer"].clone(), (set["state"].clone(), set["timestamp.sec"].clone()))
@@ -92,14 +93,14 @@ impl Tree {
         found.into_iter().map(copy).collect()
     }
 
-    /// How long no sample has reached a daemon, in whole seconds.
+    /// Returns the whole seconds since a sample last reached `collector`.
     fn silent_s(&self, collector: &str) -> u64 {
         let last = self.0.samples.iter().rev().find(|sample| sample.collector == collector);
         (self.0.now_us - last.unwrap().collected_us) / SECOND_US
     }
 
-    /// How long it takes until samples reach a daemon again, in seconds.
-    fn comes_again_after_s(&mut self, collector: &str) -> u64 {
+    /// Runs until samples reach `collector` again, and returns how many seconds that took.
+    fn seconds_until_samples_resume(&mut self, collector: &str) -> u64 {
         (0..200)
             .find(|_| {
                 self.0.run_for(SECOND_US);
@@ -111,14 +112,14 @@ impl Tree {
 
 #[test]
 fn connection_resumes_at_the_next_tcp_retransmission() {
-    // TCP tries 0.2, 0.6, 1.4, 3, 6.2, 12.6, 25.4, 51 and 102 s after what was sent first.
+    // TCP retransmits 0.2, 0.6, 1.4, 3, 6.2, 12.6, 25.4, 51 and 102 s after the first transmission.
     for (away_s, least_s, most_s) in [(2, 0, 2), (11, 1, 3), (20, 5, 9), (30, 20, 25), (60, 41, 46)] {
         let mut tree = Tree::new(LdmsVersion::Main);
         tree.0.cut_off("s");
         tree.0.run_for(away_s * SECOND_US);
-        assert_eq!(tree.state("a", "s"), "CONNECTED", "it notices nothing");
+        assert_eq!(tree.state("a", "s"), "CONNECTED", "the aggregator must not notice the outage");
         tree.0.rejoin("s");
-        let after_s = tree.comes_again_after_s("a");
+        let after_s = tree.seconds_until_samples_resume("a");
         assert!((least_s..=most_s).contains(&after_s), "after {away_s} s: {after_s} s");
     }
 }
@@ -130,7 +131,7 @@ fn power_cycled_daemon_is_empty_and_its_peers_notice_late() {
     tree.0.run_for(20 * SECOND_US);
     assert!(tree.0.daemon("a").is_none());
     tree.0.power_on("a");
-    assert_eq!(tree.say("a", "prdcr_status"), "[]");
+    assert_eq!(tree.send("a", "prdcr_status"), "[]");
     tree.0.run_for(4 * SECOND_US);
     assert_eq!(tree.state("top", "a"), "CONNECTED");
     assert_eq!(tree.copies()["a"].0, "UPDATING");
@@ -141,7 +142,7 @@ fn power_cycled_daemon_is_empty_and_its_peers_notice_late() {
 #[test]
 fn idle_connection_times_out_after_14_s() {
     let mut tree = Tree::new(LdmsVersion::Main);
-    // Nothing is fetched of b, which has nothing.
+    // The connection to `b` is idle, because `b` has no sets.
     tree.0.cut_off("b");
     tree.0.run_for(13 * SECOND_US);
     assert_eq!(tree.state("top", "b"), "CONNECTED");
@@ -151,21 +152,21 @@ fn idle_connection_times_out_after_14_s() {
 
 #[test]
 fn producer_connecting_to_a_silent_host_cannot_be_stopped_or_started() {
-    for imitation in EVERY_LINE {
+    for imitation in ALL_VERSIONS {
         for hangs in [true, false] {
             let mut tree = Tree::new(imitation);
             tree.fall_silent("a", hangs);
-            tree.say("top", "prdcr_stop name=a");
+            tree.send("top", "prdcr_stop name=a");
             tree.0.run_for(100 * MS_US);
-            assert_eq!(tree.state("top", "a"), "STOPPED", "a connected one stops at once");
-            tree.say("top", "prdcr_start_regex regex=^a$");
+            assert_eq!(tree.state("top", "a"), "STOPPED", "a connected producer stops at once");
+            tree.send("top", "prdcr_start_regex regex=^a$");
             tree.0.run_for(5 * SECOND_US);
             assert_eq!(tree.state("top", "a"), "CONNECTING");
-            tree.say("top", "prdcr_stop name=a");
+            tree.send("top", "prdcr_stop name=a");
             tree.0.run_for(10 * SECOND_US);
             let stops_at_once = imitation == LdmsVersion::V44;
             assert_eq!(tree.state("top", "a"), if stops_at_once { "STOPPED" } else { "STOPPING" });
-            tree.say("top", "prdcr_start_regex regex=^a$");
+            tree.send("top", "prdcr_start_regex regex=^a$");
             tree.come_back("a", hangs);
             tree.0.run_for(40 * SECOND_US);
             assert_eq!(tree.state("top", "a"), if stops_at_once { "CONNECTED" } else { "STOPPED" }, "{imitation:?}");
@@ -177,12 +178,12 @@ fn producer_connecting_to_a_silent_host_cannot_be_stopped_or_started() {
 fn unanswered_connection_attempt_times_out_after_127_s() {
     let mut tree = Tree::new(LdmsVersion::Main);
     tree.0.power_off("a");
-    tree.say("top", "prdcr_stop name=a");
-    tree.say("top", "prdcr_start_regex regex=^a$");
+    tree.send("top", "prdcr_stop name=a");
+    tree.send("top", "prdcr_start_regex regex=^a$");
     tree.0.run_for(SECOND_US / 2);
-    tree.say("top", "prdcr_start_regex regex=^a$");
+    tree.send("top", "prdcr_start_regex regex=^a$");
     tree.0.run_for(3 * SECOND_US);
-    tree.say("top", "prdcr_stop name=a");
+    tree.send("top", "prdcr_stop name=a");
     tree.0.run_for(120 * SECOND_US);
     assert_eq!(tree.state("top", "a"), "STOPPING");
     tree.0.run_for(10 * SECOND_US);
@@ -191,19 +192,19 @@ fn unanswered_connection_attempt_times_out_after_127_s() {
 
 #[test]
 fn set_copies_of_a_silent_producer_block_new_owners_until_it_is_stopped() {
-    for imitation in EVERY_LINE {
+    for imitation in ALL_VERSIONS {
         for hangs in [true, false] {
             let mut tree = Tree::new(imitation);
             tree.fall_silent("a", hangs);
             tree.0.run_for(2 * SECOND_US);
-            tree.say("b", "prdcr_start_regex regex=.*");
+            tree.send("b", "prdcr_start_regex regex=.*");
             tree.0.run_for(5 * SECOND_US);
             let first = tree.copies();
             assert_eq!((first["a"].0.as_str(), first["b"].0.as_str()), ("UPDATING", "START"));
             tree.0.run_for(60 * SECOND_US);
-            assert_eq!(tree.copies(), first, "for good");
+            assert_eq!(tree.copies(), first, "the copies must stay blocked");
             assert!(tree.silent_s("b") < 2 && tree.silent_s("top") > 60);
-            tree.say("top", "prdcr_stop name=a");
+            tree.send("top", "prdcr_stop name=a");
             tree.0.run_for(4 * SECOND_US);
             assert_eq!(tree.copies().keys().collect::<Vec<_>>(), ["b"]);
             assert!(tree.silent_s("top") < 2);
@@ -214,14 +215,14 @@ fn set_copies_of_a_silent_producer_block_new_owners_until_it_is_stopped() {
 
 #[test]
 fn early_stop_after_a_hang_crashes_a_development_branch_store() {
-    for imitation in EVERY_LINE {
+    for imitation in ALL_VERSIONS {
         for (waits_us, below) in [(10 * MS_US, false), (SECOND_US, false), (10 * MS_US, true)] {
             let mut tree = Tree::new(imitation);
             tree.0.hang("top");
             tree.0.run_for(5 * SECOND_US);
             tree.0.resume("top");
             tree.0.run_for(waits_us);
-            tree.say(if below { "a" } else { "top" }, "prdcr_stop_regex regex=.*");
+            tree.send(if below { "a" } else { "top" }, "prdcr_stop_regex regex=.*");
             tree.0.run_for(SECOND_US);
             let dies = imitation == LdmsVersion::Main && waits_us < SECOND_US;
             assert_eq!(tree.0.daemon("top").is_none(), dies, "{imitation:?} {waits_us} {below}");
@@ -231,26 +232,26 @@ fn early_stop_after_a_hang_crashes_a_development_branch_store() {
 
 #[test]
 fn set_copy_hangs_on_4_4_when_another_producer_drops_a_set_of_its_name() {
-    for imitation in EVERY_LINE {
+    for imitation in ALL_VERSIONS {
         let mut tree = Tree::new(imitation);
         tree.0.hang("a");
-        tree.say("b", "prdcr_start_regex regex=.*");
-        tree.say("top", "prdcr_stop name=a");
+        tree.send("b", "prdcr_start_regex regex=.*");
+        tree.send("top", "prdcr_stop name=a");
         tree.0.run_for(SECOND_US);
-        tree.say("top", "prdcr_start_regex regex=^a$");
+        tree.send("top", "prdcr_start_regex regex=^a$");
         tree.0.run_for(10 * SECOND_US);
         tree.0.resume("a");
         tree.0.run_for(3 * SECOND_US);
         assert!(tree.silent_s("top") < 2);
-        // It gives up its old producer, of whose set the top has a good copy from elsewhere.
-        tree.say("a", "prdcr_stop_regex regex=.*");
+        // `a` stops its old producer while `top` has a working copy of the same set from `b`.
+        tree.send("a", "prdcr_stop_regex regex=.*");
         tree.0.run_for(20 * SECOND_US);
         let hangs = imitation == LdmsVersion::V44;
         assert_eq!(tree.silent_s("top") > 18, hangs, "{imitation:?}");
         assert_eq!(tree.copies()["b"].0, if hangs { "UPDATING" } else { "READY" });
-        tree.say("top", "prdcr_stop name=b");
+        tree.send("top", "prdcr_stop name=b");
         tree.0.run_for(SECOND_US);
-        tree.say("top", "prdcr_start_regex regex=^b$");
+        tree.send("top", "prdcr_start_regex regex=^b$");
         tree.0.run_for(5 * SECOND_US);
         assert!(tree.silent_s("top") < 2);
     }
@@ -258,17 +259,17 @@ fn set_copy_hangs_on_4_4_when_another_producer_drops_a_set_of_its_name() {
 
 #[test]
 fn daemon_inherits_the_conditions_of_its_host() {
-    for imitation in EVERY_LINE {
+    for imitation in ALL_VERSIONS {
         let mut tree = Tree::new(imitation);
         let refusing = Conditions { refusing_plugins: ["vmstat".to_owned()].into(), ..Conditions::default() };
         tree.0.set_conditions("s", refusing);
-        tree.say("s", "load name=vmstat");
+        tree.send("s", "load name=vmstat");
         let config = Command::from_words("config name=vmstat producer=s instance=s/vmstat".split(' ')).unwrap();
         let refused = tree.0.request("s", &config).unwrap();
         let text = refused.text.unwrap();
         assert_eq!(refused.code, 22);
         assert!(text.starts_with(if imitation == LdmsVersion::V44 { "Plugin 'vmstat' conf" } else { "Error 22 conf" }));
-        // With room for one set of meminfo and not for vmstat as well.
+        // Enough set memory for meminfo, but not for vmstat as well.
         let little = Conditions { set_memory_bytes: Some(12_000), ..Conditions::default() };
         tree.0.set_conditions("s", little.clone());
         assert_eq!(tree.0.request("s", &config).unwrap().code, 12);
@@ -276,17 +277,17 @@ fn daemon_inherits_the_conditions_of_its_host() {
         assert_eq!(tree.0.request("s", &config).unwrap().code, 0);
         tree.0.set_conditions("a", little);
         tree.0.run_for(5 * SECOND_US);
-        let ready = |tree: &mut Tree| tree.say("a", "prdcr_set_status").matches("READY").count();
+        let ready = |tree: &mut Tree| tree.send("a", "prdcr_set_status").matches("READY").count();
         assert_eq!(ready(&mut tree), 1);
         tree.0.set_conditions("a", Conditions::default());
         tree.0.run_for(5 * SECOND_US);
-        assert_eq!(ready(&mut tree), 2, "it comes by itself when there is room");
+        assert_eq!(ready(&mut tree), 2, "the set must appear once memory is available");
 
         let quota = Conditions { default_quota_bytes: Some(1_000_000), ..Conditions::default() };
         tree.0.set_conditions("b", quota);
         tree.0.kill("b");
         tree.0.start("b");
         tree.configure("b");
-        assert_eq!(tree.say("b", "prdcr_status").contains(r#""quota":"1000000""#), imitation != LdmsVersion::V44);
+        assert_eq!(tree.send("b", "prdcr_status").contains(r#""quota":"1000000""#), imitation != LdmsVersion::V44);
     }
 }

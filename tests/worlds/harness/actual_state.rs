@@ -11,7 +11,7 @@ use maestro::util::Name;
 use super::history::Sent;
 use super::world::{SECOND_US, World};
 
-/// A copy that is being fetched and has no younger sample stands still.
+/// A set copy that is being updated counts as stuck if its last sample is this old, plus the longest interval.
 const STUCK_US: u64 = 5 * SECOND_US;
 
 impl World {
@@ -25,7 +25,7 @@ impl World {
         text.map(|text| Observation::updaters_from(status::parse(&text).unwrap(), Vec::new())).unwrap_or_default()
     }
 
-    /// The producers that a daemon has started and that an updater there is for.
+    /// Returns the started producers on `aggregator` that belong to an updater.
     pub(crate) fn collected_on(&mut self, aggregator: &Name) -> BTreeSet<Name> {
         let listed: BTreeSet<Name> =
             self.updaters_on(aggregator).into_values().flat_map(|found| found.producers).collect();
@@ -44,25 +44,25 @@ impl World {
         self.network.request(&host, &maestro::ldmsd::Command::new(verb))?.text
     }
 
-    /// Whether a daemon could carry out what it is told just now.
-    pub(crate) fn is_well(&self, daemon: &Name) -> bool {
+    /// Returns whether `daemon` can currently receive and execute any command.
+    pub(crate) fn is_healthy(&self, daemon: &Name) -> bool {
         self.is_up(daemon) && !self.is_hung(daemon) && !self.is_cut(daemon) && !self.refusing.contains_key(daemon)
     }
 
-    /// The steps between the samples of each set that reaches the first level, by the host of its sampler.
+    /// Returns the name and configuration of the group that contains `aggregator`.
     pub(crate) fn group_of(&self, aggregator: &Name) -> Option<(Name, AggregatorGroup)> {
         let found = self.cluster.groups.iter().find(|(_, group)| group.aggregators.contains(aggregator));
         found.map(|(name, group)| (name.clone(), group.clone()))
     }
 
-    /// Where the producers of a group belong.
+    /// Returns the preferred aggregator of each producer in `group`.
     pub(crate) fn homes(&self, group: &AggregatorGroup) -> BTreeMap<Name, Name> {
         let name = self.cluster.groups.iter().find(|(_, other)| other.aggregators == group.aggregators);
         let homes = name.and_then(|(name, _)| self.controller_of(name)?.homes(name));
         homes.cloned().unwrap_or_default()
     }
 
-    /// Who collects each producer, by its group and name.
+    /// Returns the aggregator that owns each producer, by group and producer name.
     pub(crate) fn owners(&self) -> BTreeMap<(Name, Name), Name> {
         let mut all = BTreeMap::new();
         for group in self.cluster.groups.keys() {
@@ -73,7 +73,8 @@ impl World {
         all
     }
 
-    /// A daemon has a producer with another reconnect interval than the configuration: it has to be made anew.
+    /// Returns whether the producer must be re-created because its permissions or reconnect interval differ from the
+    /// configuration.
     pub(crate) fn has_other_attributes(&mut self, aggregator: &Name, producer: &Name, group: &AggregatorGroup) -> bool {
         let wanted = &group.producers[producer];
         let adds = |sent: &&Sent| {
@@ -95,7 +96,7 @@ impl World {
         self.history.violations.push(text);
     }
 
-    /// The producers that an aggregator gets no samples of some sets of, because the copies stand still.
+    /// Returns the producers on `aggregator` that have a stuck set copy, which delivers no samples.
     pub(crate) fn stuck_on(&mut self, aggregator: &Name) -> BTreeSet<Name> {
         let oldest_us = self.now_us() - STUCK_US - self.slowest_us();
         let text = self.ask(aggregator, Verb::PrdcrSetStatus).unwrap_or_default();

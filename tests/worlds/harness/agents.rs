@@ -12,21 +12,21 @@ use maestro::simulation::VirtualAgent;
 use maestro::simulation::daemon::Reply;
 use maestro::util::{Name, Shared};
 
-use super::world::{Happening, World};
+use super::world::{SimEvent, World};
 
-/// How long a daemon may be silent while an answer is due.
+/// How long a daemon may take to respond before it counts as down.
 pub(crate) const PROBE_DEADLINE_US: u64 = 3_000_000;
 
 #[derive(Debug)]
 pub(crate) struct Agent {
     inner: VirtualAgent,
-    /// Distinguishes this connection, or attempt, from all others of the world.
+    /// The ID of this connection or connection attempt, unique within the world.
     pub(crate) connection: u64,
-    /// The process that it is connected to.
+    /// The ID of the daemon process that the agent is connected to.
     pub(crate) process: u32,
-    /// What the lease checks of its orders say.
+    /// The result that the lease checks of the agent's apply requests return.
     may_send: Arc<AtomicBool>,
-    /// The last order has commands for which a daemon has more time.
+    /// Whether the last apply request contains commands with a longer timeout.
     takes_time: bool,
 }
 
@@ -48,33 +48,33 @@ impl Agent {
         self.inner.on_message(message, lease, now_us);
     }
 
-    /// The controller knows of the connection.
+    /// Returns whether the connection has been reported to the controller.
     pub(crate) fn is_up(&self) -> bool {
         self.inner.is_up()
     }
 
-    /// Whether an answer may be awaited for longer than a probe's.
-    pub(crate) fn awaits_at_length(&self) -> bool {
+    /// Returns whether the current timeout may be longer than the probe deadline.
+    pub(crate) fn has_long_timeout(&self) -> bool {
         !self.is_up() || self.takes_time
     }
 }
 
-/// What agents do when something reaches them.
+/// The agents' event handlers.
 impl World {
     pub(crate) fn agent_connects(&mut self, name: &Name) {
         if !self.is_cut(name) {
             return self.agent_is_connected(name);
         }
-        // Nobody says that the host is not there.
+        // An unreachable host returns no error, so the attempt times out.
         let within = AgentSettings::default().reach_timeout;
         let Some(agent) = self.agents.get(name) else { return };
-        let given_up = Happening::AgentGivesUp { daemon: name.clone(), connection: agent.connection };
+        let given_up = SimEvent::ConnectTimeout { daemon: name.clone(), connection: agent.connection };
         self.at(self.now_us() + u64::try_from(within.as_micros()).unwrap(), given_up);
     }
 
-    /// The host has not answered to an attempt to connect.
-    pub(crate) fn agent_gives_up(&mut self, name: &Name) {
-        self.agent_tells(name, [Report::down(DownReason::Unreachable("connecting timed out".to_owned()))]);
+    /// Reports that a connection attempt has timed out.
+    pub(crate) fn agent_connect_times_out(&mut self, name: &Name) {
+        self.agent_reports(name, [Report::down(DownReason::Unreachable("connecting timed out".to_owned()))]);
     }
 
     fn agent_is_connected(&mut self, name: &Name) {
@@ -87,18 +87,18 @@ impl World {
         let Some(agent) = self.agents.get_mut(name) else { return };
         (agent.connection, agent.process) = (connection, process);
         agent.inner.connect(connected, now_us);
-        self.agent_goes_on(name);
+        self.poll_agent(name);
     }
 
-    /// Sends what is next, and arranges to be woken.
-    pub(crate) fn agent_goes_on(&mut self, name: &Name) {
+    /// Sends the agent's next batch, if any, and schedules its timer.
+    pub(crate) fn poll_agent(&mut self, name: &Name) {
         let (now_us, may_send) = (self.now_us(), self.holds_lease());
         let Some(agent) = self.agents.get_mut(name) else { return };
         agent.may_send.store(may_send, Ordering::Relaxed);
         let batch = agent.inner.next_batch(now_us);
         if let Some(at_us) = agent.inner.next_wake_us() {
             let connection = agent.connection;
-            self.at(at_us, Happening::AgentTimer { daemon: name.clone(), connection });
+            self.at(at_us, SimEvent::AgentTimer { daemon: name.clone(), connection });
         }
         if let Some(batch) = batch {
             if batch.commands.iter().any(|command| !command.verb.is_query()) {
@@ -112,40 +112,40 @@ impl World {
         let now_us = self.now_us();
         let Some(agent) = self.agents.get_mut(name) else { return };
         let reports = agent.inner.wake(now_us);
-        self.agent_tells(name, reports);
+        self.agent_reports(name, reports);
     }
 
-    /// Answers have come.
-    pub(crate) fn agent_hears(&mut self, name: &Name, replies: &[Reply], directory: Option<&str>) {
+    /// Passes a daemon's replies to its agent.
+    pub(crate) fn agent_receives(&mut self, name: &Name, replies: &[Reply], directory: Option<&str>) {
         let now_us = self.now_us();
         let Some(agent) = self.agents.get_mut(name) else { return };
         let reports = agent.inner.on_replies(replies, directory, now_us);
-        self.agent_tells(name, reports);
+        self.agent_reports(name, reports);
     }
 
     pub(crate) fn agent_loses_connection(&mut self, name: &Name) {
         let Some(agent) = self.agents.get_mut(name) else { return };
         let reports = agent.inner.lose_connection();
-        self.agent_tells(name, reports);
+        self.agent_reports(name, reports);
     }
 
-    fn agent_tells(&mut self, name: &Name, reports: impl IntoIterator<Item = Report>) {
+    fn agent_reports(&mut self, name: &Name, reports: impl IntoIterator<Item = Report>) {
         for event in reports {
             if matches!(event, Report::Down { .. }) {
-                self.agent_calls_again(name);
+                self.schedule_reconnect(name);
             }
-            self.conduct(controller::Event::Daemon { daemon: name.clone(), event });
+            self.deliver_event(controller::Event::Daemon { daemon: name.clone(), event });
         }
-        self.agent_goes_on(name);
+        self.poll_agent(name);
     }
 
-    /// The connection, or the attempt, has come to an end.
-    fn agent_calls_again(&mut self, name: &Name) {
+    /// Schedules a reconnect, with backoff and jitter, after a connection or connection attempt has failed.
+    fn schedule_reconnect(&mut self, name: &Name) {
         let jitter = self.random(750..1_250) as f64 / 1_000.0;
         let connection = self.new_connection();
         let Some(agent) = self.agents.get_mut(name) else { return };
         agent.connection = connection;
         let pause_us = agent.inner.pause_us(jitter);
-        self.at(self.now_us() + pause_us, Happening::AgentConnects { daemon: name.clone(), connection });
+        self.at(self.now_us() + pause_us, SimEvent::AgentConnects { daemon: name.clone(), connection });
     }
 }

@@ -3,7 +3,7 @@
 use maestro::config::model::Cluster;
 use maestro::config::parse::read_cluster;
 
-/// Six samplers, three aggregators, and one above them that stores. Each takes or fetches a sample each second.
+/// Six samplers, three aggregators, and a downstream aggregator that writes to a store. All intervals are 1 s.
 pub(crate) const TREE: &str = r#"
 daemons:
   - { names: "node-[1-6]", hosts: "h-[1-6]", endpoints: [ { names: "node-[1-6]-ep", ports: 10001, maestro_comm: true } ] }
@@ -21,20 +21,21 @@ stores:
   memory: { daemons: top, plugin: csv, container: all, schema: meminfo }
 "#;
 
-/// A cluster of the reference cases, whose levels fetch one after the other.
+/// Returns the cluster of a reference case without its updater offsets, so that the levels pull one after another.
 pub(crate) fn fixture(case: &str) -> Cluster {
     let yaml = written(case);
     let of_updater = |line: &&str| line.starts_with("            offset");
     read(&yaml.lines().filter(|line| !of_updater(line)).fold(String::new(), |text, line| text + line + "\n"))
 }
 
-/// The YAML of a reference case. Most of them have all levels fetch at the same instant.
+/// Returns the unmodified YAML of a reference case. In most cases, all levels pull at the same instant.
 pub(crate) fn written(case: &str) -> String {
     let path = format!("{}/tests/fixtures/reference/{case}/input.yaml", env!("CARGO_MANIFEST_DIR"));
     std::fs::read_to_string(&path).unwrap()
 }
 
-/// Samplers below one group of aggregators, and perhaps a second level above it. All sample and collect each second.
+/// Generates a cluster with one group of aggregators and, if `above` is not 0, a second level of that size. All
+/// intervals are 1 s.
 pub(crate) fn generated(samplers: usize, aggregators: usize, above: usize) -> Cluster {
     let mut daemons = vec![("samplers", "sampler", "node", samplers), ("l1", "l1-agg", "agg", aggregators)];
     let mut groups = vec![("l1", "samplers")];
@@ -88,8 +89,9 @@ plugins :
     read(&yaml)
 }
 
-/// Two samplers with sets of some kilobytes, eight with small ones, three aggregators, and one above. No aggregator can
-/// have a whole one of the two without carrying far more than its share.
+/// Returns a cluster with two samplers whose sets take several kilobytes, eight samplers with small sets, three
+/// aggregators and a downstream aggregator. Unless a large sampler is split, its aggregator gets far more than an even
+/// share of the load.
 pub(crate) fn uneven() -> Cluster {
     let mut yaml = r#"daemons :
   - { names : &big "big-[1-2]", hosts : "big-[1-2]", endpoints : [ { names : &big-ep "big-[1-2]-ep", ports : "10002", maestro_comm : True, xprt : sock, auth : { name : none, plugin : none } } ] }

@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::world::World;
 
-/// What is not as it is to be: the name of the object, and what is wrong.
+/// A deviation from the desired state, as an object name and a description.
 pub(crate) type Fault = (String, String);
 
-/// A daemon that is looked at.
+/// The daemon under inspection.
 pub(crate) struct Looked<'w> {
     pub(crate) world: &'w mut World,
     pub(crate) daemon: &'w Name,
@@ -26,9 +26,9 @@ impl Looked<'_> {
         self.world.ask(self.daemon, verb).unwrap_or_default()
     }
 
-    /// The commands that this run of the daemon has carried out, in their order.
-    fn carried_out(&self) -> &[Command] {
-        self.world.carried_out.get(self.daemon).map(Vec::as_slice).unwrap_or_default()
+    /// Returns the commands that the daemon's current process has executed successfully, in order.
+    fn executed(&self) -> &[Command] {
+        self.world.executed.get(self.daemon).map(Vec::as_slice).unwrap_or_default()
     }
 
     fn sets(&self) -> Vec<MetricSet> {
@@ -44,7 +44,7 @@ impl Looked<'_> {
 /// The entries of a status, by name.
 type Entries = BTreeMap<String, Value>;
 
-fn ask(at: &mut Looked<'_>, verb: Verb) -> Entries {
+fn query(at: &mut Looked<'_>, verb: Verb) -> Entries {
     let list: Vec<Value> = serde_json::from_str(&at.text(verb)).unwrap();
     list.into_iter().map(|entry| (text_of(&entry, "name"), entry)).collect()
 }
@@ -61,18 +61,18 @@ fn us(interval: &Interval) -> String {
     interval.us().unwrap().to_string()
 }
 
-fn carried_out<'a>(at: &'a Looked<'_>, verb: Verb) -> impl Iterator<Item = &'a Command> {
-    at.carried_out().iter().filter(move |command| command.verb == verb)
+fn executed<'a>(at: &'a Looked<'_>, verb: Verb) -> impl Iterator<Item = &'a Command> {
+    at.executed().iter().filter(move |command| command.verb == verb)
 }
 
-/// What of the configuration the daemon does not show to be so.
+/// Returns the differences between `config` and the daemon's actual state.
 pub(crate) fn faults(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
-    let producers = ask(at, Verb::PrdcrStatus);
-    let updaters = ask(at, Verb::UpdtrStatus);
+    let producers = query(at, Verb::PrdcrStatus);
+    let updaters = query(at, Verb::UpdtrStatus);
     let listed: BTreeSet<String> = updaters.values().flat_map(producers_of).collect();
     check_producers(config, &producers, &listed, &mut faults);
-    // Maestro does not look for updaters on a daemon that is to have none.
+    // maestro does not query updaters on a daemon that has none configured.
     if !config.updaters.is_empty() {
         check_updaters(config, &producers, at, &mut faults);
     }
@@ -83,7 +83,7 @@ pub(crate) fn faults(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec<Fault> {
     faults
 }
 
-/// The producers that an updater is for.
+/// Returns the names of an updater's producers.
 fn producers_of(updater: &Value) -> Vec<String> {
     updater["producers"].as_array().unwrap().iter().map(|producer| text_of(producer, "name")).collect()
 }
@@ -102,7 +102,7 @@ fn check_producers(config: &DaemonConfig, shown: &Entries, listed: &BTreeSet<Str
             ("type", "active".into()),
             ("reconnect_us", us(&wanted.producer.reconnect)),
         ];
-        // A daemon may have a default of its own, and another maestro may have given it one.
+        // Compare `rail` only if it is configured. Otherwise the daemon or another maestro may have chosen the value.
         expected.extend(wanted.producer.rail.clone().map(|rail| ("rail", rail)));
         for (key, value) in expected {
             if entry.get(key).is_some() && text_of(entry, key) != value {
@@ -111,14 +111,14 @@ fn check_producers(config: &DaemonConfig, shown: &Entries, listed: &BTreeSet<Str
         }
         let state = text_of(entry, "state");
         let runs = !matches!(state.as_str(), "STOPPED" | "STOPPING" | "STANDBY");
-        let is_right = match wanted.run {
+        let is_correct = match wanted.run {
             Run::Started => runs,
             Run::Stopped => !runs,
-            // One that is collected by an updater of somebody else cannot stand by.
+            // A producer that belongs to another client's updater cannot be a standby.
             Run::Standby => runs || listed.contains(name.as_str()),
             Run::Unchanged => true,
         };
-        if !is_right {
+        if !is_correct {
             wrong(format!("is {state}, to be {:?}", wanted.run));
         }
     }
@@ -128,8 +128,8 @@ fn check_producers(config: &DaemonConfig, shown: &Entries, listed: &BTreeSet<Str
 }
 
 fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
-    let shown = ask(at, Verb::UpdtrStatus);
-    let lists = ask(at, Verb::UpdtrMatchList);
+    let shown = query(at, Verb::UpdtrStatus);
+    let lists = query(at, Verb::UpdtrMatchList);
     let number = Regex::new(r"^updtr_([0-9]+)([_.].*)?$").unwrap();
     let mut by_number: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
     for (name, entry) in &shown {
@@ -176,8 +176,8 @@ fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Looked<'_
         let covers = producers_of(entry);
         let regexes: Vec<Regex> = wanted.producers.iter().map(|text| Regex::new(text).unwrap()).collect();
         for name in config.producers.keys().filter(|name| producers.contains_key(name.as_str())) {
-            let is_meant = wanted.only_producers.as_ref().is_none_or(|only| only.contains(name));
-            let is_wanted = is_meant && regexes.iter().any(|regex| regex.is_match(name));
+            let is_selected = wanted.only_producers.as_ref().is_none_or(|only| only.contains(name));
+            let is_wanted = is_selected && regexes.iter().any(|regex| regex.is_match(name));
             if is_wanted != covers.contains(&name.to_string()) {
                 faults.push((name.to_string(), format!("is in {}: {}", wanted.name, !is_wanted)));
             }
@@ -198,7 +198,7 @@ fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Looked<'_
 }
 
 fn check_policies(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
-    let shown = ask(at, Verb::StrgpStatus);
+    let shown = query(at, Verb::StrgpStatus);
     for (name, wanted) in &config.policies {
         let mut wrong = |text: String| faults.push((name.to_string(), text));
         let Some(entry) = shown.get(name.as_str()) else {
@@ -224,7 +224,7 @@ fn check_policies(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<F
         if !entry["producers"].as_array().unwrap().iter().any(|regex| regex == ".*") {
             wrong(format!("stores what comes from {}", entry["producers"]));
         }
-        // It cannot be right before its plugin is.
+        // Attribute this deviation to the plugin, because the policy cannot be fixed until the plugin is.
         if text_of(entry, "plugin") != wanted.library {
             let text = format!("{name} stores with {} instead of {}", entry["plugin"], wanted.library);
             faults.push((wanted.instance.to_string(), text));
@@ -236,9 +236,9 @@ fn check_policies(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<F
 }
 
 fn check_plugins(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
-    let shown = ask(at, Verb::PlugnStatus);
+    let shown = query(at, Verb::PlugnStatus);
     let sets = at.sets();
-    let published = ask_sets(at);
+    let published = query_sets(at);
     let v44 = at.is_v44();
     let now_us = at.world.now_us();
     let mut libraries = BTreeSet::new();
@@ -287,7 +287,7 @@ fn check_plugins(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<Fa
     }
 }
 
-fn ask_sets(at: &mut Looked<'_>) -> BTreeMap<String, Vec<String>> {
+fn query_sets(at: &mut Looked<'_>) -> BTreeMap<String, Vec<String>> {
     let list: Vec<Value> = serde_json::from_str(&at.text(Verb::PlugnSets)).unwrap();
     let names =
         |entry: &Value| entry["sets"].as_array().unwrap().iter().map(|n| n.as_str().unwrap().to_owned()).collect();
@@ -323,11 +323,11 @@ fn check_advertising(config: &DaemonConfig, producers: &Entries, at: &mut Looked
             faults.push((name.to_string(), "still advertises".into()));
         }
     }
-    let listeners = ask(at, Verb::PrdcrListenStatus);
+    let listeners = query(at, Verb::PrdcrListenStatus);
     for (name, wanted) in &config.listeners {
         let regex = wanted.regex.as_deref().unwrap_or("-");
-        let is_right = |entry: &Value| text_of(entry, "state") == "running" && text_of(entry, "regex") == regex;
-        if !listeners.get(name.as_str()).is_some_and(is_right) {
+        let is_correct = |entry: &Value| text_of(entry, "state") == "running" && text_of(entry, "regex") == regex;
+        if !listeners.get(name.as_str()).is_some_and(is_correct) {
             faults.push((name.to_string(), format!("is {:?}", listeners.get(name.as_str()))));
         }
     }
@@ -338,10 +338,10 @@ fn check_advertising(config: &DaemonConfig, producers: &Entries, at: &mut Looked
     }
 }
 
-/// What no daemon shows: whether it was carried out last.
+/// Checks the settings that daemons do not report, using the commands that the daemon has executed.
 fn check_services(config: &DaemonConfig, producers: &Entries, at: &Looked<'_>, faults: &mut Vec<Fault>) {
     let mut environment = BTreeMap::new();
-    for command in carried_out(at, Verb::Env) {
+    for command in executed(at, Verb::Env) {
         let words = command.get(Attribute::String).unwrap_or_default();
         environment.extend(words.split(' ').filter_map(|word| word.split_once('=')));
     }
@@ -356,12 +356,12 @@ fn check_services(config: &DaemonConfig, producers: &Entries, at: &Looked<'_>, f
     ];
     for (service, on, off) in switches {
         let is_wanted = config.services.contains(&service);
-        let last = at.carried_out().iter().rfind(|command| command.verb == on || command.verb == off);
+        let last = at.executed().iter().rfind(|command| command.verb == on || command.verb == off);
         if is_wanted && !at.is_v44() && last.is_none_or(|command| command.verb != on) {
             faults.push((service.to_string(), "is off".into()));
         }
     }
-    let done = |verb, attribute, value: &str| carried_out(at, verb).any(|c| c.get(attribute) == Some(value));
+    let done = |verb, attribute, value: &str| executed(at, verb).any(|c| c.get(attribute) == Some(value));
     for name in config.auth_domains.keys().filter(|name| !done(Verb::AuthAdd, Attribute::Name, name)) {
         faults.push((name.to_string(), "is no domain".into()));
     }
@@ -373,17 +373,17 @@ fn check_services(config: &DaemonConfig, producers: &Entries, at: &Looked<'_>, f
         let source = subscription.sources().next().unwrap_or_default();
         for name in config.producers.keys().filter(|name| producers.contains_key(name.as_str())) {
             let adds = |c: &Command| c.verb == Verb::PrdcrAdd && c.get(Attribute::Name) == Some(name);
-            let added = at.carried_out().iter().rposition(adds).unwrap_or(0);
+            let added = at.executed().iter().rposition(adds).unwrap_or(0);
             let subscribes =
                 |command: &Command| command.verb == Verb::PrdcrSubscribe && command.get(attribute) == Some(source);
-            if !at.carried_out()[added..].iter().any(subscribes) {
+            if !at.executed()[added..].iter().any(subscribes) {
                 faults.push((source.to_owned(), format!("is not subscribed to for {name}")));
             }
         }
     }
 }
 
-/// Plugins that have been given another configuration than they are to have, in their present life.
+/// Returns the plugins whose `config` commands since their last `load` differ from the desired configuration.
 pub(crate) fn misconfigured(config: &DaemonConfig, at: &Looked<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
     let v44 = at.is_v44();
@@ -393,7 +393,7 @@ pub(crate) fn misconfigured(config: &DaemonConfig, at: &Looked<'_>) -> Vec<Fault
             continue;
         }
         let name = if v44 { wanted.plugin.as_str() } else { instance.as_str() };
-        let own = at.carried_out().iter().filter(|command| command.get(Attribute::Name) == Some(name));
+        let own = at.executed().iter().filter(|command| command.get(Attribute::Name) == Some(name));
         let mut given = Vec::new();
         for command in own {
             match command.verb {
@@ -410,25 +410,26 @@ pub(crate) fn misconfigured(config: &DaemonConfig, at: &Looked<'_>) -> Vec<Fault
     faults
 }
 
-/// Producers, updaters and policies that were last given something else than they are to have, of what no daemon shows.
+/// Returns the producers, updaters and storage policies that were last added with a wrong value for an attribute that
+/// daemons do not report.
 pub(crate) fn given_otherwise(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
-    let updaters = ask(at, Verb::UpdtrStatus);
+    let updaters = query(at, Verb::UpdtrStatus);
     let has_rails = !at.is_v44();
     let mut check = |verb: Verb, name: &str, attribute: Attribute, wanted: Option<String>| {
-        let Some(added) = carried_out(at, verb).filter(|c| c.get(Attribute::Name) == Some(name)).last() else {
+        let Some(added) = executed(at, verb).filter(|c| c.get(Attribute::Name) == Some(name)).last() else {
             return;
         };
-        // A producer has one rail anyway.
-        let is_said = |value: &&str| attribute != Attribute::Rail || *value != "1";
-        if added.get(attribute).filter(is_said) != wanted.as_deref().filter(is_said) {
+        // One rail is the default.
+        let is_non_default = |value: &&str| attribute != Attribute::Rail || *value != "1";
+        if added.get(attribute).filter(is_non_default) != wanted.as_deref().filter(is_non_default) {
             faults.push((name.to_owned(), format!("was given {added}, to have {attribute} {wanted:?}")));
         }
     };
     for (name, wanted) in &config.producers {
         let producer = &wanted.producer;
         check(Verb::PrdcrAdd, name, Attribute::Perm, producer.perm.map(|perm| perm.to_string()));
-        // Where the configuration does not say it, maestro chooses.
+        // If `cache_ip` is not configured, maestro chooses the value.
         if let Some(is_cached) = producer.cache_ip {
             check(Verb::PrdcrAdd, name, Attribute::CacheIp, Some(is_cached.to_string()));
         }
@@ -448,7 +449,8 @@ pub(crate) fn given_otherwise(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec
     faults
 }
 
-/// The objects of others, by their names, as far as others alone change them.
+/// Returns the objects that other clients created (named `op-*`), with the attributes that only those clients may
+/// change.
 pub(crate) fn of_others(at: &mut Looked<'_>) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     let sections: [(Verb, &[&str]); 5] = [
@@ -459,7 +461,7 @@ pub(crate) fn of_others(at: &mut Looked<'_>) -> BTreeMap<String, String> {
         (Verb::PrdcrListenStatus, &["state", "regex"]),
     ];
     for (verb, keys) in sections {
-        for (name, entry) in ask(at, verb).into_iter().filter(|(name, _)| name.starts_with("op-")) {
+        for (name, entry) in query(at, verb).into_iter().filter(|(name, _)| name.starts_with("op-")) {
             let mut values: Vec<String> = keys.iter().map(|key| text_of(&entry, key)).collect();
             if verb == Verb::PrdcrStatus {
                 values.push((!text_of(&entry, "state").starts_with("STOP")).to_string());

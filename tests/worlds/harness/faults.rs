@@ -4,7 +4,7 @@ use maestro::config::model::{Cluster, Producer};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::util::{Interval, Name};
 
-use super::world::{Happening, SECOND_US, World};
+use super::world::{SECOND_US, SimEvent, World};
 use crate::high_availability::faults::PeerFault;
 
 /// A lasting fault of a daemon. Faults inside an ldmsd are modeled by [`Conditions`].
@@ -75,7 +75,8 @@ impl World {
             let sampler = samplers[self.random(0..samplers.len() as u64) as usize].clone();
             let verb = REFUSED[self.random(0..REFUSED.len() as u64) as usize];
             let silent = self.random(0..2) == 0;
-            let lasts = |ailment| (Fault::Begins(daemon.clone(), ailment), Some(Fault::Ends(daemon.clone(), ailment)));
+            let lasts =
+                |fault_kind| (Fault::Begins(daemon.clone(), fault_kind), Some(Fault::Ends(daemon.clone(), fault_kind)));
             let (fault, end) = match self.random(0..13) {
                 0..3 => lasts(FaultKind::Dead),
                 3..5 => lasts(FaultKind::Hanging),
@@ -85,12 +86,12 @@ impl World {
                 9 => (Fault::Meddle(aggregator, self.random(0..1_000)), None),
                 10 => (Fault::ToggleSampler(sampler), None),
                 11 => (Fault::SampleEvery(self.random(1..3) as i64), None),
-                _ if self.board.is_some() => continue,
+                _ if self.etcd.is_some() => continue,
                 _ => (Fault::StopMaestro, Some(Fault::StartMaestro)),
             };
-            self.at(at_us, Happening::Fault(fault));
+            self.at(at_us, SimEvent::Fault(fault));
             if let Some(end) = end {
-                self.at(end_us, Happening::Fault(end));
+                self.at(end_us, SimEvent::Fault(end));
             }
         }
     }
@@ -106,7 +107,7 @@ impl World {
             let group = groups[self.random(0..groups.len() as u64) as usize].clone();
             let from = if self.random(0..4) == 0 { &samplers } else { &group };
             let daemon = from[self.random(0..from.len() as u64) as usize].clone();
-            let (ailment, ill) = match self.random(0..9) {
+            let (fault_kind, affected) = match self.random(0..9) {
                 0..3 => (FaultKind::WithoutNetwork, vec![daemon]),
                 3..6 => (FaultKind::WithoutPower, vec![daemon]),
                 6 => (FaultKind::Hanging, vec![daemon]),
@@ -114,16 +115,16 @@ impl World {
                 _ => (FaultKind::OutOfReach { refuses: false }, group[..group.len().div_ceil(2)].to_vec()),
             };
             // With several instances, one of them may be running on the host that loses power.
-            let instances = self.board.as_ref().map_or(0, |board| board.names.len() as u64);
-            if ailment == FaultKind::WithoutPower && instances > 0 && self.random(0..2) == 0 {
+            let instances = self.etcd.as_ref().map_or(0, |etcd| etcd.names.len() as u64);
+            if fault_kind == FaultKind::WithoutPower && instances > 0 && self.random(0..2) == 0 {
                 let instance = self.random(1..instances + 1) as usize;
                 let dies = PeerFault::Stop { instance, resigns: false };
-                self.at(at_us, Happening::Fault(Fault::Peer(dies)));
-                self.at(end_us, Happening::Fault(Fault::Peer(PeerFault::Start(instance))));
+                self.at(at_us, SimEvent::Fault(Fault::Peer(dies)));
+                self.at(end_us, SimEvent::Fault(Fault::Peer(PeerFault::Start(instance))));
             }
-            for daemon in ill {
-                self.at(at_us, Happening::Fault(Fault::Begins(daemon.clone(), ailment)));
-                self.at(end_us, Happening::Fault(Fault::Ends(daemon, ailment)));
+            for daemon in affected {
+                self.at(at_us, SimEvent::Fault(Fault::Begins(daemon.clone(), fault_kind)));
+                self.at(end_us, SimEvent::Fault(Fault::Ends(daemon, fault_kind)));
             }
         }
     }
@@ -135,13 +136,13 @@ impl World {
             let aggregator = aggregators[self.random(0..aggregators.len() as u64) as usize].clone();
             let at_us = self.now_us() + self.random(0..during_us);
             let end_us = at_us + self.random(1_000..during_us);
-            self.at(at_us, Happening::Fault(Fault::Begins(aggregator.clone(), FaultKind::Drained)));
-            self.at(end_us, Happening::Fault(Fault::Ends(aggregator, FaultKind::Drained)));
+            self.at(at_us, SimEvent::Fault(Fault::Begins(aggregator.clone(), FaultKind::Drained)));
+            self.at(end_us, SimEvent::Fault(Fault::Ends(aggregator, FaultKind::Drained)));
         }
     }
 
-    pub(crate) fn ails(&mut self, daemon: &Name, ailment: FaultKind) {
-        match ailment {
+    pub(crate) fn ails(&mut self, daemon: &Name, fault_kind: FaultKind) {
+        match fault_kind {
             FaultKind::Dead => self.kill(daemon),
             FaultKind::Hanging => self.hang(daemon),
             FaultKind::WithoutNetwork => self.cut_off(daemon),
@@ -164,10 +165,10 @@ impl World {
         }
     }
 
-    pub(crate) fn suffer(&mut self, fault: Fault) {
+    pub(crate) fn inject(&mut self, fault: Fault) {
         match fault {
-            Fault::Begins(daemon, ailment) => self.ails(&daemon, ailment),
-            Fault::Ends(daemon, ailment) => self.recovers(&daemon, ailment),
+            Fault::Begins(daemon, fault_kind) => self.ails(&daemon, fault_kind),
+            Fault::Ends(daemon, fault_kind) => self.recovers(&daemon, fault_kind),
             Fault::BreakNextBatch(daemon) => self.break_next_batch(&daemon),
             Fault::Meddle(aggregator, which) => self.meddle_with(&aggregator, which),
             Fault::StopMaestro => self.stop_maestro(),
@@ -175,7 +176,7 @@ impl World {
             Fault::StartMaestro => {}
             Fault::ToggleSampler(sampler) => self.toggle_sampler(&sampler),
             Fault::SampleEvery(seconds) => self.sample_every(seconds),
-            Fault::Peer(fault) => self.suffer_among_peers(fault),
+            Fault::Peer(fault) => self.inject_peer_fault(fault),
         }
     }
 

@@ -66,8 +66,8 @@ impl World {
             failed.extend(self.samples_lost_on_the_way(0));
             let (verdict, sentence) = self.verdict();
             // An ldmsd 4.4 refuses subscriptions to messages.
-            let is_of_the_line = self.numbering() == Numbering::V44 && sentence.contains("refused");
-            if verdict != Verdict::Ok && !is_of_the_line {
+            let is_expected_on_4_4 = self.numbering() == Numbering::V44 && sentence.contains("refused");
+            if verdict != Verdict::Ok && !is_expected_on_4_4 {
                 failed.push(format!("operators are told: {sentence}"));
             }
         }
@@ -84,7 +84,7 @@ impl World {
                 return Vec::new();
             }
             // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
-            let moved_us = self.history.last_act_us().max(if self.board.is_some() { begin_us } else { 0 });
+            let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { 0 });
             let calm = self.all_connected() && now_us - moved_us >= CALM_US;
             let is_late = now_us - begin_us >= rest_us;
             let mut faults = if calm || is_late { self.faults_of_state() } else { Vec::new() };
@@ -109,8 +109,8 @@ impl World {
         let size = self.controller_size();
         self.run_for(us);
         let mut failed = self.sent_since(begin_us);
-        let told = self.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
-        failed.extend(told.map(|(_, fact)| fact.line()));
+        let reported = self.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
+        failed.extend(reported.map(|(_, event)| event.line()));
         let grown = self.controller_size();
         if grown > size + size / 10 {
             failed.push(format!("the controller has grown from {size} to {grown}"));
@@ -123,7 +123,7 @@ impl World {
     fn restart_all(&mut self) -> Vec<String> {
         let owners = self.owners();
         let begin_us = self.now_us();
-        match self.board.as_ref().map(|board| board.names.len()) {
+        match self.etcd.as_ref().map(|etcd| etcd.names.len()) {
             None => self.start_maestro(),
             Some(count) => {
                 (1..=count).for_each(|instance| self.stop_instance(instance, false));
@@ -145,7 +145,7 @@ impl World {
     /// Returns the verdict and summary that operators see: from the only instance, or from the leader after it has
     /// queried the other instances.
     pub(crate) fn verdict(&mut self) -> (Verdict, String) {
-        let count = self.board.as_ref().map_or(0, |board| board.names.len());
+        let count = self.etcd.as_ref().map_or(0, |etcd| etcd.names.len());
         let leader = (1..=count).find(|instance| self.role_of(*instance) == Some(Role::Leader));
         let others = (1..=count).filter(|instance| Some(*instance) != leader).map(|instance| {
             self.switch_to(instance);

@@ -35,14 +35,14 @@ pub(crate) struct History {
     /// The timestamps of the collected samples, by the collector's host and the set's instance name.
     pub(crate) series: BTreeMap<(String, String), Vec<u64>>,
     /// The periods in which a daemon or maestro had a fault.
-    pub(crate) troubles: Vec<Trouble>,
+    pub(crate) fault_periods: Vec<FaultPeriod>,
     pub(crate) repetitions: Repetitions,
     pub(crate) violations: Vec<String>,
 }
 
 /// The category of a fault, which determines the guarantees that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wrong {
+pub(crate) enum FaultCategory {
     /// The daemon is dead, hung or disconnected from the network.
     Fails,
     /// The daemon is unreachable from maestro only.
@@ -54,9 +54,9 @@ pub(crate) enum Wrong {
 
 /// A period in which a daemon had a fault, or maestro itself if `daemon` is `None`.
 #[derive(Debug, Clone)]
-pub(crate) struct Trouble {
+pub(crate) struct FaultPeriod {
     pub(crate) daemon: Option<Name>,
-    pub(crate) wrong: Wrong,
+    pub(crate) category: FaultCategory,
     pub(crate) since_us: u64,
     /// `None` while the fault is active.
     pub(crate) until_us: Option<u64>,
@@ -93,7 +93,7 @@ impl Default for History {
             refused: BTreeMap::new(),
             down: BTreeSet::new(),
             series: BTreeMap::new(),
-            troubles: Vec::new(),
+            fault_periods: Vec::new(),
             repetitions: Repetitions::default(),
             violations: Vec::new(),
         }
@@ -123,35 +123,35 @@ impl History {
     pub(crate) fn disturbed(&mut self, at_us: u64, daemon: &Name, what: &str) {
         self.log(at_us, || format!("*** {daemon} {what}"));
         self.disturbed_us.insert(daemon.clone(), at_us);
-        self.repetitions.forgive(at_us);
+        self.repetitions.reset(at_us);
         self.refused.retain(|(name, _), _| name != daemon);
     }
 
     pub(crate) fn maestro_started(&mut self, at_us: u64) {
         self.log(at_us, || "*** maestro starts".to_owned());
         self.maestro_started_us = at_us;
-        self.repetitions.forgive(at_us);
-        self.trouble_passes(at_us, None);
+        self.repetitions.reset(at_us);
+        self.record_momentary_fault(at_us, None);
         self.refused.clear();
         self.down.clear();
     }
 
     /// Records the start of a lasting fault.
-    pub(crate) fn trouble_begins(&mut self, at_us: u64, daemon: Option<&Name>, wrong: Wrong) {
-        self.troubles.push(Trouble { daemon: daemon.cloned(), wrong, since_us: at_us, until_us: None });
+    pub(crate) fn record_fault_start(&mut self, at_us: u64, daemon: Option<&Name>, category: FaultCategory) {
+        self.fault_periods.push(FaultPeriod { daemon: daemon.cloned(), category, since_us: at_us, until_us: None });
     }
 
-    pub(crate) fn trouble_ends(&mut self, at_us: u64, daemon: Option<&Name>, wrong: Wrong) {
-        let is_meant = |trouble: &&mut Trouble| {
-            trouble.daemon.as_ref() == daemon && trouble.wrong == wrong && trouble.until_us.is_none()
+    pub(crate) fn record_fault_end(&mut self, at_us: u64, daemon: Option<&Name>, category: FaultCategory) {
+        let is_matching = |trouble: &&mut FaultPeriod| {
+            trouble.daemon.as_ref() == daemon && trouble.category == category && trouble.until_us.is_none()
         };
-        self.troubles.iter_mut().filter(is_meant).for_each(|trouble| trouble.until_us = Some(at_us));
+        self.fault_periods.iter_mut().filter(is_matching).for_each(|trouble| trouble.until_us = Some(at_us));
     }
 
     /// Records a momentary fault.
-    pub(crate) fn trouble_passes(&mut self, at_us: u64, daemon: Option<&Name>) {
-        self.trouble_begins(at_us, daemon, Wrong::Otherwise);
-        self.trouble_ends(at_us, daemon, Wrong::Otherwise);
+    pub(crate) fn record_momentary_fault(&mut self, at_us: u64, daemon: Option<&Name>) {
+        self.record_fault_start(at_us, daemon, FaultCategory::Otherwise);
+        self.record_fault_end(at_us, daemon, FaultCategory::Otherwise);
     }
 
     /// Returns whether no fault or operator action has started or ended on `daemon` since `at_us`.

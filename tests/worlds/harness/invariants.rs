@@ -13,8 +13,8 @@ use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
 
 use super::agents::PROBE_DEADLINE_US;
-use super::history::Wrong;
-use super::world::{Happening, MS_US, SECOND_US, World};
+use super::history::FaultCategory;
+use super::world::{MS_US, SECOND_US, SimEvent, World};
 
 /// In groups of up to this size, every aggregator has all producers.
 pub(crate) const HAS_ALL_UP_TO: usize = 3;
@@ -56,7 +56,7 @@ pub(crate) const FINDINGS: [Code; 19] = [
     storage::StoragePolicyMatchesNothing::CODE,
 ];
 
-/// The conditions whose loss is in a store, so that they can be true while all samples arrive.
+/// The conditions that report data loss in a store. They can be valid even while all samples arrive.
 const STORAGE_LOSSES: [Code; 10] = [
     metric_sets::SetsNotPulled::CODE,
     storage::DecompositionNoRows::CODE,
@@ -97,7 +97,7 @@ impl World {
         }
         // A subscription takes effect when its producer connects. The producer may have connected too early if the
         // subscription is new or another instance manages the sampler.
-        let started_us = if self.board.is_some() { self.history.maestro_started_us } else { 0 };
+        let started_us = if self.etcd.is_some() { self.history.maestro_started_us } else { 0 };
         let began_us = self.history.configured_us.max(started_us);
         if !group.subscriptions.is_empty() && self.now_us() < began_us + DEAD_CONNECTIONS_END_US {
             return;
@@ -107,8 +107,8 @@ impl World {
         let stuck = self.stuck_on(aggregator);
         if stops.iter().any(|producer| stuck.contains(*producer)) {
             // Stopping a stuck producer loses samples of its other sets, so it counts as a failure.
-            self.history.trouble_begins(self.network.now_us, Some(aggregator), Wrong::Fails);
-            self.history.trouble_ends(self.network.now_us, Some(aggregator), Wrong::Fails);
+            self.history.record_fault_start(self.network.now_us, Some(aggregator), FaultCategory::Fails);
+            self.history.record_fault_end(self.network.now_us, Some(aggregator), FaultCategory::Fails);
         }
         for producer in stops.into_iter().filter(|producer| !stuck.contains(*producer)) {
             // The producer may just have been removed by a configuration that this instance has not received yet.
@@ -152,13 +152,13 @@ impl World {
             }
             let others: Vec<Name> = group.aggregators.iter().filter(|other| *other != aggregator).cloned().collect();
             let just_lost = now_us.saturating_sub(PROBE_DEADLINE_US + 2 * SECOND_US);
-            let somebody = others
+            let is_covered = others
                 .iter()
                 .any(|other| self.collects(other, producer) || !self.history.undisturbed_since(other, just_lost));
             // An aggregator that has just returned may have looked up the same sets on two daemons. Its connections
             // must be closed before either daemon deletes those sets.
             let may_lose_sets = !self.history.undisturbed_since(aggregator, now_us - LOOKED_UP_TWICE_US);
-            if !somebody && !may_lose_sets {
+            if !is_covered && !may_lose_sets {
                 self.violation(format!("{producer} is stopped on {aggregator} while nobody else collects it"));
             }
         }
@@ -196,7 +196,7 @@ impl World {
             .collect();
         if !taken.is_empty() {
             let at_us = self.now_us() + TAKEOVER_US + ARRIVAL_US;
-            self.at(at_us, Happening::TakeoverDue { taken });
+            self.at(at_us, SimEvent::TakeoverDue { taken });
         }
     }
 
@@ -212,8 +212,8 @@ impl World {
             let wholes = || [producer].into_iter().chain(whole.as_ref());
             let source = wholes().find_map(|name| Some(&self.cluster.groups.get(group)?.producers.get(name)?.daemon));
             let could = still
-                && self.is_well(to)
-                && source.is_none_or(|source| self.is_well(source))
+                && self.is_healthy(to)
+                && source.is_none_or(|source| self.is_healthy(source))
                 && !self.slow.contains_key(to)
                 && self.history.undisturbed_since(to, recently_us);
             let is_collected = |there: &BTreeSet<Name>| {
@@ -229,13 +229,13 @@ impl World {
     pub(crate) fn expect_replacement(&mut self, hung: &Name) {
         let Some((group, config)) = self.group_of(hung) else { return };
         let settled_us = self.now_us() - 20 * SECOND_US;
-        let is_asked_at_length = self.agent_of(hung).is_none_or(|agent| agent.awaits_at_length());
+        let uses_long_timeout = self.agent_of(hung).is_none_or(|agent| agent.has_long_timeout());
         let others = config.aggregators.iter().filter(|other| *other != hung);
-        let ready = others.into_iter().any(|other| self.is_well(other));
-        if ready && self.history.maestro_started_us < settled_us && !is_asked_at_length && self.is_well(hung) {
+        let ready = others.into_iter().any(|other| self.is_healthy(other));
+        if ready && self.history.maestro_started_us < settled_us && !uses_long_timeout && self.is_healthy(hung) {
             let at_us = self.now_us() + PROBE_DEADLINE_US + AFTER_DEADLINE_US;
             let hung_us = self.now_us();
-            self.at(at_us, Happening::ReplacementDue { group, hung: hung.clone(), hung_us });
+            self.at(at_us, SimEvent::ReplacementDue { group, hung: hung.clone(), hung_us });
         }
     }
 
@@ -261,8 +261,9 @@ impl World {
             let collected = self.collected_on(other);
             running.extend(collected.into_iter().map(|name| parse_share_name(&name).map_or(name, |(whole, _)| whole)));
         }
-        let has_been_well = |daemon: &Name| self.is_well(daemon) && self.history.undisturbed_since(daemon, hung_us);
-        let could_run = config.producers.values().filter(|producer| has_been_well(&producer.daemon));
+        let has_been_healthy =
+            |daemon: &Name| self.is_healthy(daemon) && self.history.undisturbed_since(daemon, hung_us);
+        let could_run = config.producers.values().filter(|producer| has_been_healthy(&producer.daemon));
         let missing: Vec<&Name> =
             could_run.map(|producer| &producer.name).filter(|name| !running.contains(*name)).collect();
         if !missing.is_empty() {
@@ -313,7 +314,7 @@ impl World {
     /// Returns all deviations from the configuration. Expects all daemons to be up.
     pub(crate) fn faults_of_state(&mut self) -> Vec<String> {
         // With several instances, another instance may have reported the recovery.
-        let is_alone = self.board.is_none();
+        let is_alone = self.etcd.is_none();
         let is_there = |daemon: &&Name| is_alone && self.cluster.daemons.contains_key(*daemon);
         let down = self.history.down.iter().filter(is_there);
         let mut faults: Vec<String> = down.map(|daemon| format!("{daemon} is up, and nobody was told")).collect();

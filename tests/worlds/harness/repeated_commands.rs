@@ -8,26 +8,27 @@ use maestro::util::Name;
 
 use super::world::SECOND_US;
 
-/// How often a daemon may be sent the same for the same object within a time, if nothing has happened meanwhile.
+/// The limits on repeating a command for the same object while nothing changes, as (count, period in microseconds).
 const BOUNDS: [(usize, u64); 2] = [(8, 10 * SECOND_US), (16, 300 * SECOND_US)];
 
-/// The times of the same commands, since something last happened.
+/// When each command was sent to each daemon since the last reset.
 #[derive(Debug, Default)]
 pub(crate) struct Repetitions {
     times_us: BTreeMap<(Name, String), VecDeque<u64>>,
-    forgiven_us: u64,
+    reset_us: u64,
 }
 
 impl Repetitions {
-    /// Something has happened for which commands may be sent again: a fault, a connection, a configuration, a move.
-    pub(crate) fn forgive(&mut self, at_us: u64) {
-        if at_us > self.forgiven_us {
-            self.forgiven_us = at_us;
+    /// Resets the counts after an event that justifies resending: a fault, a new connection, a configuration change or
+    /// a producer move.
+    pub(crate) fn reset(&mut self, at_us: u64) {
+        if at_us > self.reset_us {
+            self.reset_us = at_us;
             self.times_us.clear();
         }
     }
 
-    /// A command was sent; gives what is wrong with that.
+    /// Records a sent command. Returns a violation message if the command exceeds one of the [`BOUNDS`].
     pub(crate) fn sent(&mut self, at_us: u64, daemon: &Name, command: &Command) -> Option<String> {
         let object = match command.get(Attribute::Name) {
             Some(name) => format!("{} {name}", command.verb),
@@ -44,7 +45,7 @@ impl Repetitions {
             earlier.is_some_and(|earlier_us| at_us < earlier_us + within_us)
         };
         let (most, within_us) = BOUNDS.iter().find(is_beyond)?;
-        // Told once.
+        // Report the violation only once.
         times.clear();
         Some(format!("{daemon} is sent `{object}` more than {most} times in {} s", within_us / SECOND_US))
     }

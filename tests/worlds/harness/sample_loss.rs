@@ -7,32 +7,33 @@ use maestro::config::model::AggregatorGroup;
 use maestro::ldmsd::Verb;
 use maestro::util::Name;
 
-use super::history::{Sent, Trouble, Wrong};
+use super::history::{FaultCategory, FaultPeriod, Sent};
 use super::world::{MS_US, SECOND_US, World};
 
-/// What a failure may cost: so many samples in succession that are taken each second, or those of so long a time.
-const MOST_LOST: u64 = 3;
-/// Nobody sees from above whether an aggregator of the highest level works: the next probe, its deadline, a connection
-/// and the first fetch take so long together at worst.
+/// How many consecutive samples one aggregator failure may cost at an interval of 1 s.
+const MAX_LOST_SAMPLES: u64 = 3;
+/// The longest gap after a top-level aggregator fails. No downstream aggregator can reveal that failure, so the worst
+/// case is the sum of the wait for the next probe, the probe deadline, a connection and the first update.
 const LONGEST_LOSS_AT_THE_TOP_US: u64 = 6 * SECOND_US;
+/// The longest gap after an aggregator below the top level fails, at intervals other than 1 s.
 const LONGEST_LOSS_US: u64 = 4 * SECOND_US;
 /// A downstream aggregator cannot update a set for this long after the set has moved.
 pub(crate) const HANDOVER_GAP_US: u64 = 1_500 * MS_US;
-/// What else is wrong may cost samples, also so long after it has ended.
+/// A fault can still explain lost samples for this long after it has ended.
 const AFTERMATH_US: u64 = 30 * SECOND_US;
-/// A sample is on its way for at most so long beside the intervals of the updaters.
-const UNDER_WAY_US: u64 = 500 * MS_US;
+/// The longest transit time of a sample, in addition to the updater intervals.
+const TRANSIT_US: u64 = 500 * MS_US;
 
-/// Samples of a set in succession that have not reached the highest level.
+/// Consecutive samples of one set that did not reach the top level.
 #[derive(Debug)]
-struct Hole {
-    /// The last that did before, and the first after.
+struct Gap {
+    /// The timestamps of the last sample before the gap and the first sample after it.
     between_us: (u64, u64),
     samples: u64,
 }
 
 impl World {
-    /// The aggregators over which the samples of a sampler travel, level by level.
+    /// Returns the aggregator groups that the samples of `sampler` pass through, level by level.
     fn levels_above(&self, sampler: &Name) -> Vec<Vec<&AggregatorGroup>> {
         let mut levels = Vec::new();
         let mut below = BTreeSet::from([sampler.clone()]);
@@ -50,17 +51,18 @@ impl World {
         }
     }
 
-    /// Samples that have not reached the highest level since a time although they had to.
+    /// Returns the gaps at the top level since `since_us` that are longer than the injected faults allow.
     pub(crate) fn samples_lost_on_the_way(&self, since_us: u64) -> Vec<String> {
         self.missing(since_us, |sampler, levels, hole, step_us| self.excused(sampler, levels, hole, step_us))
     }
 
-    /// Samples that have not reached the highest level since a time, whatever the reason.
+    /// Returns all gaps at the top level since `since_us`, regardless of their cause.
     pub(crate) fn samples_missing(&self, since_us: u64) -> Vec<String> {
         self.missing(since_us, |_, _, _, _| Some(0))
     }
 
-    /// How many samples have not reached the highest level since a time, and of how many metric sets.
+    /// Returns the number of samples that have not reached the top level since `since_us`, and the number of gaps in
+    /// all metric sets.
     pub(crate) fn count_missing(&self, since_us: u64) -> (u64, u64) {
         let count = Cell::new((0, 0));
         self.missing(since_us, |_, _, hole, _| {
@@ -74,7 +76,7 @@ impl World {
     fn missing(
         &self,
         since_us: u64,
-        excused: impl Fn(&Name, &[Vec<&AggregatorGroup>], &Hole, u64) -> Option<u64>,
+        excused: impl Fn(&Name, &[Vec<&AggregatorGroup>], &Gap, u64) -> Option<u64>,
     ) -> Vec<String> {
         let mut lost = Vec::new();
         let begin_us = self.now_us() - (self.seconds() * SECOND_US as f64) as u64;
@@ -92,7 +94,7 @@ impl World {
                 let step_us = u64::try_from(sampled_us.max(slowest_us)).unwrap();
                 let instance = format!("{sampler}/{}", plugin.instance);
                 let arrived = self.arrived(&hosts, &instance, since_us);
-                let on_the_way_us = levels.len() as u64 * step_us + UNDER_WAY_US;
+                let on_the_way_us = levels.len() as u64 * step_us + TRANSIT_US;
                 for hole in holes(&arrived, step_us, since_us, self.now_us() - on_the_way_us) {
                     let most = excused(sampler, &levels, &hole, step_us);
                     if most.is_some_and(|most| hole.samples > most) {
@@ -110,38 +112,39 @@ impl World {
         hosts.iter().filter_map(of_host).flatten().copied().filter(|time_us| *time_us >= since_us).collect()
     }
 
-    /// How many samples may be lost there; `None` where more was wrong than failures that others make good.
-    fn excused(&self, sampler: &Name, levels: &[Vec<&AggregatorGroup>], hole: &Hole, step_us: u64) -> Option<u64> {
+    /// Returns how many samples may be lost in this gap. Returns `None`, for no limit, if failover cannot compensate
+    /// for the faults at that time.
+    fn excused(&self, sampler: &Name, levels: &[Vec<&AggregatorGroup>], hole: &Gap, step_us: u64) -> Option<u64> {
         let (from_us, to_us) = hole.between_us;
-        let lasts = |trouble: &&Trouble, after_us: u64| {
+        let lasts = |trouble: &&FaultPeriod, after_us: u64| {
             trouble.since_us <= to_us && trouble.until_us.is_none_or(|until_us| until_us + after_us >= from_us)
         };
         let mut failing: BTreeMap<&Name, bool> = BTreeMap::new();
         let mut is_out_of_reach = false;
-        for trouble in self.history.troubles.iter().filter(|trouble| lasts(trouble, AFTERMATH_US)) {
-            match (trouble.wrong, &trouble.daemon) {
-                (Wrong::Fails, Some(daemon)) => {
+        for trouble in self.history.fault_periods.iter().filter(|trouble| lasts(trouble, AFTERMATH_US)) {
+            match (trouble.category, &trouble.daemon) {
+                (FaultCategory::Fails, Some(daemon)) => {
                     *failing.entry(daemon).or_default() |= (from_us..=to_us).contains(&trouble.since_us);
                 }
-                (Wrong::OutOfReach, _) => is_out_of_reach = true,
+                (FaultCategory::OutOfReach, _) => is_out_of_reach = true,
                 _ => return None,
             }
         }
-        let has_nobody = |group: &&AggregatorGroup| group.aggregators.iter().all(|one| failing.contains_key(one));
+        let has_no_survivor = |group: &&AggregatorGroup| group.aggregators.iter().all(|one| failing.contains_key(one));
         let is_seen_late = !failing.is_empty() && (is_out_of_reach || !self.slow.is_empty());
-        if is_seen_late || failing.contains_key(sampler) || levels.iter().flatten().any(has_nobody) {
+        if is_seen_late || failing.contains_key(sampler) || levels.iter().flatten().any(has_no_survivor) {
             return None;
         }
         let carries = |daemon: &Name| levels.iter().flatten().any(|group| group.aggregators.contains(daemon));
         let highest = || levels.last().into_iter().flatten().flat_map(|group| &group.aggregators);
         let most_of = |daemon: &Name| match step_us {
             _ if highest().any(|one| one == daemon) => LONGEST_LOSS_AT_THE_TOP_US.div_ceil(step_us),
-            SECOND_US => MOST_LOST,
+            SECOND_US => MAX_LOST_SAMPLES,
             _ => LONGEST_LOSS_US.div_ceil(step_us),
         };
         let failures = failing.iter().filter(|(daemon, begins)| **begins && carries(daemon));
-        // Nobody can have a level fetch quickly what moves while maestro does not reach it.
-        let moved = if is_out_of_reach { MOST_LOST } else { 0 };
+        // maestro cannot speed up the updates of moved sets on a level that it cannot reach.
+        let moved = if is_out_of_reach { MAX_LOST_SAMPLES } else { 0 };
         let is_stop = |sent: &Sent| sent.command.verb == Verb::PrdcrStop && sent.at_us <= to_us;
         let has_handover = step_us < SECOND_US && self.history.commands_since(from_us).any(is_stop);
         let handed_over = if has_handover { HANDOVER_GAP_US / step_us } else { 0 };
@@ -149,9 +152,10 @@ impl World {
     }
 }
 
-/// On the way, whatever the reason.
+/// Sample loss on individual levels, regardless of its cause.
 impl World {
-    /// How many samples of each metric set have reached none of these aggregators, between two that did since a time.
+    /// Returns, for each metric set, how many samples reached none of `aggregators`. Counts only gaps between two
+    /// samples that arrived since `since_us`.
     pub(crate) fn lost_on(&self, aggregators: &[Name], since_us: u64) -> BTreeMap<&str, u64> {
         let hosts: BTreeSet<&str> = aggregators.iter().map(|aggregator| self.host(aggregator)).collect();
         let groups = self.cluster.groups.values().filter(|group| group.aggregators.contains(&aggregators[0]));
@@ -174,7 +178,7 @@ impl World {
         lost.collect()
     }
 
-    /// Samples that no aggregator of the first level has got since a time.
+    /// Returns the samples that no first-level aggregator has collected since `since_us`.
     pub(crate) fn lost_samples(&self, since_us: u64) -> Vec<String> {
         let lost = self.cluster.groups.values().flat_map(|group| {
             let is_below = |set: &str| group.producers.values().any(|producer| is_of(set, &producer.daemon));
@@ -183,7 +187,8 @@ impl World {
         lost.map(|(set, lost)| format!("{set}: {lost} samples are lost on the first level")).collect()
     }
 
-    /// Samples that an aggregator has lost of a producer although nothing was done to either, in the whole time.
+    /// Returns the samples, over the whole run, that a preferred aggregator missed although neither it nor the sampler
+    /// was ever disturbed.
     pub(crate) fn samples_lost_at_rest(&self) -> Vec<String> {
         let mut lost = Vec::new();
         let untouched = |daemon: &Name| !self.history.disturbed_us.contains_key(daemon);
@@ -202,13 +207,13 @@ impl World {
     }
 }
 
-/// Whether a metric set is one of a sampler.
+/// Returns whether the metric set belongs to `sampler`.
 fn is_of(set: &str, sampler: &Name) -> bool {
     set.split('/').next() == Some(sampler)
 }
 
-/// How many levels fetch no later in a second than the one below: they have each sample an interval later, and miss one
-/// where its set gets another collector.
+/// Counts the levels whose updater offset is not greater than that of their upstream level. Such a level gets each
+/// sample one interval late, and misses one sample when a set moves to another aggregator.
 fn steps_behind(levels: &[Vec<&AggregatorGroup>]) -> u64 {
     let offset_us = |group: &&AggregatorGroup| {
         let offsets = group.updaters.iter().map(|updater| updater.offset.as_ref().and_then(|offset| offset.us()));
@@ -218,12 +223,12 @@ fn steps_behind(levels: &[Vec<&AggregatorGroup>]) -> u64 {
     offsets.windows(2).filter(|pair| pair[1] <= pair[0]).count() as u64
 }
 
-/// Where samples are missing between two times, if one is due at each step.
-fn holes(arrived: &BTreeSet<u64>, step_us: u64, since_us: u64, until_us: u64) -> Vec<Hole> {
+/// Returns the gaps between `since_us` and `until_us`, given that one sample is due every `step_us`.
+fn holes(arrived: &BTreeSet<u64>, step_us: u64, since_us: u64, until_us: u64) -> Vec<Gap> {
     let times: Vec<u64> = [since_us].into_iter().chain(arrived.iter().copied()).chain([until_us]).collect();
     let hole = |pair: &[u64]| {
         let steps = pair[1].saturating_sub(pair[0]).div_ceil(step_us);
-        (steps > 1).then(|| Hole { between_us: (pair[0], pair[1]), samples: steps - 1 })
+        (steps > 1).then(|| Gap { between_us: (pair[0], pair[1]), samples: steps - 1 })
     };
     times.windows(2).filter_map(hole).collect()
 }

@@ -42,7 +42,7 @@ const LATENCY_US: Range<u64> = 100..2_500;
 /// The error code (EINVAL) of an injected refusal.
 pub(crate) const REFUSAL: i32 = 22;
 /// The limit of events at one instant. Reaching it means that the controller is in an endless loop.
-const MOST_AT_ONCE: usize = 10_000;
+const MAX_EVENTS_PER_INSTANT: usize = 10_000;
 
 pub(crate) struct World {
     random: StdRng,
@@ -56,22 +56,22 @@ pub(crate) struct World {
     /// How often each daemon has been started. The count serves as its process ID.
     processes: BTreeMap<Name, u32>,
     pub(crate) settings: Settings,
-    /// The current instance. `controller`, `conditions` and `agents` belong to it; the other instances are kept in `away`.
+    /// The current instance. `controller`, `conditions` and `agents` belong to it; the other instances are kept in `other_instances`.
     pub(crate) instance: usize,
-    pub(crate) away: BTreeMap<usize, Instance>,
+    pub(crate) other_instances: BTreeMap<usize, Instance>,
     /// The fake etcd, if the world has several instances.
-    pub(crate) board: Option<FakeEtcd>,
+    pub(crate) etcd: Option<FakeEtcd>,
     controller: Option<Controller>,
     /// The checkpoint, which survives a restart of maestro.
     pub(crate) entries: CheckpointEntries,
     conditions: BTreeMap<ConditionId, Condition>,
     /// The objects that daemons may still have from previous configurations, as far as the running maestro can know.
-    former: BTreeMap<Name, Inventory>,
+    previous_objects: BTreeMap<Name, Inventory>,
     /// The commands that each daemon's current process has executed successfully, from any client.
-    pub(crate) carried_out: BTreeMap<Name, Vec<Command>>,
+    pub(crate) executed: BTreeMap<Name, Vec<Command>>,
     pub(crate) agents: BTreeMap<Name, Agent>,
     /// The scheduled events and their instances, by time and sequence number.
-    queue: BTreeMap<(u64, u64), (usize, Happening)>,
+    queue: BTreeMap<(u64, u64), (usize, SimEvent)>,
     numbers: u64,
     /// Daemons that maestro cannot reach. The value is true if connections are refused, and false if they time out.
     cut: BTreeMap<Name, bool>,
@@ -91,12 +91,12 @@ pub(crate) struct World {
 
 /// A scheduled simulation event.
 #[derive(Debug)]
-pub(crate) enum Happening {
+pub(crate) enum SimEvent {
     AgentConnects {
         daemon: Name,
         connection: u64,
     },
-    AgentGivesUp {
+    ConnectTimeout {
         daemon: Name,
         connection: u64,
     },
@@ -175,13 +175,13 @@ impl World {
             hosts,
             settings: Settings::default(),
             instance: 0,
-            away: BTreeMap::new(),
-            board: None,
+            other_instances: BTreeMap::new(),
+            etcd: None,
             controller: None,
             conditions: BTreeMap::new(),
             entries: CheckpointEntries::default(),
-            former: BTreeMap::new(),
-            carried_out: BTreeMap::new(),
+            previous_objects: BTreeMap::new(),
+            executed: BTreeMap::new(),
             agents: BTreeMap::new(),
             queue: BTreeMap::new(),
             numbers: 0,
@@ -234,7 +234,7 @@ impl World {
 
     /// Returns the controllers of all running instances.
     fn controllers(&self) -> impl Iterator<Item = &Controller> {
-        self.away.values().filter_map(|other| other.controller.as_ref()).chain(&self.controller)
+        self.other_instances.values().filter_map(|other| other.controller.as_ref()).chain(&self.controller)
     }
 
     /// Returns whether any maestro instance is running.
@@ -262,12 +262,14 @@ impl World {
 
     /// Returns an agent for `daemon` from any instance.
     pub(crate) fn agent_of(&self, daemon: &Name) -> Option<&Agent> {
-        self.agents.get(daemon).or_else(|| self.away.values().find_map(|instance| instance.agents.get(daemon)))
+        self.agents
+            .get(daemon)
+            .or_else(|| self.other_instances.values().find_map(|instance| instance.agents.get(daemon)))
     }
 
     /// Estimates the memory use of all controllers as the length of their `Debug` output.
     pub(crate) fn controller_size(&self) -> usize {
-        format!("{:?} {:?}", self.controller, self.away).len()
+        format!("{:?} {:?}", self.controller, self.other_instances).len()
     }
 
     fn number(&mut self) -> u64 {
@@ -283,9 +285,9 @@ impl World {
         self.number()
     }
 
-    pub(crate) fn at(&mut self, at_us: u64, happening: Happening) {
+    pub(crate) fn at(&mut self, at_us: u64, sim_event: SimEvent) {
         let number = self.number();
-        self.queue.insert((at_us, number), (self.instance, happening));
+        self.queue.insert((at_us, number), (self.instance, sim_event));
     }
 
     fn latency_us(&mut self) -> u64 {
@@ -295,23 +297,23 @@ impl World {
     /// Makes `instance` the current instance.
     pub(crate) fn switch_to(&mut self, instance: usize) {
         if instance != self.instance {
-            let there = self.away.remove(&instance).unwrap_or_default();
+            let there = self.other_instances.remove(&instance).unwrap_or_default();
             let controller = std::mem::replace(&mut self.controller, there.controller);
             let agents = std::mem::replace(&mut self.agents, there.agents);
             let conditions = std::mem::replace(&mut self.conditions, there.conditions);
-            self.away.insert(self.instance, Instance { controller, conditions, agents });
+            self.other_instances.insert(self.instance, Instance { controller, conditions, agents });
             self.instance = instance;
         }
     }
 
     /// Returns all instances, including stopped ones.
     pub(crate) fn instances(&self) -> Vec<usize> {
-        self.away.keys().copied().chain([self.instance]).collect()
+        self.other_instances.keys().copied().chain([self.instance]).collect()
     }
 
     /// Returns the earliest time at which a controller must be woken, and that controller's instance.
     fn next_wake(&self) -> Option<(u64, usize)> {
-        let others = self.away.iter().map(|(instance, other)| (*instance, &other.controller));
+        let others = self.other_instances.iter().map(|(instance, other)| (*instance, &other.controller));
         let running = others.chain([(self.instance, &self.controller)]);
         let running = running.filter(|(instance, _)| !self.is_paused(*instance));
         running
@@ -341,13 +343,13 @@ impl World {
             self.history.collected(self.network.samples.drain(..));
             self.count_moment();
             if by_queue.is_some_and(|at_us| at_us <= next_us) {
-                if let Some((_, (instance, happening))) = self.queue.pop_first() {
+                if let Some((_, (instance, sim_event))) = self.queue.pop_first() {
                     self.switch_to(instance);
-                    self.happen(happening);
+                    self.dispatch(sim_event);
                 }
             } else if let Some((_, instance)) = by_controller.filter(|(at_us, _)| *at_us <= next_us) {
                 self.switch_to(instance);
-                self.conduct(Event::Wake);
+                self.deliver_event(Event::Wake);
             }
         }
         self.network.run_for(end_us - self.now_us());
@@ -358,36 +360,36 @@ impl World {
         let now_us = self.now_us();
         let count = if self.at_this_moment.0 == now_us { self.at_this_moment.1 + 1 } else { 0 };
         self.at_this_moment = (now_us, count);
-        assert!(count < MOST_AT_ONCE, "time stands still at {}", self.seconds());
+        assert!(count < MAX_EVENTS_PER_INSTANT, "time stands still at {}", self.seconds());
     }
 
-    fn happen(&mut self, happening: Happening) {
-        let Some(happening) = self.unless_paused(happening) else { return };
-        match happening {
-            Happening::AgentConnects { daemon, connection } if self.is_current(&daemon, connection) => {
+    fn dispatch(&mut self, sim_event: SimEvent) {
+        let Some(sim_event) = self.unless_paused(sim_event) else { return };
+        match sim_event {
+            SimEvent::AgentConnects { daemon, connection } if self.is_current(&daemon, connection) => {
                 self.agent_connects(&daemon);
             }
-            Happening::AgentGivesUp { daemon, connection } if self.is_current(&daemon, connection) => {
-                self.agent_gives_up(&daemon);
+            SimEvent::ConnectTimeout { daemon, connection } if self.is_current(&daemon, connection) => {
+                self.agent_connect_times_out(&daemon);
             }
-            Happening::AgentTimer { daemon, connection } if self.is_current(&daemon, connection) => {
+            SimEvent::AgentTimer { daemon, connection } if self.is_current(&daemon, connection) => {
                 self.agent_wakes(&daemon);
             }
-            Happening::Answer(answer) if self.is_current(&answer.daemon, answer.connection) => self.take_answer(answer),
-            Happening::Broken { daemon, connection } if self.is_current(&daemon, connection) => {
+            SimEvent::Answer(answer) if self.is_current(&answer.daemon, answer.connection) => self.take_answer(answer),
+            SimEvent::Broken { daemon, connection } if self.is_current(&daemon, connection) => {
                 self.agent_loses_connection(&daemon);
             }
-            Happening::AgentConnects { .. }
-            | Happening::AgentGivesUp { .. }
-            | Happening::AgentTimer { .. }
-            | Happening::Answer(_)
-            | Happening::Broken { .. } => {}
-            Happening::TakeoverDue { taken } => self.check_takeover(&taken),
-            Happening::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
-            Happening::Fault(fault) => self.suffer(fault),
-            Happening::Call(call) => self.take_call(call),
-            Happening::Message(message) => self.take_message(message),
-            Happening::Arrival(exchange) => self.arrive(exchange),
+            SimEvent::AgentConnects { .. }
+            | SimEvent::ConnectTimeout { .. }
+            | SimEvent::AgentTimer { .. }
+            | SimEvent::Answer(_)
+            | SimEvent::Broken { .. } => {}
+            SimEvent::TakeoverDue { taken } => self.check_takeover(&taken),
+            SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
+            SimEvent::Fault(fault) => self.inject(fault),
+            SimEvent::Call(call) => self.take_call(call),
+            SimEvent::Message(message) => self.take_message(message),
+            SimEvent::Arrival(exchange) => self.arrive(exchange),
         }
     }
 

@@ -1,25 +1,25 @@
 //! Generates random faults of maestro instances and of etcd from a world's seed.
 
 use crate::harness::faults::Fault;
-use crate::harness::world::{Happening, SECOND_US, World};
+use crate::harness::world::{SECOND_US, SimEvent, World};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum PeerFault {
-    /// An instance is killed, or ends by itself.
+    /// An instance is killed or, if `resigns` is set, shuts down cleanly.
     Stop {
         instance: usize,
         resigns: bool,
     },
     Start(usize),
-    /// An instance sleeps.
+    /// An instance's process is paused, as by SIGSTOP.
     Pause(usize),
     Wake(usize),
-    /// An instance cannot reach the board.
-    CutFromBoard(usize),
-    ReachBoard(usize),
-    /// The board has lost its quorum.
-    BoardDown,
-    BoardUp,
+    /// An instance cannot reach etcd.
+    CutFromEtcd(usize),
+    ReachEtcd(usize),
+    /// etcd loses its quorum.
+    EtcdDown,
+    EtcdUp,
     /// An instance cannot reach any daemon.
     Blind(usize),
     See(usize),
@@ -27,7 +27,7 @@ pub(crate) enum PeerFault {
 
 impl World {
     pub(crate) fn draw_peer_faults(&mut self, during_us: u64) {
-        let members = self.board().names.len() as u64;
+        let members = self.etcd().names.len() as u64;
         for _ in 0..self.random(1..7) {
             let at_us = self.now_us() + self.random(0..during_us);
             let lasts_us = if self.random(0..3) == 0 { 3 * SECOND_US } else { 30 * SECOND_US };
@@ -37,16 +37,16 @@ impl World {
                 0..2 => (PeerFault::Stop { instance, resigns: false }, PeerFault::Start(instance)),
                 2 => (PeerFault::Stop { instance, resigns: true }, PeerFault::Start(instance)),
                 3..5 => (PeerFault::Pause(instance), PeerFault::Wake(instance)),
-                5..7 => (PeerFault::CutFromBoard(instance), PeerFault::ReachBoard(instance)),
-                7 => (PeerFault::BoardDown, PeerFault::BoardUp),
+                5..7 => (PeerFault::CutFromEtcd(instance), PeerFault::ReachEtcd(instance)),
+                7 => (PeerFault::EtcdDown, PeerFault::EtcdUp),
                 _ => (PeerFault::Blind(instance), PeerFault::See(instance)),
             };
-            self.at(at_us, Happening::Fault(Fault::Peer(fault)));
-            self.at(end_us, Happening::Fault(Fault::Peer(end)));
+            self.at(at_us, SimEvent::Fault(Fault::Peer(fault)));
+            self.at(end_us, SimEvent::Fault(Fault::Peer(end)));
         }
     }
 
-    pub(crate) fn suffer_among_peers(&mut self, fault: PeerFault) {
+    pub(crate) fn inject_peer_fault(&mut self, fault: PeerFault) {
         let now_us = self.now_us();
         self.history.log(now_us, || format!("*** {fault:?}"));
         self.history.maestro_started(now_us);
@@ -55,34 +55,34 @@ impl World {
             PeerFault::Start(instance) => self.start_instance(instance),
             PeerFault::Pause(instance) => self.pause(instance),
             PeerFault::Wake(instance) => self.wake(instance),
-            PeerFault::CutFromBoard(instance) => drop(self.board().cut.insert(instance)),
-            PeerFault::ReachBoard(instance) => {
-                self.board().cut.remove(&instance);
+            PeerFault::CutFromEtcd(instance) => drop(self.etcd().cut.insert(instance)),
+            PeerFault::ReachEtcd(instance) => {
+                self.etcd().cut.remove(&instance);
                 self.deliver_to(instance);
             }
-            PeerFault::BoardDown => {
-                self.board().down_since_us.get_or_insert(now_us);
+            PeerFault::EtcdDown => {
+                self.etcd().down_since_us.get_or_insert(now_us);
             }
-            PeerFault::BoardUp => {
-                self.board().down_since_us = None;
-                for instance in 1..=self.board().names.len() {
+            PeerFault::EtcdUp => {
+                self.etcd().down_since_us = None;
+                for instance in 1..=self.etcd().names.len() {
                     self.deliver_to(instance);
                 }
             }
             PeerFault::Blind(instance) => {
-                self.board().blind.insert(instance);
+                self.etcd().blind.insert(instance);
                 self.disturb_all_of(instance);
             }
             PeerFault::See(instance) => {
                 self.disturb_all_of(instance);
-                self.board().blind.remove(&instance);
+                self.etcd().blind.remove(&instance);
             }
         }
     }
 
-    /// The daemons of an instance that cannot reach them count as lost.
+    /// Marks all daemons as disturbed if `instance` cannot reach them.
     fn disturb_all_of(&mut self, instance: usize) {
-        if self.board().blind.contains(&instance) {
+        if self.etcd().blind.contains(&instance) {
             for daemon in self.cluster.daemons.keys().cloned().collect::<Vec<_>>() {
                 self.disturb(&daemon, "may be out of an instance's reach");
             }
@@ -90,12 +90,12 @@ impl World {
     }
 
     pub(crate) fn end_peer_faults(&mut self) {
-        self.suffer_among_peers(PeerFault::BoardUp);
-        for instance in 1..=self.board().names.len() {
-            for end in [PeerFault::Wake(instance), PeerFault::ReachBoard(instance), PeerFault::See(instance)] {
-                self.suffer_among_peers(end);
+        self.inject_peer_fault(PeerFault::EtcdUp);
+        for instance in 1..=self.etcd().names.len() {
+            for end in [PeerFault::Wake(instance), PeerFault::ReachEtcd(instance), PeerFault::See(instance)] {
+                self.inject_peer_fault(end);
             }
-            self.suffer_among_peers(PeerFault::Start(instance));
+            self.inject_peer_fault(PeerFault::Start(instance));
         }
     }
 }

@@ -8,45 +8,45 @@ use maestro::report::EventRecorder;
 use maestro::util::Name;
 
 use super::fake_etcd::{Call, FakeEtcd, LEASE_US};
-use crate::harness::world::{Happening, MS_US, SECOND_US, World};
+use crate::harness::world::{MS_US, SECOND_US, SimEvent, World};
 
-/// So much before a lease may end an instance stops by itself.
+/// An instance stops sending changes this long before its lease can expire.
 const MARGIN_US: u64 = LEASE_US / 6;
 const RENEW_EVERY_US: u64 = LEASE_US / 6;
-/// An instance that gets a daemon from another may send a command while the other's is on its way.
+/// For this long after a daemon changes instances, commands from the previous and the new instance may overlap.
 const OVERLAP_US: u64 = SECOND_US;
 
-/// What an instance knows beside its controller.
+/// The coordination state of an instance.
 #[derive(Debug)]
 pub(crate) struct Member {
     process: u64,
     coordinator: Coordinator,
-    /// Its life; 0 for none.
+    /// The etcd revision at which the instance's lease was granted, or 0 without a lease.
     pub(crate) since_revision: i64,
     live: Vec<LiveMember>,
-    /// Until when no other can have taken its place.
+    /// No other instance can have taken over before this time.
     valid_until_us: u64,
-    is_trying: bool,
+    is_probing: bool,
 }
 
-/// What reaches an instance, from the board or by its own clock.
+/// A message to an instance, from etcd or from one of its own timers.
 #[derive(Debug, Clone)]
 pub(crate) enum Message {
-    /// It gives the next sign of life.
+    /// The next lease renewal is due.
     Renew { process: u64 },
-    /// The board says that it is alive, and who else is.
+    /// etcd confirms the lease and lists the live members.
     Alive { process: u64, since_revision: i64, live: Vec<LiveMember>, sent_us: u64 },
-    /// The board has given it up.
-    GivenUp { process: u64 },
-    /// Somebody came or went.
-    Look,
-    /// Another instance has published something, or what it had published is gone.
+    /// etcd reports that the lease has expired.
+    LeaseExpired { process: u64 },
+    /// An instance has joined or left.
+    MembersChanged,
+    /// An instance has written a topic, or the topic was deleted.
     Published { publisher: usize, topic: Topic, text: Option<String> },
-    /// The notes on the daemons that come to it have been read.
-    Notes { process: u64, entries: Box<CheckpointEntries> },
-    /// It tries to reach the daemons that it has given up.
-    Try { process: u64 },
-    /// Its lease may have run out.
+    /// The checkpoint entries of newly assigned daemons have been read.
+    CheckpointLoaded { process: u64, entries: Box<CheckpointEntries> },
+    /// The next probe of the daemons that the instance gave up as unreachable is due.
+    Probe { process: u64 },
+    /// The instance's lease may have expired.
     Review,
 }
 
@@ -59,9 +59,9 @@ impl Member {
 }
 
 impl World {
-    /// Starts so many instances, which know of each other.
+    /// Starts `count` instances that share a new fake etcd.
     pub(crate) fn start_instances(&mut self, count: usize) {
-        self.board = Some(FakeEtcd::new(count));
+        self.etcd = Some(FakeEtcd::new(count));
         for instance in 1..=count {
             self.start_instance(instance);
         }
@@ -73,7 +73,7 @@ impl World {
             return;
         }
         let (process, now_us) = (self.new_session(), self.now_us());
-        let names = self.board().names.clone();
+        let names = self.etcd().names.clone();
         let me = names[instance - 1].clone();
         let member = Member {
             process,
@@ -81,73 +81,73 @@ impl World {
             since_revision: 0,
             live: Vec::new(),
             valid_until_us: 0,
-            is_trying: false,
+            is_probing: false,
         };
-        self.board().members.insert(instance, member);
+        self.etcd().members.insert(instance, member);
         self.start_maestro();
-        self.tell_everything(instance);
-        self.at(now_us, Happening::Message(Message::Renew { process }));
+        self.send_all_published(instance);
+        self.at(now_us, SimEvent::Message(Message::Renew { process }));
     }
 
-    /// An instance ends; one that does so by itself gives its lease back.
+    /// Stops an instance. If `resigns` is set, the instance shuts down cleanly and revokes its lease.
     pub(crate) fn stop_instance(&mut self, instance: usize, resigns: bool) {
         self.switch_to(instance);
         if self.controller_here().is_none() {
             return;
         }
         self.stop_maestro();
-        self.board().members.remove(&instance);
-        self.board().paused.remove(&instance);
-        if resigns && self.board().reaches(instance) {
+        self.etcd().members.remove(&instance);
+        self.etcd().paused.remove(&instance);
+        if resigns && self.etcd().reaches(instance) {
             self.end_lease(instance);
         }
     }
 
     pub(crate) fn pause(&mut self, instance: usize) {
-        self.board().paused.entry(instance).or_default();
+        self.etcd().paused.entry(instance).or_default();
     }
 
-    /// An instance goes on, with all that has come meanwhile.
+    /// Resumes a paused instance and delivers its queued events.
     pub(crate) fn wake(&mut self, instance: usize) {
         self.switch_to(instance);
-        for happening in self.board().paused.remove(&instance).unwrap_or_default() {
-            self.at(self.now_us(), happening);
+        for sim_event in self.etcd().paused.remove(&instance).unwrap_or_default() {
+            self.at(self.now_us(), sim_event);
         }
     }
 
     pub(crate) fn is_paused(&self, instance: usize) -> bool {
-        self.board.as_ref().is_some_and(|board| board.paused.contains_key(&instance))
+        self.etcd.as_ref().is_some_and(|etcd| etcd.paused.contains_key(&instance))
     }
 
-    /// What happens to an instance that sleeps happens when it goes on.
-    pub(crate) fn unless_paused(&mut self, happening: Happening) -> Option<Happening> {
+    /// Queues the event if the current instance is paused and would have to handle it. Otherwise returns the event.
+    pub(crate) fn unless_paused(&mut self, sim_event: SimEvent) -> Option<SimEvent> {
         let instance = self.instance;
         let is_its_own = matches!(
-            happening,
-            Happening::AgentConnects { .. }
-                | Happening::AgentTimer { .. }
-                | Happening::Answer(_)
-                | Happening::Broken { .. }
-                | Happening::Message(_)
+            sim_event,
+            SimEvent::AgentConnects { .. }
+                | SimEvent::AgentTimer { .. }
+                | SimEvent::Answer(_)
+                | SimEvent::Broken { .. }
+                | SimEvent::Message(_)
         );
         if !is_its_own || !self.is_paused(instance) {
-            return Some(happening);
+            return Some(sim_event);
         }
-        self.board().paused.entry(instance).or_default().push(happening);
+        self.etcd().paused.entry(instance).or_default().push(sim_event);
         None
     }
 
     fn member(&mut self) -> Option<&mut Member> {
         let instance = self.instance;
-        self.board.as_mut()?.members.get_mut(&instance)
+        self.etcd.as_mut()?.members.get_mut(&instance)
     }
 
-    /// The member whose turn it is, if it is still this process.
+    /// Returns the current instance's state, unless `process` has stopped or been replaced.
     fn member_of(&mut self, process: u64) -> Option<&mut Member> {
         self.member().filter(|member| member.process == process)
     }
 
-    /// Something has reached the instance whose turn it is.
+    /// Handles a message to the current instance.
     pub(crate) fn take_message(&mut self, message: Message) {
         let now_us = self.now_us();
         match message {
@@ -155,9 +155,9 @@ impl World {
                 let Some(member) = self.member_of(process) else { return };
                 let since_revision = member.since_revision;
                 self.call(Call::Renew { process, since_revision, sent_us: now_us });
-                self.at(now_us + RENEW_EVERY_US, Happening::Message(Message::Renew { process }));
+                self.at(now_us + RENEW_EVERY_US, SimEvent::Message(Message::Renew { process }));
             }
-            Message::Look => {
+            Message::MembersChanged => {
                 let Some(member) = self.member() else { return };
                 let (process, since_revision) = (member.process, member.since_revision);
                 self.call(Call::Renew { process, since_revision, sent_us: now_us });
@@ -167,27 +167,27 @@ impl World {
                 let valid_until_us = sent_us + LEASE_US - MARGIN_US;
                 (member.since_revision, member.live) = (since_revision, live);
                 member.valid_until_us = member.valid_until_us.max(valid_until_us);
-                self.at(valid_until_us, Happening::Message(Message::Review));
+                self.at(valid_until_us, SimEvent::Message(Message::Review));
             }
-            Message::GivenUp { process } => {
+            Message::LeaseExpired { process } => {
                 let Some(member) = self.member_of(process) else { return };
                 (member.since_revision, member.valid_until_us) = (0, 0);
             }
-            Message::Published { publisher, topic, text } => self.hear(publisher, topic, text),
-            Message::Notes { process, entries } => {
+            Message::Published { publisher, topic, text } => self.on_published(publisher, topic, text),
+            Message::CheckpointLoaded { process, entries } => {
                 let Some(member) = self.member_of(process) else { return };
                 for event in member.coordinator.adopt_checkpoint(*entries) {
-                    self.conduct(event);
+                    self.deliver_event(event);
                 }
             }
-            Message::Try { process } => self.try_daemons(process),
+            Message::Probe { process } => self.probe_daemons(process),
             Message::Review => {}
         }
         self.review_peers();
     }
 
-    fn hear(&mut self, publisher: usize, topic: Topic, text: Option<String>) {
-        let name = self.board().names[publisher - 1].clone();
+    fn on_published(&mut self, publisher: usize, topic: Topic, text: Option<String>) {
+        let name = self.etcd().names[publisher - 1].clone();
         let Some(member) = self.member() else { return };
         match topic {
             Topic::Itself => {
@@ -197,20 +197,20 @@ impl World {
             Topic::Sampler(sampler) => {
                 let source = text.map(|text| serde_json::from_str(&text).unwrap());
                 if let Some(event) = member.coordinator.on_sampler_report(sampler, source) {
-                    self.conduct(event);
+                    self.deliver_event(event);
                 }
             }
         }
     }
 
-    /// A controller that has just started has to know first that it may do nothing.
-    pub(crate) fn introduce_to_peers(&mut self) {
+    /// Passes the initial shard to a new controller, which must first learn that it may not act yet.
+    pub(crate) fn send_initial_shard(&mut self) {
         if let Some(standing) = self.member().map(|member| member.coordinator.shard_event()) {
             self.handle(standing);
         }
     }
 
-    /// There is another configuration, which the controller knows already.
+    /// Passes the configuration to the coordinator. The controller has already received it.
     pub(crate) fn configure_peers(&mut self) {
         let cluster = self.cluster.clone();
         if let Some(member) = self.member() {
@@ -219,8 +219,9 @@ impl World {
         }
     }
 
-    /// Takes note of what the controller is about to be told, after what it has to know first.
-    pub(crate) fn note_for_peers(&mut self, event: &Event) {
+    /// Updates the coordinator before the controller receives `event`, so that the controller gets any shard change
+    /// first.
+    pub(crate) fn update_coordinator(&mut self, event: &Event) {
         if let Some(member) = self.member() {
             if let Event::Daemon { daemon, event } = event {
                 member.coordinator.on_report(daemon, event);
@@ -229,16 +230,16 @@ impl World {
         }
     }
 
-    /// Has the controller, the board and the daemons hear what follows from what is known of the others.
+    /// Runs the coordinator and executes its actions: controller events, etcd writes, checkpoint reads and probes.
     fn review_peers(&mut self) {
         let now_us = self.now_us();
         let Some(member) = self.member() else { return };
         let process = member.process;
         let CoordinatorActions { events, statement, arrivals } = member.coordinator.review(&member.liveness(now_us));
         let since_revision = member.coordinator.since_revision();
-        if !member.coordinator.probe_targets().is_empty() && !std::mem::replace(&mut member.is_trying, true) {
+        if !member.coordinator.probe_targets().is_empty() && !std::mem::replace(&mut member.is_probing, true) {
             let at_us = now_us + u64::try_from(PROBE_INTERVAL.as_micros()).unwrap();
-            self.at(at_us, Happening::Message(Message::Try { process }));
+            self.at(at_us, SimEvent::Message(Message::Probe { process }));
         }
         if let Some(statement) = statement {
             let text = serde_json::to_string(&statement).unwrap();
@@ -248,25 +249,25 @@ impl World {
             let mut entries = self.entries.clone();
             entries.daemons.retain(|daemon, _| daemons.contains(daemon));
             let at_us = now_us + self.random(MS_US..60 * MS_US);
-            self.at(at_us, Happening::Message(Message::Notes { process, entries: Box::new(entries) }));
+            self.at(at_us, SimEvent::Message(Message::CheckpointLoaded { process, entries: Box::new(entries) }));
         }
         for event in events {
-            self.history.log(now_us, || format!("*** {}: {}", self.instance, self.role_of_turn()));
+            self.history.log(now_us, || format!("*** {}: {}", self.instance, self.current_role()));
             self.handle(event);
         }
     }
 
-    fn role_of_turn(&self) -> String {
-        let member = self.board.as_ref().and_then(|board| board.members.get(&self.instance));
+    fn current_role(&self) -> String {
+        let member = self.etcd.as_ref().and_then(|etcd| etcd.members.get(&self.instance));
         member.map(|member| member.coordinator.role().to_string()).unwrap_or_default()
     }
 
-    /// An instance that had reached no daemon tries one. The next review has it go on, if it has to.
-    fn try_daemons(&mut self, process: u64) {
+    /// Probes the daemons for an instance that could reach none of them. The next review acts on the result.
+    fn probe_daemons(&mut self, process: u64) {
         let instance = self.instance;
-        let sees = !self.board().blind.contains(&instance);
+        let sees = !self.etcd().blind.contains(&instance);
         let Some(member) = self.member_of(process) else { return };
-        member.is_trying = false;
+        member.is_probing = false;
         let hosts = member.coordinator.probe_targets();
         let is_reached = sees && hosts.iter().any(|(host, _)| self.network.daemon(host).is_some());
         if let Some(member) = self.member_of(process).filter(|_| !hosts.is_empty()) {
@@ -274,7 +275,7 @@ impl World {
         }
     }
 
-    /// The controller has something to tell of a sampler.
+    /// Publishes the controller's view of a sampler to the other instances.
     pub(crate) fn publish_source(&mut self, sampler: Name, source: Option<SourceView>) {
         let Some(member) = self.member() else { return };
         let since_revision = member.coordinator.since_revision();
@@ -282,8 +283,9 @@ impl World {
         self.call(Call::Publish { since_revision, topic: Topic::Sampler(sampler), text });
     }
 
-    /// A controller orders nothing to be sent while it is suspended, and only to its own daemons and to those that leave the
-    /// configuration. Whether that may still be sent when its turn comes is another question.
+    /// Checks that a controller requests changes only while it is not suspended, and only for its own daemons or those
+    /// removed from the configuration. [`World::check_sending`] checks separately whether the changes may still be
+    /// sent.
     pub(crate) fn check_order(&mut self, daemon: &Name) {
         let Some(shard) = self.controller_here().map(|controller| controller.shard().clone()) else { return };
         let (instance, is_configured) = (self.instance, self.cluster.daemons.contains_key(daemon));
@@ -294,25 +296,26 @@ impl World {
         }
     }
 
-    /// Whether the instance whose turn it is may send changes, as far as it knows.
+    /// Returns whether the current instance believes that it may send changes.
     pub(crate) fn holds_lease(&mut self) -> bool {
         let now_us = self.now_us();
-        let is_alone = self.board.is_none();
+        let is_alone = self.etcd.is_none();
         self.member().map_or(is_alone, |member| {
             now_us < member.valid_until_us && member.since_revision == member.coordinator.since_revision()
         })
     }
 
-    /// The instance whose turn it is sends changes to a daemon: it has to have the right to.
+    /// Checks that the current instance may send changes to `daemon`: it has a lease and quorum, and no other instance
+    /// is sending to that daemon.
     pub(crate) fn check_sending(&mut self, daemon: &Name) {
         let (instance, now_us, started_us) = (self.instance, self.now_us(), self.history.maestro_started_us);
         let Some(since_revision) = self.member().map(|member| member.since_revision) else { return };
-        let board = self.board();
+        let etcd = self.etcd();
         let is_long = |since_us: Option<u64>| since_us.is_some_and(|since_us| now_us > since_us + LEASE_US);
-        let has_quorum = !is_long(board.few_since_us) && !is_long(board.down_since_us);
-        let holds_lease = board.lives(instance, since_revision);
-        let changed_us = board.shared_us.max(started_us);
-        let before = board.commanders.insert(daemon.clone(), (instance, now_us));
+        let has_quorum = !is_long(etcd.few_since_us) && !is_long(etcd.down_since_us);
+        let holds_lease = etcd.has_lease(instance, since_revision);
+        let changed_us = etcd.shared_us.max(started_us);
+        let before = etcd.commanders.insert(daemon.clone(), (instance, now_us));
         if !holds_lease {
             self.violation(format!("{instance} sends to {daemon} without a lease"));
         }
@@ -327,8 +330,8 @@ impl World {
         }
     }
 
-    /// What an instance does, if it runs.
+    /// Returns the role of `instance`, or `None` if it is not running.
     pub(crate) fn role_of(&mut self, instance: usize) -> Option<Role> {
-        Some(self.board().members.get(&instance)?.coordinator.role())
+        Some(self.etcd().members.get(&instance)?.coordinator.role())
     }
 }

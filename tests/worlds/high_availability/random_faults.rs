@@ -3,13 +3,13 @@
 use crate::failover::random_faults::{DRAINS_IN_ONE_OF, FAULTS_US, chosen_seeds, try_all, world};
 use crate::harness::world::SECOND_US;
 
-/// How many worlds are tried, and which one alone.
+/// The environment variables that set the number of seeds and select a single seed.
 const SEEDS: &str = "MAESTRO_PEERS_SEEDS";
 const SEED: &str = "MAESTRO_PEERS_SEED";
 const USUAL_SEEDS: usize = 5;
-/// Worlds in which an instance stopped what nobody else collected yet, because the leader did not know yet that it ran
-/// there, in which an aggregator that came from one instance to another was never trusted again, and in which a leader that
-/// reaches its aggregators again gets them back while they refuse something.
+/// Seeds that cover these cases: an instance stopped a producer that no other aggregator collected yet, because the
+/// leader did not yet know that the producer ran there; an aggregator that moved between instances was never trusted
+/// again; a leader regains contact with its aggregators and takes them back while they are refusing commands.
 const REGRESSIONS: [u64; 5] = [10, 32, 35, 44, 196];
 
 #[test]
@@ -17,7 +17,7 @@ fn random_worlds_with_three_instances_converge_without_loss() {
     try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &REGRESSIONS), live);
 }
 
-/// Runs the world of a seed; gives what went wrong.
+/// Runs the world for `seed` and returns the failed checks.
 fn live(seed: u64) -> Vec<String> {
     let mut world = world(seed);
     world.settings.standby = seed % 5 == 4;
@@ -25,7 +25,7 @@ fn live(seed: u64) -> Vec<String> {
     if seed.is_multiple_of(2) {
         world.run_for(15 * SECOND_US);
     }
-    // Every third world has its daemons in peace.
+    // Every third world has no daemon faults.
     if !seed.is_multiple_of(3) {
         world.draw_faults(FAULTS_US);
     }

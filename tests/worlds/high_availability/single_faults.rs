@@ -15,8 +15,8 @@ use crate::harness::clusters::{fixture, generated};
 use crate::harness::history::Sent;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-/// Three instances with all at rest.
-fn calm_world(seed: u64) -> World {
+/// Returns a converged world with three instances.
+fn converged_world(seed: u64) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);
@@ -35,7 +35,7 @@ fn leader(world: &mut World) -> usize {
     leaders[0]
 }
 
-/// Starts and stops of producers since then.
+/// Returns the commands that started or stopped producers since `since_us`.
 fn moves(world: &World, since_us: u64) -> Vec<String> {
     let is_move = |sent: &&Sent| {
         matches!(sent.command.verb, Verb::PrdcrStart | Verb::PrdcrStartRegex | Verb::PrdcrStop | Verb::PrdcrStopRegex)
@@ -43,7 +43,7 @@ fn moves(world: &World, since_us: u64) -> Vec<String> {
     world.history.commands_since(since_us).filter(is_move).map(|s| format!("{}: {}", s.daemon, s.command)).collect()
 }
 
-/// Each producer of the first level runs on one aggregator.
+/// Asserts that each first-level producer runs on exactly one aggregator.
 fn all_collected_once(world: &mut World) {
     let (of_producer, _) = running(world, "l1-agg-[1-3]");
     assert!(of_producer.len() == 8 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
@@ -57,7 +57,7 @@ fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
 
 #[test]
 fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
-    let mut world = calm_world(1);
+    let mut world = converged_world(1);
     let leader = leader(&mut world);
     let mut all = BTreeSet::new();
     for instance in 1..=3 {
@@ -76,7 +76,7 @@ fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
 #[test]
 fn new_leader_sends_nothing_however_the_previous_one_stopped() {
     for (seed, resigns) in [(1, false), (2, true), (3, false), (4, true)] {
-        let mut world = calm_world(seed);
+        let mut world = converged_world(seed);
         let begin_us = world.now_us();
         let first = leader(&mut world);
         world.stop_instance(first, resigns);
@@ -86,22 +86,22 @@ fn new_leader_sends_nothing_however_the_previous_one_stopped() {
         world.run_for(20 * SECOND_US);
         world.start_instance(first);
         world.run_for(20 * SECOND_US);
-        assert_eq!(leader(&mut world), second, "who returns follows");
+        assert_eq!(leader(&mut world), second, "a restarted instance must become a follower");
         let sent = world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command));
-        assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "who gets a daemon knows what it was sent");
+        assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "a takeover must not resend commands");
         at_home_and_nothing_lost(&mut world, begin_us);
         world.assert_converges();
     }
 }
 
 #[test]
-fn suspended_leader_finds_its_successor_on_resume_and_sends_nothing() {
+fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
     for seed in 0..3 {
-        let mut world = calm_world(seed);
+        let mut world = converged_world(seed);
         let first = leader(&mut world);
         world.pause(first);
         world.run_for(4 * SECOND_US);
-        // While it sleeps an aggregator falls, which it must not take for its own affair when it wakes.
+        // An aggregator fails during the pause. The previous leader must not act on that failure when it resumes.
         world.kill(&name("l1-agg-2"));
         world.run_for(6 * SECOND_US);
         let woken_us = world.now_us();
@@ -121,7 +121,7 @@ fn suspended_leader_finds_its_successor_on_resume_and_sends_nothing() {
 #[test]
 fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
-        let mut world = calm_world(1);
+        let mut world = converged_world(1);
         world.kill(&name(aggregator));
         world.run_for(500 * MS_US);
         let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
@@ -139,7 +139,7 @@ fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
 #[test]
 fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
     for seed in 0..3 {
-        let mut world = calm_world(seed);
+        let mut world = converged_world(seed);
         let first = leader(&mut world);
         world.kill(&name("l1-agg-1"));
         world.stop_instance(first, false);
@@ -156,10 +156,10 @@ fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
 #[test]
 fn instances_without_quorum_send_nothing() {
     for fault in 0..2 {
-        let mut world = calm_world(fault);
+        let mut world = converged_world(fault);
         let begin_us = world.now_us();
         if fault == 0 {
-            world.suffer_among_peers(PeerFault::BoardDown);
+            world.inject_peer_fault(PeerFault::EtcdDown);
         } else {
             world.stop_instance(1, false);
             world.stop_instance(2, false);
@@ -188,18 +188,18 @@ fn instances_without_quorum_send_nothing() {
 #[test]
 fn partitioned_instance_sends_nothing_once_another_may_lead() {
     for seed in 0..3 {
-        let mut world = calm_world(seed);
+        let mut world = converged_world(seed);
         let first = leader(&mut world);
-        world.suffer_among_peers(PeerFault::CutFromBoard(first));
+        world.inject_peer_fault(PeerFault::CutFromEtcd(first));
         world.run_for(3 * SECOND_US + 200 * MS_US);
-        // What it would make good at once: it reaches all of its daemons.
+        // The partitioned instance still reaches all its daemons, so it could react to this failure immediately.
         let begin_us = world.now_us();
         world.kill(&name("l1-agg-3"));
         world.run_for(10 * SECOND_US);
         assert_eq!(world.history.commands_since(begin_us).filter(|sent| sent.instance == first).count(), 0);
         all_collected_once(&mut world);
         world.restart(&name("l1-agg-3"));
-        world.suffer_among_peers(PeerFault::ReachBoard(first));
+        world.inject_peer_fault(PeerFault::ReachEtcd(first));
         let returned_us = world.now_us();
         world.run_for(40 * SECOND_US);
         at_home_and_nothing_lost(&mut world, returned_us);
@@ -210,24 +210,24 @@ fn partitioned_instance_sends_nothing_once_another_may_lead() {
 #[test]
 fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
     for seed in 0..3 {
-        let mut world = calm_world(seed);
+        let mut world = converged_world(seed);
         let begin_us = world.now_us();
         let first = leader(&mut world);
-        world.suffer_among_peers(PeerFault::Blind(first));
+        world.inject_peer_fault(PeerFault::Blind(first));
         world.run_for(30 * SECOND_US);
         let second = leader(&mut world);
         assert_ne!(first, second);
         assert_eq!(moves(&world, begin_us), [""; 0]);
-        // The new one replaces what is lost.
+        // The new leader handles failover.
         world.kill(&name("l1-agg-2"));
         world.run_for(500 * MS_US);
         all_collected_once(&mut world);
         world.restart(&name("l1-agg-2"));
         world.run_for(30 * SECOND_US);
         let seeing_us = world.now_us();
-        world.suffer_among_peers(PeerFault::See(first));
+        world.inject_peer_fault(PeerFault::See(first));
         world.run_for(60 * SECOND_US);
-        assert_eq!(leader(&mut world), first, "it has been alive for longest");
+        assert_eq!(leader(&mut world), first, "the longest-running instance must lead");
         assert_eq!(moves(&world, seeing_us), [""; 0]);
         at_home_and_nothing_lost(&mut world, seeing_us);
         world.assert_converges();
@@ -236,14 +236,14 @@ fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
 
 #[test]
 fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
-    let mut world = calm_world(1);
+    let mut world = converged_world(1);
     let begin_us = world.now_us();
     let first = leader(&mut world);
-    world.board().is_full = true;
-    world.suffer_among_peers(PeerFault::Blind(first));
+    world.etcd().is_full = true;
+    world.inject_peer_fault(PeerFault::Blind(first));
     world.run_for(30 * SECOND_US);
-    assert_eq!(leader(&mut world), first, "nobody else would lead");
-    world.board().is_full = false;
+    assert_eq!(leader(&mut world), first, "no other instance would take over");
+    world.etcd().is_full = false;
     world.run_for(5 * SECOND_US);
     assert_ne!(leader(&mut world), first);
     assert_eq!(moves(&world, begin_us), [""; 0]);
@@ -252,13 +252,13 @@ fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
 
 #[test]
 fn takeover_does_not_wait_for_etcd() {
-    let mut world = calm_world(1);
-    world.suffer_among_peers(PeerFault::BoardDown);
+    let mut world = converged_world(1);
+    world.inject_peer_fault(PeerFault::EtcdDown);
     world.run_for(SECOND_US);
     world.kill(&name("l1-agg-2"));
     world.run_for(100 * MS_US);
     all_collected_once(&mut world);
-    world.suffer_among_peers(PeerFault::BoardUp);
+    world.inject_peer_fault(PeerFault::EtcdUp);
     world.restart(&name("l1-agg-2"));
     let returned_us = world.now_us();
     world.run_for(40 * SECOND_US);
@@ -269,7 +269,7 @@ fn takeover_does_not_wait_for_etcd() {
 #[test]
 fn restart_of_all_instances_moves_nothing() {
     for aggregator_is_down in [false, true] {
-        let mut world = calm_world(1);
+        let mut world = converged_world(1);
         if aggregator_is_down {
             world.kill(&name("l1-agg-3"));
             world.run_for(20 * SECOND_US);
@@ -316,11 +316,11 @@ fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
             .filter(|sent| sent.command.verb == Verb::PrdcrStop)
             .map(|sent| sent.command.get(Attribute::Name))
             .collect();
-        assert!(stopped.len() <= 1, "only its own producer connects again: {stopped:?}");
+        assert!(stopped.len() <= 1, "only the sampler's producer may reconnect: {stopped:?}");
         let begin_us = world.now_us();
         world.run_for(100 * SECOND_US);
         let sent = world.history.commands_since(begin_us).map(|s| format!("{}: {}", s.daemon, s.command));
-        assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "at rest nothing is sent");
+        assert_eq!(sent.collect::<Vec<_>>(), [""; 0], "a converged world must send nothing");
         world.assert_converges();
     }
 }
@@ -349,7 +349,7 @@ fn restarting_samplers_raise_no_critical_alert() {
 
 #[test]
 fn removed_aggregator_hands_over_its_producers() {
-    let mut world = calm_world(1);
+    let mut world = converged_world(1);
     let begin_us = world.now_us();
     let leaving = name("l1-agg-3");
     let mut cluster = (*world.cluster).clone();
@@ -370,13 +370,13 @@ fn aggregator_failure_and_return_need_no_message_to_other_instances() {
     let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);
-    let published_bytes = world.board().published_bytes;
+    let published_bytes = world.etcd().published_bytes;
     assert!(published_bytes < 1_000, "{published_bytes}");
     world.kill(&name("l1-agg-2"));
     world.run_for(20 * SECOND_US);
     world.restart(&name("l1-agg-2"));
     world.run_for(40 * SECOND_US);
-    assert_eq!(world.board().published_bytes, published_bytes);
+    assert_eq!(world.etcd().published_bytes, published_bytes);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
 }

@@ -9,60 +9,60 @@ use maestro::controller::{Action, CheckpointWrite, Controller, Event};
 use maestro::report::{ClusterEvent, MetricUpdate};
 
 use super::super::agents::Agent;
-use super::super::history::Wrong;
-use super::{Happening, World};
+use super::super::history::FaultCategory;
+use super::{SimEvent, World};
 
 impl World {
     /// Starts or restarts maestro, which reads the existing checkpoint.
     pub(crate) fn start_maestro(&mut self) {
         self.stop_maestro();
-        self.history.trouble_ends(self.network.now_us, None, Wrong::Otherwise);
+        self.history.record_fault_end(self.network.now_us, None, FaultCategory::Otherwise);
         self.controller = Some(Controller::new(self.settings.clone()));
         self.conditions = BTreeMap::new();
-        self.recall_former();
+        self.restore_previous_objects();
         self.history.maestro_started(self.network.now_us);
-        self.introduce_to_peers();
-        self.conduct(Event::CheckpointRead(self.entries.clone()));
-        self.conduct(Event::Exempted(self.exemptions.clone()));
-        self.conduct(Event::Configured(Arc::clone(&self.cluster)));
+        self.send_initial_shard();
+        self.deliver_event(Event::CheckpointRead(self.entries.clone()));
+        self.deliver_event(Event::Exempted(self.exemptions.clone()));
+        self.deliver_event(Event::Configured(Arc::clone(&self.cluster)));
         self.configure_peers();
     }
 
     pub(crate) fn stop_maestro(&mut self) {
-        self.history.trouble_begins(self.network.now_us, None, Wrong::Otherwise);
+        self.history.record_fault_start(self.network.now_us, None, FaultCategory::Otherwise);
         self.controller = None;
         self.agents.clear();
     }
 
     pub(crate) fn configure(&mut self, cluster: Cluster) {
-        self.note_former();
+        self.record_previous_objects();
         self.cluster = Arc::new(cluster);
         self.history.log(self.network.now_us, || "*** another configuration".to_owned());
         self.history.configured_us = self.network.now_us;
-        self.history.repetitions.forgive(self.network.now_us);
-        self.history.trouble_passes(self.network.now_us, None);
+        self.history.repetitions.reset(self.network.now_us);
+        self.history.record_momentary_fault(self.network.now_us, None);
         for instance in self.instances() {
             self.switch_to(instance);
-            self.conduct(Event::Configured(Arc::clone(&self.cluster)));
+            self.deliver_event(Event::Configured(Arc::clone(&self.cluster)));
             self.configure_peers();
         }
     }
 
     /// Sends the current drains and pauses to all instances.
-    pub(super) fn tell_exemptions(&mut self) {
+    pub(super) fn broadcast_exemptions(&mut self) {
         for instance in self.instances() {
             self.switch_to(instance);
-            self.conduct(Event::Exempted(self.exemptions.clone()));
+            self.deliver_event(Event::Exempted(self.exemptions.clone()));
         }
     }
 
     /// Passes an event to the controller and executes the resulting actions.
-    pub(crate) fn conduct(&mut self, event: Event) {
-        self.note_for_peers(&event);
+    pub(crate) fn deliver_event(&mut self, event: Event) {
+        self.update_coordinator(&event);
         self.handle(event);
     }
 
-    /// Works like [`World::conduct`], but skips the bookkeeping for other instances.
+    /// Works like [`World::deliver_event`], but skips the bookkeeping for other instances.
     pub(crate) fn handle(&mut self, event: Event) {
         let now = self.now();
         let mut lost = None;
@@ -73,7 +73,7 @@ impl World {
             }
             Event::Daemon { daemon, event: agent::Report::Up { .. } } => {
                 self.history.log(now.wall.as_micros(), || format!("{daemon} is up"));
-                self.history.repetitions.forgive(now.wall.as_micros());
+                self.history.repetitions.reset(now.wall.as_micros());
             }
             _ => {}
         }
@@ -97,7 +97,7 @@ impl World {
                 let daemon = target.daemon.clone();
                 let connection = self.new_connection();
                 self.agents.insert(daemon.clone(), Agent::new(target, connection));
-                self.at(self.now_us(), Happening::AgentConnects { daemon, connection });
+                self.at(self.now_us(), SimEvent::AgentConnects { daemon, connection });
             }
             Action::Forget(daemon) => {
                 self.agents.remove(&daemon);
@@ -115,10 +115,10 @@ impl World {
                     agent.take(message, now_us);
                 }
                 if !waits_for_probe {
-                    self.agent_goes_on(&daemon);
+                    self.poll_agent(&daemon);
                 }
             }
-            Action::WriteCheckpoint(write) => self.note(write),
+            Action::WriteCheckpoint(write) => self.write_checkpoint(write),
             Action::Emit(event) => self.record_event(event),
             Action::SetConditions(all) => {
                 let before = std::mem::replace(&mut self.conditions, all.clone());
@@ -131,7 +131,7 @@ impl World {
         }
     }
 
-    fn note(&mut self, write: CheckpointWrite) {
+    fn write_checkpoint(&mut self, write: CheckpointWrite) {
         match write {
             CheckpointWrite::Daemon { daemon, record: Some(record) } => {
                 drop(self.entries.daemons.insert(daemon, *record));
@@ -151,7 +151,7 @@ impl World {
         self.history.log(self.network.now_us, || format!("{}: {}", event.code, event.line()));
         self.check_event(&event);
         if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
-            self.history.repetitions.forgive(self.network.now_us);
+            self.history.repetitions.reset(self.network.now_us);
         }
         self.history.events.push((self.network.now_us, event));
     }

@@ -7,13 +7,13 @@ use maestro::simulation::daemon::Conditions;
 use maestro::util::Name;
 
 use super::super::agents::Agent;
-use super::super::history::Wrong;
+use super::super::history::FaultCategory;
 use super::World;
 
 impl World {
     /// Returns whether all agents of all instances are connected.
     pub(crate) fn all_connected(&self) -> bool {
-        let others = self.away.values().flat_map(|instance| instance.agents.values());
+        let others = self.other_instances.values().flat_map(|instance| instance.agents.values());
         others.chain(self.agents.values()).all(Agent::is_up)
     }
 
@@ -27,7 +27,7 @@ impl World {
 
     /// Returns whether the current instance cannot reach `daemon`.
     pub(crate) fn is_unreachable(&self, daemon: &Name) -> bool {
-        let is_blind = self.board.as_ref().is_some_and(|board| board.blind.contains(&self.instance));
+        let is_blind = self.etcd.as_ref().is_some_and(|etcd| etcd.blind.contains(&self.instance));
         is_blind || self.is_cut(daemon)
     }
 
@@ -44,7 +44,7 @@ impl World {
         self.fails(daemon, "is killed");
         self.network.kill(&self.hosts[daemon]);
         self.held.remove(daemon);
-        self.carried_out.remove(daemon);
+        self.executed.remove(daemon);
         if !self.is_cut(daemon) {
             self.break_connections(daemon);
         }
@@ -58,7 +58,7 @@ impl World {
         self.disturb(daemon, "is started");
         *self.processes.entry(daemon.clone()).or_default() += 1;
         self.network.start(&self.hosts[daemon]);
-        self.may_be_well(daemon);
+        self.record_if_recovered(daemon);
     }
 
     /// Starts an unconfigured daemon on `host` and points the configuration's entry for `daemon` at it. The previous
@@ -66,7 +66,7 @@ impl World {
     pub(crate) fn configure_at(&mut self, daemon: &Name, host: &str) {
         self.disturb(daemon, "is another one");
         self.network.start(host);
-        self.carried_out.remove(daemon);
+        self.executed.remove(daemon);
         self.hosts.insert(daemon.clone(), host.to_owned());
         let mut cluster = (*self.cluster).clone();
         cluster.daemons.entry(daemon.clone()).and_modify(|daemon| daemon.host = host.to_owned());
@@ -98,7 +98,7 @@ impl World {
         for exchange in self.held.remove(daemon).unwrap_or_default() {
             self.arrive(exchange);
         }
-        self.may_be_well(daemon);
+        self.record_if_recovered(daemon);
     }
 
     /// Disconnects a daemon's host from the network without closing any connection.
@@ -116,7 +116,7 @@ impl World {
         if self.network.is_silent(host) && !self.network.is_powered_off(host) {
             self.disturb(daemon, "has its network again");
             self.network.rejoin(&self.hosts[daemon]);
-            self.may_be_well(daemon);
+            self.record_if_recovered(daemon);
         }
     }
 
@@ -127,7 +127,7 @@ impl World {
             self.fails(daemon, "has no power");
             self.network.power_off(&self.hosts[daemon]);
             self.held.remove(daemon);
-            self.carried_out.remove(daemon);
+            self.executed.remove(daemon);
         }
     }
 
@@ -137,16 +137,16 @@ impl World {
             self.disturb(daemon, "has power again");
             *self.processes.entry(daemon.clone()).or_default() += 1;
             self.network.power_on(&self.hosts[daemon]);
-            self.may_be_well(daemon);
+            self.record_if_recovered(daemon);
         }
     }
 
     /// Sets a daemon's persistent conditions. Any non-default conditions are recorded as a fault.
     pub(crate) fn set_conditions(&mut self, daemon: &Name, conditions: Conditions) {
         self.disturb(daemon, "is under other conditions");
-        self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Otherwise);
+        self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
         if conditions != Conditions::default() {
-            self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
+            self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
         }
         self.network.set_conditions(&self.hosts[daemon], conditions);
     }
@@ -158,7 +158,7 @@ impl World {
         }
         self.disturb(daemon, if refuses { "is cut from maestro, which notices" } else { "is cut from maestro" });
         self.cut.insert(daemon.clone(), refuses);
-        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::OutOfReach);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::OutOfReach);
         if refuses {
             self.break_connections(daemon);
         }
@@ -167,7 +167,7 @@ impl World {
     pub(crate) fn heal(&mut self, daemon: &Name) {
         if self.cut.remove(daemon).is_some() {
             self.disturb(daemon, "can be reached again");
-            self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::OutOfReach);
+            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::OutOfReach);
         }
     }
 
@@ -175,13 +175,13 @@ impl World {
     pub(crate) fn refuse(&mut self, daemon: &Name, verb: Verb) {
         self.disturb(daemon, &format!("refuses {verb}"));
         self.refusing.insert(daemon.clone(), verb);
-        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
     }
 
     pub(crate) fn accept(&mut self, daemon: &Name) {
         if self.refusing.remove(daemon).is_some() {
             self.disturb(daemon, "refuses no more");
-            self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Otherwise);
+            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
         }
     }
 
@@ -189,7 +189,7 @@ impl World {
     pub(crate) fn break_next_batch(&mut self, daemon: &Name) {
         self.disturb(daemon, "will lose its next batch");
         self.breaking.insert(daemon.clone());
-        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Otherwise);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
     }
 
     /// Reports to the controller that an aggregator's storage disks are full.
@@ -202,9 +202,9 @@ impl World {
     pub(crate) fn meddle(&mut self, daemon: &Name, command: &Command) {
         if self.is_up(daemon) && !self.is_hung(daemon) {
             self.disturb(daemon, &format!("is given `{command}` by somebody"));
-            self.history.trouble_passes(self.network.now_us, Some(daemon));
+            self.history.record_momentary_fault(self.network.now_us, Some(daemon));
             if let Some(reply) = self.network.request_from_other_client(&self.hosts[daemon], command) {
-                self.note_carried_out(daemon, command, &reply);
+                self.record_executed(daemon, command, &reply);
             }
         }
     }
@@ -214,10 +214,10 @@ impl World {
         self.drain_as(daemon, Exemption::default());
     }
 
-    pub(crate) fn drain_as(&mut self, daemon: &Name, said: Exemption) {
+    pub(crate) fn drain_as(&mut self, daemon: &Name, exemption: Exemption) {
         self.disturb(daemon, "is drained");
-        self.exemptions.drained.insert(daemon.clone(), said);
-        self.tell_exemptions();
+        self.exemptions.drained.insert(daemon.clone(), exemption);
+        self.broadcast_exemptions();
     }
 
     pub(crate) fn is_drained(&self, daemon: &Name) -> bool {
@@ -227,7 +227,7 @@ impl World {
     pub(crate) fn undrain(&mut self, aggregator: &Name) {
         if self.exemptions.drained.remove(aggregator).is_some() {
             self.disturb(aggregator, "is drained no more");
-            self.tell_exemptions();
+            self.broadcast_exemptions();
         }
     }
 
@@ -236,12 +236,12 @@ impl World {
         let paused = daemon.cloned().unwrap_or_else(|| EVERY_DAEMON.into());
         self.disturb(&paused, "is paused");
         self.exemptions.paused.insert(paused, Exemption::default());
-        self.tell_exemptions();
+        self.broadcast_exemptions();
     }
 
     pub(crate) fn end_pauses(&mut self) {
         if !std::mem::take(&mut self.exemptions.paused).is_empty() {
-            self.tell_exemptions();
+            self.broadcast_exemptions();
         }
     }
 
@@ -249,7 +249,7 @@ impl World {
     pub(crate) fn end_faults(&mut self) {
         let daemons: Vec<Name> = self.cluster.daemons.keys().cloned().collect();
         for daemon in std::mem::take(&mut self.breaking) {
-            self.history.trouble_ends(self.network.now_us, Some(&daemon), Wrong::Otherwise);
+            self.history.record_fault_end(self.network.now_us, Some(&daemon), FaultCategory::Otherwise);
         }
         self.network.deaf.clear();
         self.network.cached_hosts.clear();
@@ -269,7 +269,7 @@ impl World {
         }
         self.end_pauses();
         self.handle(Event::FullDisks(Default::default()));
-        if self.board.is_some() {
+        if self.etcd.is_some() {
             self.end_peer_faults();
         } else if self.controller.is_none() {
             self.start_maestro();
@@ -279,13 +279,13 @@ impl World {
     /// Records the start of a daemon's failure.
     fn fails(&mut self, daemon: &Name, what: &str) {
         self.disturb(daemon, what);
-        self.history.trouble_begins(self.network.now_us, Some(daemon), Wrong::Fails);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Fails);
     }
 
     /// Records the end of a daemon's failure if the daemon is running, responsive and on the network.
-    fn may_be_well(&mut self, daemon: &Name) {
+    fn record_if_recovered(&mut self, daemon: &Name) {
         if self.is_up(daemon) && !self.is_hung(daemon) && !self.network.is_silent(self.host(daemon)) {
-            self.history.trouble_ends(self.network.now_us, Some(daemon), Wrong::Fails);
+            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Fails);
         }
     }
 

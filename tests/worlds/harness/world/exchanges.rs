@@ -5,8 +5,8 @@ use maestro::ldmsd::Command;
 use maestro::simulation::daemon::{Reply, directory_text};
 use maestro::util::Name;
 
-use super::super::history::Wrong;
-use super::{Answer, Exchange, Happening, REFUSAL, SECOND_US, World};
+use super::super::history::FaultCategory;
+use super::{Answer, Exchange, REFUSAL, SECOND_US, SimEvent, World};
 
 /// TCP's initial retransmission timeout, which doubles with each attempt.
 const FIRST_RETRY_US: u64 = SECOND_US / 5;
@@ -34,7 +34,7 @@ impl World {
         }
         let exchange = Exchange { instance, daemon: daemon.clone(), connection, process, batch, sent_us };
         let latency_us = self.latency_us();
-        self.at(self.now_us() + latency_us, Happening::Arrival(exchange));
+        self.at(self.now_us() + latency_us, SimEvent::Arrival(exchange));
     }
 
     pub(super) fn arrive(&mut self, exchange: Exchange) {
@@ -44,7 +44,7 @@ impl World {
         if self.network.is_silent(&host) || self.is_unreachable(&daemon) {
             let is_kept = self.is_current(&daemon, connection) || self.now_us() < exchange.sent_us + ORPHANED_US;
             if is_kept {
-                self.at(next_retry_us(exchange.sent_us, self.now_us()), Happening::Arrival(exchange));
+                self.at(next_retry_us(exchange.sent_us, self.now_us()), SimEvent::Arrival(exchange));
             }
             return;
         }
@@ -63,11 +63,11 @@ impl World {
         let Batch { commands, directory } = exchange.batch;
         let changing = commands.iter().any(|command| !command.verb.is_query());
         let breaks = changing && self.breaking.remove(&daemon);
-        let heard = if breaks { self.random(0..commands.len() as u64 + 1) as usize } else { commands.len() };
-        let replies = commands[..heard].iter().map(|command| self.execute(&daemon, command)).collect();
+        let received = if breaks { self.random(0..commands.len() as u64 + 1) as usize } else { commands.len() };
+        let replies = commands[..received].iter().map(|command| self.execute(&daemon, command)).collect();
         if breaks {
             self.disturb(&daemon, "loses its connection to maestro");
-            self.history.trouble_ends(self.network.now_us, Some(&daemon), Wrong::Otherwise);
+            self.history.record_fault_end(self.network.now_us, Some(&daemon), FaultCategory::Otherwise);
             if self.is_current(&daemon, connection) {
                 self.break_connection(&daemon);
             }
@@ -79,7 +79,7 @@ impl World {
         let latency_us = self.latency_us() + self.slow.get(&daemon).copied().unwrap_or(0);
         let (process, sent_us) = (exchange.process, self.now_us());
         let answer = Answer { daemon, connection, process, replies, directory, sent_us };
-        self.at(sent_us + latency_us, Happening::Answer(answer));
+        self.at(sent_us + latency_us, SimEvent::Answer(answer));
     }
 
     /// Delivers replies to the agent, or schedules a retransmission if the daemon is unreachable.
@@ -87,10 +87,10 @@ impl World {
         let daemon = &answer.daemon;
         if self.network.is_silent(&self.hosts[daemon]) || self.is_unreachable(daemon) {
             if self.processes[daemon] == answer.process && self.is_up(daemon) {
-                self.at(next_retry_us(answer.sent_us, self.now_us()), Happening::Answer(answer));
+                self.at(next_retry_us(answer.sent_us, self.now_us()), SimEvent::Answer(answer));
             }
         } else {
-            self.agent_hears(daemon, &answer.replies, answer.directory.as_deref());
+            self.agent_receives(daemon, &answer.replies, answer.directory.as_deref());
         }
     }
 
@@ -102,14 +102,14 @@ impl World {
         };
         if !command.verb.is_query() {
             self.history.sent(self.network.now_us, self.instance, daemon, command, reply.code != 0);
-            self.note_carried_out(daemon, command, &reply);
+            self.record_executed(daemon, command, &reply);
         }
         reply
     }
 
-    pub(super) fn note_carried_out(&mut self, daemon: &Name, command: &Command, reply: &Reply) {
+    pub(super) fn record_executed(&mut self, daemon: &Name, command: &Command, reply: &Reply) {
         if reply.code == 0 {
-            self.carried_out.entry(daemon.clone()).or_default().push(command.clone());
+            self.executed.entry(daemon.clone()).or_default().push(command.clone());
         }
     }
 
@@ -126,7 +126,7 @@ impl World {
         let latency_us = self.latency_us();
         if let Some(agent) = self.agents.get(daemon) {
             let (daemon, connection) = (daemon.clone(), agent.connection);
-            self.at(self.now_us() + latency_us, Happening::Broken { daemon, connection });
+            self.at(self.now_us() + latency_us, SimEvent::Broken { daemon, connection });
         }
     }
 }

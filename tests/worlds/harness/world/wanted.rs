@@ -41,7 +41,7 @@ impl World {
             has_all: group.is_some_and(|group| group.aggregators.len() <= HAS_ALL_UP_TO),
             ..Assignment::default()
         };
-        let mut to_prune = self.former.get(daemon).cloned().unwrap_or_default();
+        let mut to_prune = self.previous_objects.get(daemon).cloned().unwrap_or_default();
         to_prune.remove(&configured(site, daemon));
         let advertisers = site.advertisers.get(daemon).cloned().unwrap_or_default();
         let roles = Roles {
@@ -74,16 +74,16 @@ impl World {
 
     /// Records the objects of the current configuration before it is replaced. Forgets the daemons that the current
     /// configuration does not contain.
-    pub(super) fn note_former(&mut self) {
+    pub(super) fn record_previous_objects(&mut self) {
         let site = self.site();
-        self.former.retain(|daemon, _| site.cluster.daemons.contains_key(daemon));
+        self.previous_objects.retain(|daemon, _| site.cluster.daemons.contains_key(daemon));
         for daemon in site.cluster.daemons.keys() {
-            self.former.entry(daemon.clone()).or_default().add(configured(&site, daemon));
+            self.previous_objects.entry(daemon.clone()).or_default().add(configured(&site, daemon));
         }
     }
 
     /// Resets the objects of previous configurations to those that a restarted maestro finds in the checkpoint.
-    pub(super) fn recall_former(&mut self) {
+    pub(super) fn restore_previous_objects(&mut self) {
         let site = self.site();
         // Shares change without a configuration change, and advertised producers cannot be deleted.
         let lasts = |name: &&Name| parse_share_name(name).is_none() && !name.contains(':');
@@ -93,7 +93,7 @@ impl World {
             let producers = parts.flat_map(|(_, part)| part.names.iter().filter(lasts).cloned()).collect();
             (daemon.clone(), Inventory { producers, ..Inventory::clone(&record.has) })
         };
-        self.former = self.entries.daemons.iter().map(noted).collect();
+        self.previous_objects = self.entries.daemons.iter().map(noted).collect();
     }
 }
 
