@@ -73,7 +73,7 @@ mod tests {
 
     /// rustdoc can check only links to items that are visible from this module. The other links are HTML paths.
     #[test]
-    fn the_ways_through_the_code_lead_to_items_that_exist() {
+    fn code_walkthrough_links_to_existing_items() {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         let lines = include_str!("ways_through_the_code.rs").lines();
         let links: Vec<&str> = lines.filter_map(|line| Some(line.split_once("]: ../../")?.1)).collect();

@@ -9,17 +9,17 @@
 //! requests and timers, and passes each event to [`Controller::handle`]. That function records the event and then
 //! processes two queues: first the groups that need planning, then the daemons that need reconciling. Queued work
 //! normally runs later in the same call. If hundreds of items are waiting, some run in the next call. The call returns
-//! [`Action`]s, which [`Running::act`] executes.
+//! [`Action`]s, which [`Executor::execute`] executes.
 //!
 //! # From the YAML file to a started producer
 //!
 //! `maestro_ctrl --ldms_config cluster.yaml` loads the file into etcd:
 //!
 //! 1. [`load()`][load] receives the path of the file. [`read_cluster`] parses the text into a [`Cluster`].
-//! 2. [`Reader::read_entry`] reads one entry of `aggregators`. [`Reader::add_producers`] creates a [`Producer`] for
-//!    each endpoint in the entry's `peers`.
-//! 3. [`leave_out_advertised`] removes the producers that will advertise themselves. This step runs late, because the
-//!    `samplers` section determines which producers those are.
+//! 2. [`AggregatorsReader::read_entry`] reads one entry of `aggregators`. [`AggregatorsReader::add_producers`] creates
+//!    a [`Producer`] for each endpoint in the entry's `peers`.
+//! 3. [`remove_advertised_producers`] removes the producers that will advertise themselves. This step runs late,
+//!    because the `samplers` section determines which producers those are.
 //! 4. [`layout::write()`][write] converts the cluster to keys and values. [`write_difference`] writes the keys that
 //!    differ from those in etcd. [`Writer::complete`] then writes `last_updated`, which makes the change visible to
 //!    readers. **⇒** `maestro_ctrl` exits.
@@ -28,9 +28,9 @@
 //!
 //! 5. [`Watch::follow`] receives the changed keys. When `last_updated` changes, it passes on all keys of the cluster,
 //!    together with the changed `sections` (the first path components of the changed keys).
-//! 6. [`Follower::hear`] builds a `Cluster` from the keys, and holds it back if it removes too much. The `sections` are
-//!    an optimization: [`IncrementalReader::read`] reuses the existing daemons and producers if their sections have not
-//!    changed.
+//! 6. [`ConfigFollower::on_configuration`] builds a `Cluster` from the keys, and holds it back if it removes too much.
+//!    The `sections` are an optimization: [`IncrementalReader::read`] reuses the existing daemons and producers if
+//!    their sections have not changed.
 //! 7. The loop passes the `Cluster` to [`Controller::on_configured`]. [`Controller::apply_config`] queues all groups
 //!    and daemons, and requests a connection to each new daemon. **⇒** If the group has been planned before, step 9
 //!    follows in the same call. Otherwise the controller waits for the aggregators to respond.
@@ -114,16 +114,16 @@
 //!    [`Controller::on_agent_report`]. [`Reconciler::record_observation`] stores the contents in a [`DaemonView`].
 //!    [`Controller::on_sets_listed`] adds a [`Flow`] to each producer in that view. **⇒** The path continues when a
 //!    client requests the status.
-//! 2. In `maestro_ctrl`, [`picture`] calls `Finder::find`, which requests `/status` from the running `maestro` over
-//!    HTTP.
+//! 2. In `maestro_ctrl`, [`query_and_format`] calls `Finder::find`, which requests `/status` from the running `maestro`
+//!    over HTTP.
 //! 3. In `maestro`, [`status`] handles the request. [`ControlLoop::overview`] forwards it to the loop, at most once a
-//!    second. **⇒** Between two events, [`run`] calls [`overview::of`] to build the response.
+//!    second. **⇒** Between two events, [`run`] calls [`overview::build`] to build the response.
 //! 4. [`Controller::status`] builds a [`Status`] from everything that this instance knows.
 //! 5. For each producer that is not being collected, [`Diagnosis::problem_of`] finds the reason. A group's planner
 //!    knows only the intended assignments. [`status::groups`] therefore also passes in the planners of the other groups
 //!    and the list of unresponsive aggregators.
-//! 6. [`joined`] receives the loop's response and requests the status of the other instances. [`Status::join`] merges
-//!    them.
+//! 6. [`merged_status`] receives the loop's response and requests the status of the other instances. [`Status::join`]
+//!    merges them.
 //! 7. [`Assessment::of`] evaluates the merged `Status`. [`sentence`] builds the summary, such as "All 8 producers are
 //!    collected, 1 aggregator is down". [`conditions`] builds the list of conditions from the entries of the
 //!    [`catalog`]. **⇒** The result goes to `maestro_ctrl` as JSON.
@@ -136,7 +136,7 @@
 //! [`Assessment::of`]: crate::report::status::Assessment::of
 //! [`Assignment`]: crate::desired::Assignment
 //! [`Cluster`]: crate::config::model::Cluster
-//! [`ControlLoop::overview`]: ../../http/question/struct.ControlLoop.html#method.overview
+//! [`ControlLoop::overview`]: ../../http/control_loop/struct.ControlLoop.html#method.overview
 //! [`Controller::apply_config`]: crate::controller::Controller::apply_config
 //! [`Controller::apply_reconciliation`]: crate::controller::Controller::apply_reconciliation
 //! [`Controller::handle`]: crate::controller::Controller::handle
@@ -156,11 +156,11 @@
 //! [`Eligibility::update`]: ../../controller/group/eligibility/struct.Eligibility.html#method.update
 //! [`FailureDetector::poll`]: ../../controller/failure_detector/struct.FailureDetector.html#method.poll
 //! [`Flow`]: ../../controller/view/struct.Flow.html
-//! [`Follower::hear`]: ../../runtime/etcd_source/struct.Follower.html#method.hear
+//! [`ConfigFollower::on_configuration`]: ../../runtime/etcd_source/struct.ConfigFollower.html#method.on_configuration
 //! [`GroupPlanner::plan`]: ../../controller/group/struct.GroupPlanner.html#method.plan
 //! [`Producer`]: crate::config::model::Producer
-//! [`Reader::add_producers`]: ../../config/parse/aggregators/struct.Reader.html#method.add_producers
-//! [`Reader::read_entry`]: ../../config/parse/aggregators/struct.Reader.html#method.read_entry
+//! [`AggregatorsReader::add_producers`]: ../../config/parse/aggregators/struct.AggregatorsReader.html#method.add_producers
+//! [`AggregatorsReader::read_entry`]: ../../config/parse/aggregators/struct.AggregatorsReader.html#method.read_entry
 //! [`IncrementalReader::read`]: crate::config_store::layout::IncrementalReader::read
 //! [`Reconciler::assign`]: ../../controller/daemon/struct.Reconciler.html#method.assign
 //! [`Reconciler::reconcile`]: ../../controller/daemon/struct.Reconciler.html#method.reconcile
@@ -170,7 +170,7 @@
 //! [`Report::Sets`]: crate::agent::Report::Sets
 //! [`Report::Up`]: crate::agent::Report::Up
 //! [`Report`]: crate::agent::Report
-//! [`Running::act`]: ../../runtime/struct.Running.html#method.act
+//! [`Executor::execute`]: ../../runtime/struct.Executor.html#method.execute
 //! [`Session::next_batch`]: crate::agent::Session::next_batch
 //! [`Session::on_response`]: crate::agent::Session::on_response
 //! [`Session::on_timeout`]: crate::agent::Session::on_timeout
@@ -194,15 +194,15 @@
 //! [`flows`]: ../../controller/sample_flow/fn.flows.html
 //! [`headline`]: ../../report/status/text/overview/fn.headline.html
 //! [`is_stopped_until_back`]: ../../controller/group/assignments/fn.is_stopped_until_back.html
-//! [`joined`]: ../../http/other_instances/fn.joined.html
-//! [`leave_out_advertised`]: ../../config/parse/aggregators/struct.PendingGroups.html#method.leave_out_advertised
+//! [`merged_status`]: ../../http/other_instances/fn.merged_status.html
+//! [`remove_advertised_producers`]: ../../config/parse/aggregators/struct.PendingGroups.html#method.remove_advertised_producers
 //! [`next_step`]: ../../controller/group/handover_progress/fn.next_step.html
-//! [`overview::of`]: ../../runtime/overview/fn.of.html
-//! [`picture`]: ../../cli/commands/status/fn.picture.html
+//! [`overview::build`]: ../../runtime/overview/fn.build.html
+//! [`query_and_format`]: ../../cli/commands/status/fn.query_and_format.html
 //! [`producers::changes`]: ../../desired/producers/fn.changes.html
 //! [`read_cluster`]: crate::config::parse::read_cluster
 //! [`run`]: crate::runtime::run
-//! [`sentence`]: ../../report/status/first_line/fn.sentence.html
+//! [`sentence`]: ../../report/status/assessment/fn.sentence.html
 //! [`status::groups`]: ../../controller/status/fn.groups.html
 //! [`status`]: ../../http/paths/fn.status.html
 //! [`write_difference`]: ../../config_store/etcd/save/fn.write_difference.html

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{env, fs};
 
-/// Fails if something that users see is not as the file of this name has it.
+/// Fails if `seen` differs from the golden file `name`.
 pub fn compare(name: &str, seen: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     if env::var_os("GOLDEN").is_some_and(|wanted| wanted == "write") {

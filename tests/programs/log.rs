@@ -80,12 +80,12 @@ async fn blocked_log_does_not_stall_maestro_and_catches_up_later() {
 }
 
 #[test]
-fn a_panic_in_a_task_is_in_it_with_its_place_and_ends_the_process() {
+fn task_panic_is_logged_with_its_location_and_ends_the_process() {
     if std::env::var_os(SHOULD_PANIC).is_some() {
         return run_panicking_daemon();
     }
     let mut command = Command::new(std::env::current_exe().unwrap());
-    let name = "log::a_panic_in_a_task_is_in_it_with_its_place_and_ends_the_process";
+    let name = "log::task_panic_is_logged_with_its_location_and_ends_the_process";
     let ended = command.args(["--exact", "--nocapture", name]).env(SHOULD_PANIC, "1").output().unwrap();
     let log = String::from_utf8(ended.stderr).unwrap();
     assert_eq!(ended.status.code(), Some(101), "{log}");

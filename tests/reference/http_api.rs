@@ -137,7 +137,7 @@ async fn check_commands(types: &mut Types) {
 fn notifications() -> Vec<Value> {
     // The private type that wraps a notification adds these fields.
     let source = include_str!("../../src/http/notify_command.rs");
-    let wrapper = Vec::from_iter(captures(r"(?s)struct Input<'n> \{(.*?)\}", source)).concat();
+    let wrapper = Vec::from_iter(captures(r"(?s)struct ProgramInput<'n> \{(.*?)\}", source)).concat();
     assert_eq!(Vec::from_iter(captures(r"(?m)^ +(\w+): ", &wrapper)), ["cluster", "notification"]);
     let mut state = NotificationState::default();
     let mut all = Vec::new();

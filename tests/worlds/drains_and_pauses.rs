@@ -7,7 +7,7 @@ use maestro::report::catalog::daemons::ClusterPaused;
 use maestro::report::catalog::events::daemons::ExternalChangeReverted;
 use maestro::report::status::{Maestro, Status, Verdict};
 
-use super::failover::single_faults::{calm, name, running};
+use super::failover::single_faults::{converged_world, name, running};
 use super::harness::clusters::{fixture, generated};
 use super::harness::world::{SECOND_US, World};
 
@@ -19,7 +19,7 @@ fn operator_status(world: &World) -> Status {
 
 #[test]
 fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
-    let mut world = calm(1, generated(8, 2, 1));
+    let mut world = converged_world(1, generated(8, 2, 1));
     let sampler = world.cluster.samplers.values().next().unwrap().daemons[0].clone();
     world.drain(&sampler);
     world.power_off(&sampler);
@@ -43,7 +43,7 @@ fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
 
 #[test]
 fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
-    let mut world = calm(2, generated(8, 2, 1));
+    let mut world = converged_world(2, generated(8, 2, 1));
     let sampler = world.cluster.samplers.values().next().unwrap().daemons[0].clone();
     world.drain_as(&sampler, Exemption { since_ms: Some(0), until_up: true, ..Exemption::default() });
     world.cut_off(&sampler);
@@ -61,9 +61,9 @@ fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
 
 #[test]
 fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let sampler = name("sampler-3");
-    world.leave_alone(Some(&sampler));
+    world.pause_daemons(Some(&sampler));
     let begin_us = world.now_us();
     world.meddle(&sampler, &Command::new(Verb::Stop).with(Attribute::Name, "meminfo1"));
     world.run_for(60 * SECOND_US);
@@ -80,9 +80,9 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
 
 #[test]
 fn paused_aggregator_fails_over_and_gets_no_producers() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     let [first, second] = ["l1-agg-1", "l1-agg-2"].map(name);
-    world.leave_alone(Some(&first));
+    world.pause_daemons(Some(&first));
     let begin_us = world.now_us();
     let to_first = |world: &World| world.history.commands_since(begin_us).filter(|sent| sent.daemon == first).count();
     world.kill(&second);
@@ -105,8 +105,8 @@ fn paused_aggregator_fails_over_and_gets_no_producers() {
 
 #[test]
 fn global_pause_prevents_failover_and_is_shown_in_the_status() {
-    let mut world = calm(1, generated(12, 3, 1));
-    world.leave_alone(None);
+    let mut world = converged_world(1, generated(12, 3, 1));
+    world.pause_daemons(None);
     let begin_us = world.now_us();
     world.kill(&name("l1-agg-2"));
     world.run_for(30 * SECOND_US);

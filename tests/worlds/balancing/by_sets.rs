@@ -41,7 +41,7 @@ pub(crate) fn by_sets(seed: u64, version: LdmsVersion, cluster: Cluster) -> Worl
 }
 
 /// Returns a healthy world that has converged.
-fn calm(seed: u64, cluster: Cluster) -> World {
+fn converged_world(seed: u64, cluster: Cluster) -> World {
     let mut world = by_sets(seed, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(30 * SECOND_US);
@@ -53,7 +53,7 @@ fn calm(seed: u64, cluster: Cluster) -> World {
 impl World {
     /// Returns whether a group is balanced by sets. Groups that collect from aggregators are always balanced by
     /// producers.
-    pub(crate) fn goes_by_sets(&self, group: &AggregatorGroup) -> bool {
+    pub(crate) fn is_balanced_by_sets(&self, group: &AggregatorGroup) -> bool {
         let aggregates = |daemon: &Name| self.cluster.groups.values().any(|group| group.aggregators.contains(daemon));
         self.settings.rebalance == Rebalance::Sets && !group.producers.values().any(|p| aggregates(&p.daemon))
     }
@@ -139,7 +139,7 @@ fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
 
 #[test]
 fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
-    let world = calm(1, uneven());
+    let world = converged_world(1, uneven());
     let cut = split_producers(&world);
     assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
     let mut balanced = world.history.reported::<GroupBalanced>();
@@ -150,7 +150,7 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     assert!(balanced[0].loads.iter().all(has_weight), "{balanced:?}");
     world.assert_converges();
 
-    let even_world = calm(1, fixture("sets-current"));
+    let even_world = converged_world(1, fixture("sets-current"));
     assert_eq!(split_producers(&even_world), BTreeSet::new());
     even_world.assert_converges();
 }
@@ -159,7 +159,7 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
 fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
     for (seed, lost) in AGGREGATORS.iter().enumerate() {
         for cluster in [uneven(), fixture("sets-current")] {
-            let mut world = calm(seed as u64, cluster);
+            let mut world = converged_world(seed as u64, cluster);
             world.kill(&Name::from(*lost));
             world.run_for(5 * SECOND_US);
             let group = world.cluster.groups[&Name::from("l1-agg-[1-3]")].clone();
@@ -179,7 +179,7 @@ fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
 #[test]
 fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
     for has_checkpoint in [true, false] {
-        let mut world = calm(1, uneven());
+        let mut world = converged_world(1, uneven());
         let owners = world.owners();
         let begin_us = world.now_us();
         if !has_checkpoint {
@@ -203,7 +203,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
         ("l1-agg-2", "big-1-ep~4,big-2-ep~2,big-2-ep~[5-6]"),
         ("l1-agg-3", "big-1-ep~[1-2],big-1-ep~5,big-2-ep~3,small-[1-8]-ep"),
     ];
-    let mut world = calm(1, uneven());
+    let mut world = converged_world(1, uneven());
     let group = Name::from("l1-agg-[1-3]");
     world.entries.producers.retain(|(of, _), _| *of != group);
     let mut owners: BTreeMap<(Name, Name), Name> = world.owners();
@@ -229,7 +229,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
 
 #[test]
 fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
-    let mut world = calm(1, uneven());
+    let mut world = converged_world(1, uneven());
     let shares: BTreeSet<(Name, Name)> = world.owners().into_keys().collect();
     world.kill(&Name::from("l1-agg-2"));
     world.stop_maestro();
@@ -246,7 +246,7 @@ fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
 #[test]
 fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
     for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
-        let mut world = calm(seed, uneven());
+        let mut world = converged_world(seed, uneven());
         // Samplers are polled every ten seconds. Publish the set between two polls.
         world.run_for((2 + seed) * SECOND_US);
         publish(&mut world, sampler, "more", "another/set");
@@ -266,7 +266,7 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
     two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();
     two_aggregators.groups.get_mut(&Name::from("l2-agg")).unwrap().producers.remove(&Name::from("node-13-10101"));
     for (cluster, extra_sets) in [(fixture("sets-current"), 8), (two_aggregators, 16)] {
-        let mut world = calm(1, cluster);
+        let mut world = converged_world(1, cluster);
         let begin_us = world.now_us();
         for number in 1..=extra_sets {
             publish(&mut world, "sampler-1", &format!("more-{number}"), &format!("sampler-1/more-{number}"));

@@ -8,7 +8,7 @@ use maestro::report::status::{DaemonState, UncollectedReason};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::{Interval, RelativeWeight};
 
-use crate::failover::single_faults::{calm, name, running};
+use crate::failover::single_faults::{converged_world, name, running};
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -31,7 +31,7 @@ fn first_placement_waits_a_limited_time_for_a_possible_collector() {
 
 #[test]
 fn aggregator_load_is_proportional_to_its_weight() {
-    let mut world = calm(1, generated(30, 4, 1));
+    let mut world = converged_world(1, generated(30, 4, 1));
     let mut heavier = (*world.cluster).clone();
     heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = RelativeWeight::parse("2").unwrap();
     let begin_us = world.now_us();
@@ -47,7 +47,7 @@ fn aggregator_load_is_proportional_to_its_weight() {
 #[test]
 fn unfetched_sets_do_not_block_a_move() {
     let narrow = "interval: 1s, offset: 200ms, sets: [ { regex: meminfo, field: schema } ]";
-    let mut world = calm(1, read(&TREE.replace("interval: 1s, offset: 200ms", narrow)));
+    let mut world = converged_world(1, read(&TREE.replace("interval: 1s, offset: 200ms", narrow)));
     world.kill(&name("agg-3"));
     world.run_for(10 * SECOND_US);
     world.restart(&name("agg-3"));
@@ -58,7 +58,7 @@ fn unfetched_sets_do_not_block_a_move() {
 
 #[test]
 fn possibly_failed_aggregator_does_not_count_as_collecting() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
         world.hang(&name(silent));
     }
@@ -88,7 +88,7 @@ fn group_of_unmanaged_aggregators_is_ignored() {
 
 #[test]
 fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
-    let mut world = calm(1, generated(6, 2, 1));
+    let mut world = converged_world(1, generated(6, 2, 1));
     let refusing = name("l1-agg-2");
     world.refuse(&refusing, Verb::PrdcrStartRegex);
     world.kill(&name("l1-agg-1"));
@@ -120,7 +120,7 @@ fn ignored_producer_start_is_retried() {
 
 #[test]
 fn failover_does_not_wait_for_a_sampler_that_is_down() {
-    let mut world = calm(1, generated(9, 3, 1));
+    let mut world = converged_world(1, generated(9, 3, 1));
     world.kill(&name("sampler-4"));
     world.run_for(10 * SECOND_US);
     world.kill(&name("l1-agg-2"));

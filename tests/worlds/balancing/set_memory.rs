@@ -3,7 +3,7 @@
 use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::simulation::daemon::Conditions;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -14,7 +14,7 @@ fn producers_go_to_aggregators_with_enough_memory() {
         (12_000, "agg-1 2, agg-2 2, agg-3 2", "agg-2 2, agg-3 4"),
         (8_000, "agg-1 3, agg-2 1, agg-3 2", "agg-2 1, agg-3 5"),
     ] {
-        let mut world = calm(1, read(TREE));
+        let mut world = converged_world(1, read(TREE));
         for (aggregator, bytes) in [("agg-1", 1_000_000), ("agg-2", bytes), ("agg-3", 1_000_000)] {
             let conditions = Conditions { set_memory_bytes: Some(bytes), ..Conditions::default() };
             world.set_conditions(&name(aggregator), conditions);

@@ -6,7 +6,7 @@ use maestro::report::catalog::collection::CollectionObstacle;
 use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::{calm, name, sent};
+use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -15,7 +15,7 @@ fn daemon_at_a_new_address_is_fully_configured() {
     for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
     {
         for is_old_daemon_alive in [false, true] {
-            let mut world = calm(1, generated(6, aggregators, 1));
+            let mut world = converged_world(1, generated(6, aggregators, 1));
             if !is_old_daemon_alive {
                 world.kill(&name(daemon));
                 world.run_for(5 * SECOND_US);
@@ -82,7 +82,7 @@ fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
 
 #[test]
 fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     world.readdress(&name("node-2"));
     world.run_for(30 * SECOND_US);
     assert_restart_needs_no_name_server(&mut world);
@@ -92,7 +92,7 @@ fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
 /// The aggregator has connected to the new address before maestro notices the move.
 #[test]
 fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     world.cut(&name("node-2"), true);
     world.readdress(&name("node-2"));
     world.kill(&name("agg-1"));
@@ -106,7 +106,7 @@ fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
 
 #[test]
 fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     world.network.cached_hosts.insert("h-2".to_owned());
     world.readdress(&name("node-2"));
     world.run_for(60 * SECOND_US);
@@ -120,7 +120,7 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
 #[test]
 fn readdressed_host_is_collected_regardless_of_cache_ip() {
     for (cache_ip, expected_additions) in [("true", 3), ("false", 0)] {
-        let mut world = calm(1, with_cache_ip(cache_ip));
+        let mut world = converged_world(1, with_cache_ip(cache_ip));
         let moved_us = world.now_us();
         world.readdress(&name("node-2"));
         world.run_for(30 * SECOND_US);
@@ -138,7 +138,7 @@ fn with_cache_ip(value: &str) -> Cluster {
 /// Earlier releases added producers with `cache_ip=false` after a move, and recorded that like a configured value.
 #[test]
 fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
-    let mut world = calm(1, with_cache_ip("false"));
+    let mut world = converged_world(1, with_cache_ip("false"));
     world.stop_maestro();
     world.configure(read(TREE));
     let upgraded_us = world.now_us();
@@ -184,7 +184,7 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
 
 #[test]
 fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
-    let mut world = calm(1, generated(6, 2, 1));
+    let mut world = converged_world(1, generated(6, 2, 1));
     let aggregator = name("l1-agg-1");
     // After six failures, the old host has a backoff of 40 s.
     for _ in 0..6 {

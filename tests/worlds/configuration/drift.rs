@@ -7,7 +7,7 @@ use maestro::report::catalog::events::failover::StuckSetsReconnect;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
 use crate::harness::world::{SECOND_US, World};
 
@@ -27,7 +27,7 @@ fn is_sampled(world: &mut World, daemon: &Name, schema: &str) -> bool {
 
 #[test]
 fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
     for round in 0..3 {
@@ -63,7 +63,7 @@ fn keep_changing_interval(world: &mut World, sampler: &Name) {
 
 #[test]
 fn conflict_is_reported_as_ended_after_a_quiet_period() {
-    let mut world = calm(2, fixture("basic-current"));
+    let mut world = converged_world(2, fixture("basic-current"));
     keep_changing_interval(&mut world, &name("sampler-3"));
     world.run_for(400 * SECOND_US);
     assert_eq!(world.history.count::<WriterConflictEnded>(), 0);
@@ -79,7 +79,7 @@ fn conflict_is_reported_as_ended_after_a_quiet_period() {
 
 #[test]
 fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
-    let mut world = calm(2, fixture("basic-current"));
+    let mut world = converged_world(2, fixture("basic-current"));
     for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
         keep_changing_interval(&mut world, &sampler);
         assert_eq!(world.history.count::<ConflictingWriter>(), number);

@@ -7,13 +7,13 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::util::Interval;
 
-use crate::failover::single_faults::{calm, name, sent};
+use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::fixture;
 use crate::harness::world::SECOND_US;
 
 #[test]
 fn reconnect_or_quota_change_re_creates_only_that_producer() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
     let changed = name("node-4-10002");
@@ -40,7 +40,7 @@ fn reconnect_or_quota_change_re_creates_only_that_producer() {
 
 #[test]
 fn undeletable_producer_keeps_running_unchanged() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let changed = name("node-4-10002");
     // Starting a producer by name makes ldmsd refuse to delete it.
     let owner = name("l1-agg-2");
@@ -68,7 +68,7 @@ fn undeletable_producer_keeps_running_unchanged() {
 
 #[test]
 fn removed_plugin_and_policy_are_removed_from_the_daemons() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     for group in cluster.samplers.values_mut() {
         group.plugins.retain(|plugin| *plugin != name("loadavg1"));
@@ -90,7 +90,7 @@ fn removed_plugin_and_policy_are_removed_from_the_daemons() {
 
 #[test]
 fn reconfigured_store_is_reloaded_with_its_policies() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     let plugin = cluster.plugins.get_mut(&name("csv1")).unwrap();
     plugin.config = vec![PluginConfig::Line("path=/tmp/other".into())];
@@ -112,7 +112,7 @@ fn reconfigured_store_is_reloaded_with_its_policies() {
 
 #[test]
 fn removed_group_stops_collecting() {
-    let mut world = calm(1, fixture("three-levels-current"));
+    let mut world = converged_world(1, fixture("three-levels-current"));
     let mut cluster = (*world.cluster).clone();
     cluster.groups.remove(&name("l3-agg"));
     world.configure(cluster);

@@ -4,7 +4,7 @@
 use maestro::config::model::Cluster;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
 use crate::harness::faults::without;
 use crate::harness::world::{SECOND_US, World};
@@ -29,7 +29,7 @@ fn without_sampler_3(world: &World) -> Cluster {
 
 #[test]
 fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
-    let mut world = calm(1, fixture("advertise-current"));
+    let mut world = converged_world(1, fixture("advertise-current"));
     world.configure(without_sampler_3(&world));
     world.run_for(5 * SECOND_US);
     world.kill(&name("sampler-3"));

@@ -7,7 +7,7 @@ use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -22,7 +22,7 @@ pub(crate) fn with_two_tops() -> Cluster {
 
 #[test]
 fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
-    let mut world = calm(1, with_two_tops());
+    let mut world = converged_world(1, with_two_tops());
     for round in 0..8 {
         let leaving = name(["agg-1", "agg-2", "agg-3"][round % 3]);
         if round % 2 == 0 {
@@ -52,7 +52,7 @@ fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
     let roof =
         "  - { names: roof, hosts: roof, endpoints: [ { names: roof-ep, ports: 10301, maestro_comm: true } ] }\n";
     yaml = yaml.replace("aggregators:\n", &format!("{roof}aggregators:\n  - {{ daemons: roof, peers: [ {{ endpoints: \"node-[1-6]-ep\", reconnect: 1s, updaters: [ {{ interval: 1s, offset: 300ms }} ] }} ] }}\n"));
-    let mut world = calm(1, read(&yaml));
+    let mut world = converged_world(1, read(&yaml));
     for round in 1..=3 {
         let mut cluster = (*world.cluster).clone();
         for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
@@ -71,7 +71,7 @@ fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
 
 #[test]
 fn permission_change_deletes_no_set() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let mut cluster = (*world.cluster).clone();
     for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
         plugin.config = vec![PluginConfig::Line(format!("schema={} perm=0444", plugin.plugin))];

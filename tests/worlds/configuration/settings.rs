@@ -29,7 +29,7 @@ fn running(version: LdmsVersion, yaml: &str) -> World {
 
 /// Returns whether a daemon responds to a query of its stream or message service.
 fn is_enabled(world: &mut World, daemon: &str, query: Verb) -> bool {
-    !world.ask(&name(daemon), query).unwrap().to_lowercase().contains("disabled")
+    !world.query(&name(daemon), query).unwrap().to_lowercase().contains("disabled")
 }
 
 /// Returns the intervals of the `start` commands for meminfo that node-1 has received.

@@ -8,7 +8,7 @@ use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name, sent};
+use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::fixture;
 use crate::harness::world::{SECOND_US, World};
 
@@ -28,7 +28,7 @@ fn subscription_is_restored_after_a_daemon_returns_without_services() {
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     let mut reconnected = 0;
     for seed in 0..8 {
-        let mut world = calm(seed, fixture("streams-current"));
+        let mut world = converged_world(seed, fixture("streams-current"));
         assert_eq!(without_streams(&mut world, &AGGREGATORS), [""; 0]);
         let sampler = name("sampler-2");
         world.kill(&sampler);
@@ -82,7 +82,7 @@ fn without_subscriptions() -> Cluster {
 
 #[test]
 fn subscription_added_while_maestro_was_down_takes_effect() {
-    let mut world = calm(1, without_subscriptions());
+    let mut world = converged_world(1, without_subscriptions());
     world.stop_maestro();
     world.configure(fixture("streams-current"));
     let begin_us = world.now_us();
@@ -137,7 +137,7 @@ fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
 
 #[test]
 fn removed_subscription_is_reported_once() {
-    let mut world = calm(1, fixture("streams-current"));
+    let mut world = converged_world(1, fixture("streams-current"));
     world.configure(without_subscriptions());
     world.run_for(20 * SECOND_US);
     let reported_removals = |world: &World| -> Vec<(Name, String)> {
@@ -160,7 +160,7 @@ fn removed_subscription_is_reported_once() {
 
 #[test]
 fn subscription_added_to_the_configuration_takes_effect() {
-    let mut world = calm(1, without_subscriptions());
+    let mut world = converged_world(1, without_subscriptions());
     let begin_us = world.now_us();
     world.configure(fixture("streams-current"));
     world.run_for(20 * SECOND_US);

@@ -7,7 +7,7 @@ use maestro::placement::PlacementInput;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, try_all};
+use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, run_seeds};
 use crate::harness::clusters::generated;
 use crate::harness::faults::FaultKind;
 use crate::harness::world::{SECOND_US, World};
@@ -60,7 +60,7 @@ fn check_predictions(mut world: World) -> Vec<String> {
         }
         let predicted = predicted(world.owners(), &groups);
         let fault = if round == 0 { FaultKind::Drained } else { FaultKind::Dead };
-        world.ails(&leaving, fault);
+        world.begin_fault(&leaving, fault);
         world.run_for(30 * SECOND_US);
         let owners = world.owners();
         let differing = predicted.iter().filter(|(producer, owner)| owners.get(*producer) != Some(*owner));
@@ -78,8 +78,8 @@ fn check_predictions(mut world: World) -> Vec<String> {
 #[test]
 fn producers_of_a_failed_aggregator_move_as_predicted() {
     let seeds = chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]);
-    try_all(&seeds, |seed| check_predictions(crate::failover::random_faults::world(seed)));
-    try_all(&seeds, |seed| check_predictions(crate::balancing::by_sets::world(seed)));
+    run_seeds(&seeds, |seed| check_predictions(crate::failover::random_faults::world(seed)));
+    run_seeds(&seeds, |seed| check_predictions(crate::balancing::by_sets::world(seed)));
 }
 
 #[test]

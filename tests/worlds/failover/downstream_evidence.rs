@@ -8,7 +8,7 @@ use maestro::report::catalog::events::failover::{
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::single_faults::{calm, name};
+use super::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::world::{MS_US, SECOND_US, World};
@@ -91,7 +91,7 @@ fn advertising(seed: u64, aggregators: usize) -> World {
         .replace(r#"peers: [ { endpoints: "node-[1-6]-ep","#, "prdcr_listen: [ { name: nodes,")
         .replace("loadavg ] }", r#"loadavg ], advertise: [ { to: "agg-[1-3]-ep", reconnect: 1s } ] }"#)
         .replace("[1-3]", &format!("[1-{aggregators}]"));
-    let mut world = calm(seed, read(&yaml));
+    let mut world = converged_world(seed, read(&yaml));
     world.run_for(40 * SECOND_US + seed * 300 * MS_US);
     world
 }
@@ -119,7 +119,7 @@ fn lost_samples_of_advertised_samplers_are_counted() {
         for seed in 0..3 {
             let mut world = advertising(seed, 3);
             let failed_us = world.now_us();
-            world.ails(&name("agg-2"), fault);
+            world.begin_fault(&name("agg-2"), fault);
             world.run_for(20 * SECOND_US);
             assert_loss_is_reported(&world, failed_us);
             world.assert_converges();
@@ -132,7 +132,7 @@ fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
     for fault in [FaultKind::Hanging, FaultKind::Dead] {
         let mut world = advertising(0, 3);
         let failed_us = world.now_us();
-        world.ails(&name("agg-2"), fault);
+        world.begin_fault(&name("agg-2"), fault);
         for _ in 0..1_000 {
             world.run_for(5 * MS_US);
             for entry in &world.status().groups[0].uncollected {

@@ -9,8 +9,8 @@ use maestro::report::MetricUpdate;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::{Interval, Name};
 
-use super::random_faults::{FAULTS_US, chosen_seeds, try_all};
-use super::single_faults::{calm, name, sent};
+use super::random_faults::{FAULTS_US, chosen_seeds, run_seeds};
+use super::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::{fixture, generated, uneven};
 use crate::harness::faults::FaultKind;
 use crate::harness::world::{MS_US, SECOND_US, World};
@@ -50,7 +50,7 @@ fn fail_each(mut world: World, number: u64, kind: FaultKind, aggregators: &[&str
     let begin_us = world.now_us();
     let mut failed = world.faults_of_state();
     for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
-        world.ails(&aggregator, kind);
+        world.begin_fault(&aggregator, kind);
         world.run_for(outage_s * SECOND_US);
         world.recovers(&aggregator, kind);
         world.run_for((outage_s + RECOVERY_S) * SECOND_US);
@@ -66,7 +66,7 @@ fn fail_each(mut world: World, number: u64, kind: FaultKind, aggregators: &[&str
 /// calls cover all combinations.
 fn run_fault_kinds(rotation: u64, cluster: &Cluster, aggregators: &[&str], prepare: impl Fn(&mut World) + Sync) {
     let numbers: Vec<u64> = (0..3).map(|kind| kind + (kind + rotation) % 3 * 3).collect();
-    try_all(&numbers, |number| {
+    run_seeds(&numbers, |number| {
         let mut world = World::new(number, trial_of(number).2, cluster.clone());
         prepare(&mut world);
         fail_each(world, number, trial_of(number).0, aggregators)
@@ -119,7 +119,7 @@ fn killed_aggregator_loses_at_most_three_samples() {
         (single_level_with_stores(), &["l1-agg-2"]),
     ];
     let numbers: Vec<u64> = (0..clusters.len() as u64).collect();
-    try_all(&numbers, |number| {
+    run_seeds(&numbers, |number| {
         let (cluster, aggregators) = &clusters[number as usize];
         let world = World::new(number, trial_of(number).2, cluster.clone());
         fail_each(world, number, FaultKind::Dead, aggregators)
@@ -156,7 +156,7 @@ fn failover_of_a_split_sampler_loses_at_most_three_samples() {
     // On 4.4 a plugin has one instance, and this cluster needs several.
     let numbers: Vec<u64> =
         (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != LdmsVersion::V44).collect();
-    try_all(&numbers, |number| {
+    run_seeds(&numbers, |number| {
         let world = crate::balancing::by_sets::by_sets(number, trial_of(number).2, uneven());
         fail_each(world, number, trial_of(number).0, &["l1-agg-2"])
     });
@@ -188,7 +188,7 @@ fn advertised_sampler_is_collected_soon_after_its_host_returns() {
 fn check_sampler_recovery(cluster: &Cluster, deadline_us: impl Fn(FaultKind, u64) -> u64 + Sync) {
     let numbers: Vec<u64> =
         (1..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).0 != FaultKind::Hanging).collect();
-    try_all(&numbers, |number| {
+    run_seeds(&numbers, |number| {
         let (kind, outage_s, version) = trial_of(number);
         let mut world = World::new(number, version, cluster.clone());
         world.start_instances(if number < TRIALS { 1 } else { 3 });
@@ -196,7 +196,7 @@ fn check_sampler_recovery(cluster: &Cluster, deadline_us: impl Fn(FaultKind, u64
         let begin_us = world.now_us();
         let mut failed = Vec::new();
         for sampler in ["sampler-2", "sampler-5"].map(name) {
-            world.ails(&sampler, kind);
+            world.begin_fault(&sampler, kind);
             world.run_for(outage_s * SECOND_US);
             world.recovers(&sampler, kind);
             world.run_for(deadline_us(kind, outage_s));
@@ -224,7 +224,7 @@ fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
         world.run_for(30 * SECOND_US);
         let only = name("l1-agg-1");
         let begin_us = world.now_us();
-        world.ails(&only, kind);
+        world.begin_fault(&only, kind);
         world.run_for(outage_s * SECOND_US);
         assert_eq!(
             sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop),
@@ -245,7 +245,7 @@ fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
 #[test]
 fn partitioned_maestro_causes_no_loss() {
     for (cut, outage_s) in [(1, 60), (2, 5), (3, 20), (16, 60)] {
-        let mut world = calm(outage_s, generated(12, 3, 1));
+        let mut world = converged_world(outage_s, generated(12, 3, 1));
         let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
         let others = world.cluster.daemons.keys().filter(|daemon| !aggregators.contains(daemon)).cloned();
         let lost: Vec<Name> = aggregators.iter().cloned().chain(others).take(cut).collect();
@@ -326,7 +326,7 @@ fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
         staggered_fixture("basic-current"),
         generated(12, 4, 2),
     ];
-    try_all(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]), |seed| {
+    run_seeds(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]), |seed| {
         let mut world =
             World::new(seed, VERSIONS[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
         world.settings.standby = seed % 5 == 3;

@@ -1,6 +1,6 @@
 //! The sample loss that is reported after a failure is close to the actual loss.
 
-use super::single_faults::{calm, name};
+use super::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
 use crate::harness::world::SECOND_US;
@@ -12,11 +12,11 @@ const SETS: u64 = 6;
 fn samples_lost_with_a_failed_aggregator_are_counted() {
     for fault in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
         for seed in [0, 2] {
-            let mut world = calm(seed, fixture("basic-current"));
+            let mut world = converged_world(seed, fixture("basic-current"));
             world.run_for(seed * SECOND_US / 4);
             let begin_us = world.now_us();
             let aggregator = name("l1-agg-2");
-            world.ails(&aggregator, fault);
+            world.begin_fault(&aggregator, fault);
             world.run_for(20 * SECOND_US);
             world.recovers(&aggregator, fault);
             world.run_for(40 * SECOND_US);
@@ -34,7 +34,7 @@ fn samples_lost_with_a_failed_aggregator_are_counted() {
 #[test]
 fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
     for seed in [0, 3] {
-        let mut world = calm(seed, fixture("basic-current"));
+        let mut world = converged_world(seed, fixture("basic-current"));
         world.kill(&name("l1-agg-2"));
         world.run_for((3 + seed) * SECOND_US);
         let begin_us = world.now_us();

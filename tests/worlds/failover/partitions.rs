@@ -1,6 +1,6 @@
 //! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
 
-use super::single_faults::{calm, name, running};
+use super::single_faults::{converged_world, name, running};
 use crate::harness::clusters::generated;
 use crate::harness::world::{SECOND_US, World};
 
@@ -13,7 +13,7 @@ fn producers_on_third(world: &mut World) -> usize {
 
 #[test]
 fn unreachable_aggregators_keep_producers_while_samples_arrive() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     let begin_us = world.now_us();
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.cut(&name(aggregator), false);
@@ -35,7 +35,7 @@ fn unreachable_aggregators_keep_producers_while_samples_arrive() {
 
 #[test]
 fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.hang(&name(aggregator));
     }
@@ -46,7 +46,7 @@ fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
 
 #[test]
 fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
         world.hang(&name(silent));
     }
@@ -59,7 +59,7 @@ fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
 
 #[test]
 fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.cut(&name(aggregator), false);
     }
@@ -75,7 +75,7 @@ fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
 
 #[test]
 fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.kill(&name(aggregator));
     }

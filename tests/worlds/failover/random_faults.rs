@@ -34,16 +34,16 @@ const REGRESSIONS: [u64; 4] = [282, 410, 477, 478];
 
 #[test]
 fn random_worlds_converge_without_loss() {
-    try_all(&seeds(&REGRESSIONS), run_seed);
+    run_seeds(&seeds(&REGRESSIONS), run_seed);
 }
 
 #[test]
 fn random_worlds_balanced_by_sets_converge_with_one_owner_per_set() {
-    try_all(&seeds(&[]), |seed| run_with_faults(&mut crate::balancing::by_sets::world(seed), seed));
+    run_seeds(&seeds(&[]), |seed| run_with_faults(&mut crate::balancing::by_sets::world(seed), seed));
 }
 
 /// Runs `run_seed` for the seeds in parallel. Panics if any run panics or returns a failed check.
-pub(crate) fn try_all(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {
+pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {
     let begin = Instant::now();
     let next = AtomicUsize::new(0);
     let failures = Mutex::new(Vec::new());

@@ -6,7 +6,7 @@ use maestro::report::status::{Maestro, Status, Verdict};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use super::single_faults::{calm, name};
+use super::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -16,7 +16,7 @@ fn owned_by(world: &World, aggregator: &Name) -> usize {
 }
 
 fn slowly_reconnecting() -> World {
-    calm(1, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")))
+    converged_world(1, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")))
 }
 
 #[test]
@@ -75,12 +75,12 @@ fn aggregator_that_loses_its_downstream_connection_keeps_its_producers() {
 
 #[test]
 fn paused_aggregator_is_no_spare() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let owners = world.owners();
-    world.leave_alone(Some(&name("agg-1")));
+    world.pause_daemons(Some(&name("agg-1")));
     world.run_for(5 * SECOND_US);
     assert_eq!(joined_status(&world).verdict(0), Verdict::Ok);
-    world.leave_alone(Some(&name("agg-2")));
+    world.pause_daemons(Some(&name("agg-2")));
     world.run_for(20 * SECOND_US);
     assert_eq!(joined_status(&world).verdict(0), Verdict::Warning);
     assert_eq!(world.owners(), owners);
@@ -90,9 +90,9 @@ fn paused_aggregator_is_no_spare() {
 
 #[test]
 fn producers_wait_for_an_aggregator_that_is_not_paused() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let [paused, returning, failing] = ["agg-1", "agg-2", "agg-3"].map(name);
-    world.leave_alone(Some(&paused));
+    world.pause_daemons(Some(&paused));
     world.kill(&returning);
     world.run_for(10 * SECOND_US);
     let mut scenario =
@@ -122,7 +122,8 @@ pub(crate) fn joined_status(world: &World) -> Status {
 
 #[test]
 fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
-    let mut world = calm(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
+    let mut world =
+        converged_world(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
     let [drained, full, also_drained] = ["agg-1", "agg-2", "agg-3"].map(name);
     world.drain(&also_drained);
     world.fill_disk(&full);
@@ -165,10 +166,10 @@ plugins: { meminfo: { interval: 1s } }
 
 #[test]
 fn drain_waits_while_a_downstream_aggregator_is_paused() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let drained = name("agg-1");
     let begin_us = world.now_us();
-    world.leave_alone(Some(&name("top")));
+    world.pause_daemons(Some(&name("top")));
     world.drain(&drained);
     world.run_for(90 * SECOND_US);
     assert_eq!(owned_by(&world, &drained), 2);

@@ -4,8 +4,8 @@
 use maestro::report::catalog::events::failover::CrashLoop;
 use maestro::util::Name;
 
-use super::random_faults::try_all;
-use super::single_faults::{calm, name};
+use super::random_faults::run_seeds;
+use super::single_faults::{converged_world, name};
 use crate::configuration::set_deletions::with_two_tops;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
@@ -32,7 +32,7 @@ fn aggregators() -> Vec<Name> {
 
 #[test]
 fn aggregators_restarted_together_are_configured_at_once_each_time() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let lost = max_loss_per_round(&mut world, |world| {
         aggregators().iter().for_each(|daemon| world.kill(daemon));
         world.run_for(SECOND_US);
@@ -45,7 +45,7 @@ fn aggregators_restarted_together_are_configured_at_once_each_time() {
 
 #[test]
 fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
-    let mut world = calm(2, read(TREE));
+    let mut world = converged_world(2, read(TREE));
     let lost = max_loss_per_round(&mut world, |world| {
         for daemon in aggregators() {
             world.kill(&daemon);
@@ -61,7 +61,7 @@ fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
 
 /// Restarts and drains random levels, even before the previous restart has settled. Returns the failed checks.
 fn run_seed(seed: u64) -> Vec<String> {
-    let mut world = calm(seed, if seed.is_multiple_of(2) { with_two_tops() } else { read(TREE) });
+    let mut world = converged_world(seed, if seed.is_multiple_of(2) { with_two_tops() } else { read(TREE) });
     let all: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
     let (aggregators, rest): (Vec<Name>, Vec<Name>) = all.iter().cloned().partition(|daemon| daemon.starts_with("agg"));
     let (nodes, tops): (Vec<Name>, Vec<Name>) = rest.into_iter().partition(|daemon| daemon.starts_with("node"));
@@ -94,5 +94,5 @@ fn run_seed(seed: u64) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
-    try_all(&SEEDS, run_seed);
+    run_seeds(&SEEDS, run_seed);
 }

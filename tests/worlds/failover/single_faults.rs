@@ -17,7 +17,7 @@ use crate::harness::history::Sent;
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a healthy world that has converged.
-pub(crate) fn calm(seed: u64, cluster: Cluster) -> World {
+pub(crate) fn converged_world(seed: u64, cluster: Cluster) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -46,7 +46,7 @@ pub(crate) fn running(world: &mut World, group: &str) -> (BTreeMap<Name, usize>,
 
 #[test]
 fn large_group_distributes_a_failed_aggregators_producers_at_once() {
-    let mut world = calm(1, generated(60, 5, 2));
+    let mut world = converged_world(1, generated(60, 5, 2));
     let begin_us = world.now_us();
     world.kill(&name("l1-agg-2"));
     world.run_for(SECOND_US);
@@ -87,7 +87,7 @@ fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
 #[test]
 fn recovered_aggregator_gets_its_producers_back_without_loss() {
     for seed in 0..3 {
-        let mut world = calm(seed, generated(12, 3, 1));
+        let mut world = converged_world(seed, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
         world.run_for(10 * SECOND_US);
         world.restart(&name("l1-agg-1"));
@@ -110,7 +110,7 @@ fn producers_return_once_the_downstream_aggregator_has_reconnected() {
         producer.reconnect = Interval::from_us(20_000_000);
     }
     let top = cluster.daemons[&name("l2-agg-1")].host.clone();
-    let mut world = calm(1, cluster);
+    let mut world = converged_world(1, cluster);
     world.kill(&name("l1-agg-1"));
     world.run_for(5 * SECOND_US);
     world.restart(&name("l1-agg-1"));
@@ -130,7 +130,7 @@ fn producers_return_once_the_downstream_aggregator_has_reconnected() {
 #[test]
 fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
     for quarters in (8..32).step_by(5) {
-        let mut world = calm(quarters, generated(12, 3, 1));
+        let mut world = converged_world(quarters, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
         world.run_for(10 * SECOND_US);
         world.restart(&name("l1-agg-1"));
@@ -151,7 +151,7 @@ fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
 #[test]
 fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
     for seed in 0..3 {
-        let mut world = calm(seed, fixture("basic-current"));
+        let mut world = converged_world(seed, fixture("basic-current"));
         let hung_us = world.now_us();
         world.hang(&name("l1-agg-1"));
         world.run_for(5 * SECOND_US);
@@ -170,7 +170,7 @@ fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
 
 #[test]
 fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     let crashing = name("l1-agg-2");
     // The first crash does not count, because the daemon had been running for a while.
     for _ in 0..5 {
@@ -204,7 +204,7 @@ fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
 
 #[test]
 fn flapping_aggregator_moves_its_producers_only_a_few_times() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let flapping = name("l1-agg-2");
     for _ in 0..60 {
         world.kill(&flapping);
@@ -355,7 +355,7 @@ fn loads(owners: &BTreeMap<Name, Vec<Name>>) -> Vec<usize> {
 fn advertised_daemons_are_distributed_fail_over_and_return() {
     const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
     for seed in 0..3 {
-        let mut world = calm(seed, fixture("advertise-current"));
+        let mut world = converged_world(seed, fixture("advertise-current"));
         let first = advertised(&mut world, &AGGREGATORS);
         assert_eq!(first.len(), 6, "{first:?}");
         assert!(first.values().all(|owners| owners.len() == 1), "{first:?}");

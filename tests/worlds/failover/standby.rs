@@ -8,7 +8,7 @@ use maestro::ldmsd::{Numbering, Verb};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use super::random_faults::{run_with_faults, seeds, try_all, world};
+use super::random_faults::{run_seeds, run_with_faults, seeds, world};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
 use crate::harness::world::{MS_US, SECOND_US, World};
@@ -64,7 +64,7 @@ fn name(text: &str) -> Name {
     Name::from(text)
 }
 
-fn calm(seed: u64, cluster: Cluster, standby: bool) -> World {
+fn converged_world(seed: u64, cluster: Cluster, standby: bool) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
     world.settings.standby = standby;
     world.start_maestro();
@@ -81,13 +81,13 @@ fn restart_with_standby(world: &mut World, standby: bool) -> Vec<String> {
     world.settings.standby = standby;
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    let mut failed = world.come_to_rest(REST_US);
+    let mut failed = world.run_until_converged(REST_US);
     if world.owners() != owners {
         failed.push("another owner".into());
     }
     failed.extend(world.lost_samples(begin_us - 5 * SECOND_US));
     let mut violations = std::mem::take(&mut world.history.violations);
-    if world.is_of_main_line() {
+    if world.is_development_branch() {
         // Each daemon had a second connection until now. On the development branch, maestro may have to close both
         // briefly when sets are deleted.
         violations.retain(|violation| !violation.contains(" is stopped "));
@@ -98,7 +98,7 @@ fn restart_with_standby(world: &mut World, standby: bool) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_standbys_converge_without_loss() {
-    try_all(&seeds(&[]), |seed| {
+    run_seeds(&seeds(&[]), |seed| {
         let mut world = world(seed);
         world.settings.standby = true;
         let mut failed = run_with_faults(&mut world, seed);
@@ -128,7 +128,7 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
     let mut costs = [0, 0];
     for seed in 0..3 {
         for standby in [false, true] {
-            let mut world = calm(seed, generated(12, 3, 1), standby);
+            let mut world = converged_world(seed, generated(12, 3, 1), standby);
             // Advance to just after a sample is taken, before the updater fetches it.
             let phase_us = world.now_us() % SECOND_US;
             world.run_for(SECOND_US - phase_us + (20 + seed * 100) * MS_US);
@@ -169,7 +169,7 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
 #[test]
 fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
     for standby in [false, true] {
-        let mut world = calm(3, fixture("basic-current"), standby);
+        let mut world = converged_world(3, fixture("basic-current"), standby);
         world.kill(&name("l1-agg-3"));
         world.run_for(20 * SECOND_US);
         let owners = world.owners();
@@ -188,7 +188,7 @@ fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
 #[test]
 fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
     // With three aggregators and one producer each, the third aggregator holds no standby.
-    let mut world = calm(1, generated(3, 3, 1), true);
+    let mut world = converged_world(1, generated(3, 3, 1), true);
     let begin_us = world.now_us();
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -200,7 +200,7 @@ fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
 #[test]
 fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
     for seed in 0..3 {
-        let mut world = calm(seed, generated(12, 4, 1), true);
+        let mut world = converged_world(seed, generated(12, 4, 1), true);
         world.kill(&name("l1-agg-1"));
         world.run_for(20 * SECOND_US);
         let (owners, begin_us) = (world.owners(), world.now_us());

@@ -16,12 +16,12 @@ const STUCK_US: u64 = 5 * SECOND_US;
 
 impl World {
     pub(crate) fn producers_on(&mut self, aggregator: &Name) -> BTreeMap<Name, ObservedProducer> {
-        let text = self.ask(aggregator, Verb::PrdcrStatus);
+        let text = self.query(aggregator, Verb::PrdcrStatus);
         text.map(|text| Observation::producers_from(status::parse(&text).unwrap())).unwrap_or_default()
     }
 
     pub(crate) fn updaters_on(&mut self, aggregator: &Name) -> BTreeMap<Name, ObservedUpdater> {
-        let text = self.ask(aggregator, Verb::UpdtrStatus);
+        let text = self.query(aggregator, Verb::UpdtrStatus);
         text.map(|text| Observation::updaters_from(status::parse(&text).unwrap(), Vec::new())).unwrap_or_default()
     }
 
@@ -35,11 +35,11 @@ impl World {
 
     /// The plugin instances that a daemon has loaded.
     pub(crate) fn plugins_on(&mut self, daemon: &Name) -> Vec<String> {
-        let text = self.ask(daemon, Verb::PlugnStatus).unwrap_or_default();
+        let text = self.query(daemon, Verb::PlugnStatus).unwrap_or_default();
         status::parse::<Vec<ObservedPlugin>>(&text).unwrap().into_iter().map(|plugin| plugin.name.to_string()).collect()
     }
 
-    pub(crate) fn ask(&mut self, daemon: &Name, verb: Verb) -> Option<String> {
+    pub(crate) fn query(&mut self, daemon: &Name, verb: Verb) -> Option<String> {
         let host = self.host(daemon).to_owned();
         self.network.request(&host, &maestro::ldmsd::Command::new(verb))?.text
     }
@@ -99,7 +99,7 @@ impl World {
     /// Returns the producers on `aggregator` that have a stuck set copy, which delivers no samples.
     pub(crate) fn stuck_on(&mut self, aggregator: &Name) -> BTreeSet<Name> {
         let oldest_us = self.now_us() - STUCK_US - self.slowest_us();
-        let text = self.ask(aggregator, Verb::PrdcrSetStatus).unwrap_or_default();
+        let text = self.query(aggregator, Verb::PrdcrSetStatus).unwrap_or_default();
         let sets: Vec<CollectedSet> = status::parse(&text).unwrap_or_default();
         let stuck = sets.into_iter().filter(|set| set.state == SetState::Updating && set.sampled_us() < oldest_us);
         stuck.map(|set| Name::from(set.producer)).collect()

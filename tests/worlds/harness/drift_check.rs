@@ -16,14 +16,14 @@ use super::world::World;
 pub(crate) type Fault = (String, String);
 
 /// The daemon under inspection.
-pub(crate) struct Looked<'w> {
+pub(crate) struct InspectedDaemon<'w> {
     pub(crate) world: &'w mut World,
     pub(crate) daemon: &'w Name,
 }
 
-impl Looked<'_> {
+impl InspectedDaemon<'_> {
     fn text(&mut self, verb: Verb) -> String {
-        self.world.ask(self.daemon, verb).unwrap_or_default()
+        self.world.query(self.daemon, verb).unwrap_or_default()
     }
 
     /// Returns the commands that the daemon's current process has executed successfully, in order.
@@ -44,7 +44,7 @@ impl Looked<'_> {
 /// The entries of a status, by name.
 type Entries = BTreeMap<String, Value>;
 
-fn query(at: &mut Looked<'_>, verb: Verb) -> Entries {
+fn query(at: &mut InspectedDaemon<'_>, verb: Verb) -> Entries {
     let list: Vec<Value> = serde_json::from_str(&at.text(verb)).unwrap();
     list.into_iter().map(|entry| (text_of(&entry, "name"), entry)).collect()
 }
@@ -61,12 +61,12 @@ fn us(interval: &Interval) -> String {
     interval.us().unwrap().to_string()
 }
 
-fn executed<'a>(at: &'a Looked<'_>, verb: Verb) -> impl Iterator<Item = &'a Command> {
+fn executed<'a>(at: &'a InspectedDaemon<'_>, verb: Verb) -> impl Iterator<Item = &'a Command> {
     at.executed().iter().filter(move |command| command.verb == verb)
 }
 
 /// Returns the differences between `config` and the daemon's actual state.
-pub(crate) fn faults(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec<Fault> {
+pub(crate) fn faults(config: &DaemonConfig, at: &mut InspectedDaemon<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
     let producers = query(at, Verb::PrdcrStatus);
     let updaters = query(at, Verb::UpdtrStatus);
@@ -127,7 +127,7 @@ fn check_producers(config: &DaemonConfig, shown: &Entries, listed: &BTreeSet<Str
     }
 }
 
-fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
+fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut InspectedDaemon<'_>, faults: &mut Vec<Fault>) {
     let shown = query(at, Verb::UpdtrStatus);
     let lists = query(at, Verb::UpdtrMatchList);
     let number = Regex::new(r"^updtr_([0-9]+)([_.].*)?$").unwrap();
@@ -197,7 +197,7 @@ fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Looked<'_
     }
 }
 
-fn check_policies(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
+fn check_policies(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &mut Vec<Fault>) {
     let shown = query(at, Verb::StrgpStatus);
     for (name, wanted) in &config.policies {
         let mut wrong = |text: String| faults.push((name.to_string(), text));
@@ -235,7 +235,7 @@ fn check_policies(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<F
     }
 }
 
-fn check_plugins(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
+fn check_plugins(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &mut Vec<Fault>) {
     let shown = query(at, Verb::PlugnStatus);
     let sets = at.sets();
     let published = query_sets(at);
@@ -287,14 +287,19 @@ fn check_plugins(config: &DaemonConfig, at: &mut Looked<'_>, faults: &mut Vec<Fa
     }
 }
 
-fn query_sets(at: &mut Looked<'_>) -> BTreeMap<String, Vec<String>> {
+fn query_sets(at: &mut InspectedDaemon<'_>) -> BTreeMap<String, Vec<String>> {
     let list: Vec<Value> = serde_json::from_str(&at.text(Verb::PlugnSets)).unwrap();
     let names =
         |entry: &Value| entry["sets"].as_array().unwrap().iter().map(|n| n.as_str().unwrap().to_owned()).collect();
     list.iter().map(|entry| (text_of(entry, "plugin"), names(entry))).collect()
 }
 
-fn check_advertising(config: &DaemonConfig, producers: &Entries, at: &mut Looked<'_>, faults: &mut Vec<Fault>) {
+fn check_advertising(
+    config: &DaemonConfig,
+    producers: &Entries,
+    at: &mut InspectedDaemon<'_>,
+    faults: &mut Vec<Fault>,
+) {
     for (name, wanted) in &config.advertisers {
         let mut wrong = |text: String| faults.push((name.to_string(), text));
         let Some(entry) = producers.get(name.as_str()) else {
@@ -339,7 +344,7 @@ fn check_advertising(config: &DaemonConfig, producers: &Entries, at: &mut Looked
 }
 
 /// Checks the settings that daemons do not report, using the commands that the daemon has executed.
-fn check_services(config: &DaemonConfig, producers: &Entries, at: &Looked<'_>, faults: &mut Vec<Fault>) {
+fn check_services(config: &DaemonConfig, producers: &Entries, at: &InspectedDaemon<'_>, faults: &mut Vec<Fault>) {
     let mut environment = BTreeMap::new();
     for command in executed(at, Verb::Env) {
         let words = command.get(Attribute::String).unwrap_or_default();
@@ -384,7 +389,7 @@ fn check_services(config: &DaemonConfig, producers: &Entries, at: &Looked<'_>, f
 }
 
 /// Returns the plugins whose `config` commands since their last `load` differ from the desired configuration.
-pub(crate) fn misconfigured(config: &DaemonConfig, at: &Looked<'_>) -> Vec<Fault> {
+pub(crate) fn misconfigured(config: &DaemonConfig, at: &InspectedDaemon<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
     let v44 = at.is_v44();
     let mut libraries = BTreeSet::new();
@@ -412,7 +417,7 @@ pub(crate) fn misconfigured(config: &DaemonConfig, at: &Looked<'_>) -> Vec<Fault
 
 /// Returns the producers, updaters and storage policies that were last added with a wrong value for an attribute that
 /// daemons do not report.
-pub(crate) fn given_otherwise(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec<Fault> {
+pub(crate) fn wrong_unreported_attributes(config: &DaemonConfig, at: &mut InspectedDaemon<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
     let updaters = query(at, Verb::UpdtrStatus);
     let has_rails = !at.is_v44();
@@ -451,7 +456,7 @@ pub(crate) fn given_otherwise(config: &DaemonConfig, at: &mut Looked<'_>) -> Vec
 
 /// Returns the objects that other clients created (named `op-*`), with the attributes that only those clients may
 /// change.
-pub(crate) fn of_others(at: &mut Looked<'_>) -> BTreeMap<String, String> {
+pub(crate) fn objects_of_other_clients(at: &mut InspectedDaemon<'_>) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     let sections: [(Verb, &[&str]); 5] = [
         (Verb::PrdcrStatus, &["host", "port", "type", "reconnect_us"]),

@@ -141,7 +141,7 @@ impl World {
         }
     }
 
-    pub(crate) fn ails(&mut self, daemon: &Name, fault_kind: FaultKind) {
+    pub(crate) fn begin_fault(&mut self, daemon: &Name, fault_kind: FaultKind) {
         match fault_kind {
             FaultKind::Dead => self.kill(daemon),
             FaultKind::Hanging => self.hang(daemon),
@@ -167,7 +167,7 @@ impl World {
 
     pub(crate) fn inject(&mut self, fault: Fault) {
         match fault {
-            Fault::Begins(daemon, fault_kind) => self.ails(&daemon, fault_kind),
+            Fault::Begins(daemon, fault_kind) => self.begin_fault(&daemon, fault_kind),
             Fault::Ends(daemon, fault_kind) => self.recovers(&daemon, fault_kind),
             Fault::BreakNextBatch(daemon) => self.break_next_batch(&daemon),
             Fault::Meddle(aggregator, which) => self.meddle_with(&aggregator, which),

@@ -56,7 +56,7 @@ impl World {
         self.has_ended = true;
         self.end_faults();
         let ended_us = self.now_us();
-        let mut failed = self.come_to_rest(rest_us);
+        let mut failed = self.run_until_converged(rest_us);
         failed.append(&mut self.history.violations);
         if failed.is_empty() {
             failed.extend(self.stay_at_rest(WATCH_US));
@@ -75,7 +75,7 @@ impl World {
     }
 
     /// Runs until the world converges, for at most `rest_us`. Returns the remaining deviations.
-    pub(crate) fn come_to_rest(&mut self, rest_us: u64) -> Vec<String> {
+    pub(crate) fn run_until_converged(&mut self, rest_us: u64) -> Vec<String> {
         let begin_us = self.now_us();
         loop {
             self.run_for(5 * SECOND_US);

@@ -91,7 +91,7 @@ impl World {
             return;
         }
         let Some((_, group)) = self.group_of(aggregator) else { return };
-        if self.goes_by_sets(&group) {
+        if self.is_balanced_by_sets(&group) {
             // Moves that result from a split or a weight change are checked through their samples.
             return;
         }
@@ -140,7 +140,7 @@ impl World {
                 .groups
                 .values()
                 .filter(|group| group.producers.values().any(|producer| producer.daemon == source));
-            if self.is_of_main_line() && collecting.count() > 1 {
+            if self.is_development_branch() && collecting.count() > 1 {
                 continue;
             }
             if home == aggregator && self.history.undisturbed_since(home, now_us.saturating_sub(LONGEST_TRUST_DELAY_US))
@@ -330,7 +330,7 @@ impl World {
     }
 
     fn check_placement(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
-        if self.goes_by_sets(group) {
+        if self.is_balanced_by_sets(group) {
             self.check_sets(group, faults);
             return;
         }

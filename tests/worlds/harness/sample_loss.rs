@@ -192,7 +192,7 @@ impl World {
     pub(crate) fn samples_lost_at_rest(&self) -> Vec<String> {
         let mut lost = Vec::new();
         let untouched = |daemon: &Name| !self.history.disturbed_us.contains_key(daemon);
-        let groups = self.cluster.groups.values().filter(|group| !self.goes_by_sets(group));
+        let groups = self.cluster.groups.values().filter(|group| !self.is_balanced_by_sets(group));
         for group in groups.filter(|_| self.history.configured_us == 0) {
             for (producer, home) in self.homes(group) {
                 let sampler = &group.producers[&producer].daemon;

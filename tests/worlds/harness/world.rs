@@ -220,7 +220,7 @@ impl World {
         self.imitation.numbering()
     }
 
-    pub(crate) fn is_of_main_line(&self) -> bool {
+    pub(crate) fn is_development_branch(&self) -> bool {
         self.imitation == LdmsVersion::Main
     }
 

@@ -1,6 +1,6 @@
 //! Randomized worlds with three maestro instances, and seeded faults of instances, etcd and daemons.
 
-use crate::failover::random_faults::{DRAINS_IN_ONE_OF, FAULTS_US, chosen_seeds, try_all, world};
+use crate::failover::random_faults::{DRAINS_IN_ONE_OF, FAULTS_US, chosen_seeds, run_seeds, world};
 use crate::harness::world::SECOND_US;
 
 /// The environment variables that set the number of seeds and select a single seed.
@@ -14,7 +14,7 @@ const REGRESSIONS: [u64; 5] = [10, 32, 35, 44, 196];
 
 #[test]
 fn random_worlds_with_three_instances_converge_without_loss() {
-    try_all(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &REGRESSIONS), live);
+    run_seeds(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &REGRESSIONS), live);
 }
 
 /// Runs the world for `seed` and returns the failed checks.

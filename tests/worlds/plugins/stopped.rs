@@ -8,7 +8,7 @@ use maestro::report::{ClusterEvent, Code};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -56,7 +56,7 @@ fn assert_loss_reported(world: &World, since_us: u64) {
 
 #[test]
 fn plugin_stopped_by_an_error_is_restarted_soon() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
     let begin_us = world.now_us();
@@ -73,7 +73,7 @@ fn plugin_stopped_by_an_error_is_restarted_soon() {
 #[test]
 fn sampler_plugin_on_an_aggregator_is_restarted_equally_soon() {
     let samplers = "samplers: [ { daemons: agg-1, plugins: [ loadavg ] }, ";
-    let mut world = calm(1, read(&TREE.replace("samplers: [ ", samplers)));
+    let mut world = converged_world(1, read(&TREE.replace("samplers: [ ", samplers)));
     let aggregator = name("agg-1");
     world.run_for(20 * SECOND_US);
     set_failing_plugins(&mut world, &aggregator, &["loadavg"]);
@@ -88,7 +88,7 @@ fn sampler_plugin_on_an_aggregator_is_restarted_equally_soon() {
 
 #[test]
 fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
-    let mut world = calm(1, read(TREE));
+    let mut world = converged_world(1, read(TREE));
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
     let begin_us = world.now_us();

@@ -9,7 +9,7 @@ use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict}
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
@@ -73,7 +73,7 @@ fn advertising_under_other_names() -> World {
 #[test]
 fn down_since_survives_a_restart_and_is_cleared_when_the_daemon_is_up() {
     for daemon in ["sampler-3", "l1-agg-2"].map(name) {
-        let mut world = calm(1, generated(12, 3, 1));
+        let mut world = converged_world(1, generated(12, 3, 1));
         world.kill(&daemon);
         world.run_for(30 * SECOND_US);
         let first_ms = down_since_ms(&mut world, &daemon);
@@ -177,9 +177,9 @@ fn undrained_advertiser_that_is_off_is_reported_by_its_name_after_a_restart() {
 
 #[test]
 fn restart_of_a_paused_sampler_is_reported_with_the_pause() {
-    let mut world = calm(1, generated(8, 2, 1));
+    let mut world = converged_world(1, generated(8, 2, 1));
     let sampler = name("sampler-4");
-    world.leave_alone(Some(&sampler));
+    world.pause_daemons(Some(&sampler));
     world.kill(&sampler);
     world.run_for(5 * SECOND_US);
     world.restart(&sampler);

@@ -12,7 +12,7 @@ use maestro::report::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict}
 use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
 use crate::harness::world::{SECOND_US, World};
@@ -90,7 +90,7 @@ fn updater_offset_conflict_is_reported_while_it_lasts() {
 
 #[test]
 fn restart_of_all_samplers_causes_no_configuration_warning() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let samplers: Vec<_> = (1..=8).map(|number| name(&format!("sampler-{number}"))).collect();
     samplers.iter().for_each(|sampler| world.kill(sampler));
     world.run_for(100 * SECOND_US);
@@ -104,7 +104,7 @@ fn restart_of_all_samplers_causes_no_configuration_warning() {
 
 #[test]
 fn manually_added_objects_are_reported_once_and_kept() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
     let updater = |name: &str| {
@@ -148,7 +148,7 @@ fn manually_added_objects_are_reported_once_and_kept() {
 
 #[test]
 fn objects_created_by_maestro_are_not_reported_as_foreign() {
-    let mut world = calm(1, fixture("basic-current"));
+    let mut world = converged_world(1, fixture("basic-current"));
     let aggregator = name("l1-agg-1");
     for updater in ["updtr_0_l1-agg-1", "boost-7"] {
         let command = |verb| Command::new(verb).with(Attribute::Name, updater);

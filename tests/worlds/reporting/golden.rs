@@ -66,7 +66,7 @@ impl Scenario {
     }
 
     /// Returns a scenario in which maestro has already configured the cluster. The startup events are not recorded.
-    fn calm(cluster: Cluster) -> Scenario {
+    fn converged_world(cluster: Cluster) -> Scenario {
         let mut scenario = Scenario::new(LdmsVersion::Main, cluster);
         scenario.world.start_maestro();
         scenario.world.run_for(30 * SECOND_US);
@@ -158,7 +158,7 @@ fn losses() {
 
 #[test]
 fn silences() {
-    let mut scenario = Scenario::calm(cluster(&[]));
+    let mut scenario = Scenario::converged_world(cluster(&[]));
     let two = ["agg-1", "agg-2"].map(name);
     scenario
         .then("maestro is cut off from two aggregators", 2, |world| two.iter().for_each(|one| world.cut(one, false)));
@@ -180,7 +180,7 @@ fn silences() {
 
 #[test]
 fn drains() {
-    let mut scenario = Scenario::calm(cluster(&[]));
+    let mut scenario = Scenario::converged_world(cluster(&[]));
     scenario.then("agg-1 is drained", 1, |world| world.drain(&name("agg-1")));
     scenario.record_status(&["agg-1"]);
     scenario.then("its producers are handed over", 20, |_| {});
@@ -269,7 +269,7 @@ fn keys() {
 
 #[test]
 fn configurations() {
-    let mut scenario = Scenario::calm(cluster(&[]));
+    let mut scenario = Scenario::converged_world(cluster(&[]));
     scenario.then("plugins get another interval", 10, |world| {
         world.configure(cluster(&[("name: loadavg, interval: 1s", "name: loadavg, interval: 2s")]));
     });
@@ -375,7 +375,7 @@ fn weights() {
 /// problems, and the rarer reasons why producers are not collected.
 #[test]
 fn statuses() {
-    let mut scenario = Scenario::calm(cluster(&[]));
+    let mut scenario = Scenario::converged_world(cluster(&[]));
     let cluster = Cluster::clone(&scenario.world.cluster);
     let status = scenario.status();
     let maestro = |number: usize, is_alive, suspended: Option<&str>| Maestro {

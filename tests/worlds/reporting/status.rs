@@ -8,7 +8,7 @@ use maestro::report::status::{DaemonState, Uncollected, UncollectedReason};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::world::{SECOND_US, World};
 
@@ -27,7 +27,7 @@ fn uncollected(world: &World) -> Vec<Uncollected> {
 
 #[test]
 fn failed_aggregator_is_reported_and_its_producers_fail_over() {
-    let mut world = calm(1, fixture("three-levels-current"));
+    let mut world = converged_world(1, fixture("three-levels-current"));
     let status = world.status();
     assert!(status.is_complete(), "{status:#?}");
     let lost = status.groups[0].aggregators[0].clone();
@@ -43,7 +43,7 @@ fn failed_aggregator_is_reported_and_its_producers_fail_over() {
 
 #[test]
 fn failback_reports_nothing_as_missing() {
-    let mut world = calm(6, fixture("three-levels-current"));
+    let mut world = converged_world(6, fixture("three-levels-current"));
     let returning = world.status().groups[0].aggregators[0].name.clone();
     world.kill(&returning);
     world.run_for(20 * SECOND_US);
@@ -70,7 +70,7 @@ fn advertised_daemons_are_not_missing() {
 #[test]
 fn samples_of_a_sampler_that_is_down_are_missing() {
     for case in ["basic-current", "advertise-current"] {
-        let mut world = calm(2, fixture(case));
+        let mut world = converged_world(2, fixture(case));
         let sampler = name("sampler-3");
         world.kill(&sampler);
         world.run_for(5 * SECOND_US);
@@ -102,7 +102,7 @@ fn sampler_without_configured_plugins_is_missing_only_when_down() {
 
 #[test]
 fn connected_sampler_without_samples_is_reported() {
-    let mut world = calm(3, fixture("basic-current"));
+    let mut world = converged_world(3, fixture("basic-current"));
     // Maestro cannot see that the sampler hangs.
     world.cut(&name("sampler-3"), false);
     world.run_for(30 * SECOND_US);
@@ -119,7 +119,7 @@ fn connected_sampler_without_samples_is_reported() {
 
 #[test]
 fn set_with_a_long_interval_is_not_late() {
-    let mut world = calm(4, fixture("basic-current"));
+    let mut world = converged_world(4, fixture("basic-current"));
     world.sample_every(120);
     world.run_for(20 * SECOND_US);
     for _ in 0..60 {
@@ -131,7 +131,7 @@ fn set_with_a_long_interval_is_not_late() {
 
 #[test]
 fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
-    let mut world = calm(1, read(crate::harness::clusters::TREE));
+    let mut world = converged_world(1, read(crate::harness::clusters::TREE));
     world.network.leak_set_name("top", "node-1/meminfo");
     let owner = world.owners().into_iter().find(|((_, producer), _)| *producer == name("node-1-ep")).unwrap().1;
     world.kill(&owner);
@@ -161,7 +161,7 @@ fn seconds_until(world: &mut World, is_complete: bool) -> u64 {
 #[test]
 fn node_power_loss_and_recovery_are_both_reported_soon() {
     for seed in 0..3 {
-        let mut world = calm(seed, fixture("basic-current"));
+        let mut world = converged_world(seed, fixture("basic-current"));
         let node = name("sampler-3");
         world.power_off(&node);
         let detected_s = seconds_until(&mut world, false);
@@ -183,7 +183,7 @@ fn node_power_loss_and_recovery_are_both_reported_soon() {
 
 #[test]
 fn sample_queries_cover_all_aggregators_and_change_nothing() {
-    let mut world = calm(5, generated(100, 5, 1));
+    let mut world = converged_world(5, generated(100, 5, 1));
     let begin_us = world.now_us();
     world.run_for(65 * SECOND_US);
     let aggregators = world.status().groups[0].aggregators.clone();
@@ -224,7 +224,7 @@ fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<S
 
 /// Kills, hangs and recovers daemons at random, and returns the first lasting mismatch in the status, if any.
 fn check_status_under_random_faults(seed: u64) -> Vec<String> {
-    let mut world = calm(seed, fixture(["basic-current", "three-levels-current"][seed as usize % 2]));
+    let mut world = converged_world(seed, fixture(["basic-current", "three-levels-current"][seed as usize % 2]));
     let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
     let mut mismatches = BTreeMap::new();
     let mut failed = Vec::new();
@@ -250,7 +250,7 @@ fn check_status_under_random_faults(seed: u64) -> Vec<String> {
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
-    crate::failover::random_faults::try_all(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
+    crate::failover::random_faults::run_seeds(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
 }
 
 /// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are
@@ -294,7 +294,7 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
 
 #[test]
 fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     let samplers: Vec<Name> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
     let collected = world.status().groups[0].aggregators[0].producers.folded();
     assert_eq!(collected, "node-[1-4]-ep", "they are all that one aggregator collects");
@@ -310,7 +310,7 @@ fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
 
 #[test]
 fn uncollected_since_is_not_earlier_than_the_aggregator_failure() {
-    let mut world = calm(1, generated(12, 3, 1));
+    let mut world = converged_world(1, generated(12, 3, 1));
     world.run_for(60 * SECOND_US);
     world.kill(&name("l1-agg-1"));
     let lost_ms = world.status().at_ms;

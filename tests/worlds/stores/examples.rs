@@ -39,7 +39,7 @@ fn examples_load_their_stores_and_are_ok() {
     assert_eq!(examples().len(), libraries.len());
     for (example, library) in examples().iter().zip(libraries) {
         let mut world = running(LdmsVersion::V45, example);
-        let plugins = world.ask(&name("top"), Verb::PlugnStatus).unwrap();
+        let plugins = world.query(&name("top"), Verb::PlugnStatus).unwrap();
         assert!(plugins.contains(library), "{plugins}");
         assert_eq!((world.verdict().0, problems(&world)), (Verdict::Ok, vec![]), "{library}");
         world.assert_converges();

@@ -56,7 +56,7 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
 fn flush_is_not_sent_for_a_store_that_it_would_crash() {
     let mut world =
         running(LdmsVersion::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
-    let policies = world.ask(&name("top"), Verb::StrgpStatus).unwrap();
+    let policies = world.query(&name("top"), Verb::StrgpStatus).unwrap();
     assert!(policies.contains("RUNNING") && policies.contains(r#""flush":"0.000000""#), "{policies}");
     world.assert_converges();
 }

@@ -17,7 +17,9 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 use proptest::prelude::*;
 
-use crate::harness::drift_check::{Looked, given_otherwise, misconfigured, of_others};
+use crate::harness::drift_check::{
+    InspectedDaemon, misconfigured, objects_of_other_clients, wrong_unreported_attributes,
+};
 use crate::harness::world::{SECOND_US, World};
 use daemon_history::{InitialState, any_initial_state, maestro_only_state};
 use variants::{AGGREGATOR, SAMPLER};
@@ -55,9 +57,9 @@ fn converges_completely(state: &InitialState, version: LdmsVersion) -> Result<()
     let mut world = run_to_convergence(state, version, CONVERGENCE_US)?;
     for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
         let config = world.wanted(&world.site(), &daemon);
-        let mut at = Looked { world: &mut world, daemon: &daemon };
+        let mut at = InspectedDaemon { world: &mut world, daemon: &daemon };
         let mut faults = misconfigured(&config, &at);
-        faults.extend(given_otherwise(&config, &mut at));
+        faults.extend(wrong_unreported_attributes(&config, &mut at));
         prop_assert!(faults.is_empty(), "{daemon}: {faults:#?}");
     }
     Ok(())
@@ -117,7 +119,7 @@ fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
 
 fn foreign_objects(world: &mut World) -> Vec<(String, String)> {
     let daemons = [AGGREGATOR, SAMPLER].map(Name::from);
-    daemons.iter().flat_map(|daemon| of_others(&mut Looked { world, daemon })).collect()
+    daemons.iter().flat_map(|daemon| objects_of_other_clients(&mut InspectedDaemon { world, daemon })).collect()
 }
 
 proptest! {

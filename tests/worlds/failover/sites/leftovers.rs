@@ -77,7 +77,7 @@ fn paused_aggregator_that_stores_what_another_has_taken_over_is_a_warning() {
     let mut world = shape.world(1);
     shape.settle(&mut world, 0);
     let paused = name("top-1");
-    world.leave_alone(Some(&paused));
+    world.pause_daemons(Some(&paused));
     world.hang(&paused);
     world.run_for(10 * SECOND_US);
     world.resume(&paused);

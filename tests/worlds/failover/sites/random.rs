@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::losses::{Allowance, trace_time};
 use super::shape::{Shape, names};
-use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, try_all};
+use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, run_seeds};
 use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
 use crate::harness::sample_loss::HANDOVER_GAP_US;
@@ -112,7 +112,7 @@ fn draw_episodes(seed: u64, shape: Shape) -> [Episode; 2] {
     }
     let mut second = draw_episode(random, &daemons, begin_us);
     // A storing daemon of the development branch crashes if it wakes up to a stop that was sent as it began to hang.
-    if rehearsal.is_of_main_line() && second.level() == "top" && second.kind == Kind::Fault(FaultKind::Hanging) {
+    if rehearsal.is_development_branch() && second.level() == "top" && second.kind == Kind::Fault(FaultKind::Hanging) {
         second.kind = Kind::Fault(FaultKind::WithoutPower);
     }
     [first, second]
@@ -125,9 +125,9 @@ fn run_episodes(world: &mut World, episodes: &[Episode]) {
     for (at_us, Episode { daemon, kind, begin_us, .. }) in steps {
         world.run_until(at_us);
         match *kind {
-            Kind::Fault(fault) if at_us == *begin_us => world.ails(daemon, fault),
+            Kind::Fault(fault) if at_us == *begin_us => world.begin_fault(daemon, fault),
             Kind::Fault(fault) => world.recovers(daemon, fault),
-            Kind::Pause if at_us == *begin_us => world.leave_alone(Some(daemon)),
+            Kind::Pause if at_us == *begin_us => world.pause_daemons(Some(daemon)),
             Kind::Pause => world.end_pauses(),
         }
     }
@@ -234,5 +234,5 @@ fn run_seed(seed: u64) -> Vec<String> {
 
 #[test]
 fn two_faults_cost_no_more_than_the_manual_promises() {
-    try_all(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &REGRESSIONS), run_seed);
+    run_seeds(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &REGRESSIONS), run_seed);
 }

@@ -8,7 +8,7 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::shape::{SHAPE, Shape, names};
-use crate::failover::random_faults::try_all;
+use crate::failover::random_faults::run_seeds;
 use crate::failover::single_faults::name;
 use crate::harness::clusters::read;
 use crate::harness::faults::FaultKind;
@@ -20,7 +20,7 @@ fn numbers(count: u64) -> Vec<u64> {
 
 #[test]
 fn aggregator_that_hangs_while_it_is_handed_over_costs_no_more_than_another_hang() {
-    try_all(&numbers(4), |seed| {
+    run_seeds(&numbers(4), |seed| {
         let shape = Shape { nodes: 4, aggregators: 2, tops: 2, interval_us: SECOND_US, ..SHAPE };
         let mut world = shape.world(seed);
         world.kill(&name("top-2"));
@@ -39,12 +39,12 @@ fn aggregator_that_hangs_while_it_is_handed_over_costs_no_more_than_another_hang
 
 #[test]
 fn unresponsive_aggregator_between_two_slow_fetches_costs_at_most_one_sample() {
-    try_all(&numbers(4), |seed| {
+    run_seeds(&numbers(4), |seed| {
         let shape = Shape { interval_us: [5, 20][seed as usize % 2] * SECOND_US, reconnect_s: 20, ..SHAPE };
         let fault = [FaultKind::Hanging, FaultKind::WithoutPower][seed as usize / 2];
         let mut world = shape.world(seed);
         shape.settle(&mut world, SECOND_US + seed * shape.interval_us / 8);
-        world.ails(&name("agg-1"), fault);
+        world.begin_fault(&name("agg-1"), fault);
         let mut failures = shape.excess_losses(&mut world, u64::from(shape.interval_us == 5 * SECOND_US));
         world.recovers(&name("agg-1"), fault);
         failures.extend(shape.finish(world, 0));
@@ -67,7 +67,7 @@ fn unreachable_aggregator_stays_connected_while_it_delivers_and_costs_no_sample_
 
 #[test]
 fn restarted_node_loses_none_of_the_samples_that_it_takes() {
-    try_all(&numbers(6), |seed| {
+    run_seeds(&numbers(6), |seed| {
         let shape = Shape { interval_us: 10 * SECOND_US, reconnect_s: [2, 120][seed as usize % 2], ..SHAPE };
         let mut world = shape.world(seed);
         shape.settle(&mut world, (1 + seed) * SECOND_US);
@@ -103,7 +103,7 @@ fn restarted_node_that_advertises_itself_loses_no_sample() {
 
 #[test]
 fn restart_of_the_only_aggregator_between_two_samples_loses_nothing() {
-    try_all(&numbers(3), |seed| {
+    run_seeds(&numbers(3), |seed| {
         let shape = Shape { aggregators: 1, reconnect_s: [1, 120][seed as usize % 2], ..SHAPE };
         let mut world = shape.world(seed);
         shape.settle(&mut world, 2 * SECOND_US);
@@ -179,7 +179,7 @@ plugins: {{ meminfo: {{ interval: 20s }} }}\n",
 
 #[test]
 fn advertisers_do_not_wait_for_their_reconnect_interval_when_the_whole_site_restarts() {
-    try_all(&numbers(4), |seed| {
+    run_seeds(&numbers(4), |seed| {
         let shape = Shape { advertises: true, reconnect_s: 120, ..SHAPE };
         let mut world = shape.world(seed);
         if seed == 3 {
@@ -199,7 +199,7 @@ fn advertisers_do_not_wait_for_their_reconnect_interval_when_the_whole_site_rest
 
 #[test]
 fn node_that_is_power_cycled_is_collected_before_its_reconnect_interval_has_passed() {
-    try_all(&numbers(3), |seed| {
+    run_seeds(&numbers(3), |seed| {
         let shape = Shape { interval_us: SECOND_US, reconnect_s: 120, ..SHAPE };
         let mut world = shape.world(seed);
         shape.settle(&mut world, 600 * MS_US);
@@ -213,7 +213,7 @@ fn node_that_is_power_cycled_is_collected_before_its_reconnect_interval_has_pass
 
 #[test]
 fn new_owner_that_stops_responding_at_the_end_of_a_handover_costs_no_more_than_another_hang() {
-    try_all(&numbers(12), |seed| {
+    run_seeds(&numbers(12), |seed| {
         let interval_us = [1, 10][seed as usize % 2] * SECOND_US;
         let shape = Shape { nodes: 4, aggregators: 2, interval_us, ..SHAPE };
         let mut world = shape.world(seed);

@@ -3,7 +3,7 @@
 use maestro::report::catalog::events::failover::{AggregatorFailed, AggregatorUp, Rejoin};
 
 use super::shape::{SHAPE, Shape};
-use crate::failover::single_faults::{calm, name};
+use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::world::{MS_US, SECOND_US};
 
@@ -11,7 +11,7 @@ use crate::harness::world::{MS_US, SECOND_US};
 fn slow_aggregator_keeps_its_producers_if_only_some_of_its_sets_are_sampled_often() {
     let cluster = read(&TREE.replace("loadavg, interval: 1s", "loadavg, interval: 5s"));
     for seed in 0..6 {
-        let mut world = calm(seed, cluster.clone());
+        let mut world = converged_world(seed, cluster.clone());
         world.run_for(seed * 900 * MS_US);
         let producers = world.collected_on(&name("agg-1"));
         world.slow.insert(name("agg-1"), 3_500 * MS_US);

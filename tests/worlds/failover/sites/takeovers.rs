@@ -60,7 +60,7 @@ fn each_aggregator_is_tried_once_with_backoff_if_none_can_connect() {
 #[test]
 fn failover_whose_samples_never_arrive_is_reported_as_incomplete() {
     let mut world = settled(FAST);
-    world.leave_alone(Some(&name("top-1")));
+    world.pause_daemons(Some(&name("top-1")));
     world.hang(&name("agg-3"));
     world.run_for(80 * SECOND_US);
     let lacking: Vec<String> =
@@ -75,7 +75,7 @@ fn fault_downstream_moves_no_producer_and_delays_the_end_of_the_failover() {
     let mut world = settled(FAST);
     let failed_us = world.now_us();
     // The paused aggregator keeps its connection to the hung one, and rejects the sets of the new owners.
-    world.leave_alone(Some(&name("top-1")));
+    world.pause_daemons(Some(&name("top-1")));
     world.hang(&name("agg-3"));
     world.run_for(5 * SECOND_US);
     let owners = world.owners();

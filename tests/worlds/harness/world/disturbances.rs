@@ -232,7 +232,7 @@ impl World {
     }
 
     /// Pauses `daemon`, or all daemons if it is `None`.
-    pub(crate) fn leave_alone(&mut self, daemon: Option<&Name>) {
+    pub(crate) fn pause_daemons(&mut self, daemon: Option<&Name>) {
         let paused = daemon.cloned().unwrap_or_else(|| EVERY_DAEMON.into());
         self.disturb(&paused, "is paused");
         self.exemptions.paused.insert(paused, Exemption::default());

@@ -9,7 +9,7 @@ use maestro::desired::{Advertising, Assignment, DaemonConfig, IndexedCluster, In
 use maestro::ldmsd::{Numbering, Observation};
 use maestro::util::Name;
 
-use super::super::drift_check::{Fault, Looked, faults};
+use super::super::drift_check::{Fault, InspectedDaemon, faults};
 use super::super::invariants::HAS_ALL_UP_TO;
 use super::World;
 
@@ -22,13 +22,13 @@ impl World {
     /// Returns a daemon's deviations from its desired state, each as an object name and a description.
     pub(crate) fn faults_of(&mut self, site: &IndexedCluster, daemon: &Name) -> Vec<Fault> {
         let config = self.wanted(site, daemon);
-        faults(&config, &mut Looked { world: self, daemon })
+        faults(&config, &mut InspectedDaemon { world: self, daemon })
     }
 
     pub(crate) fn wanted(&self, site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
         let group = site.group_of(daemon);
         let stands_by = group.is_some_and(|group| self.keeps_standbys(group));
-        let goes_by_sets = group.is_some_and(|group| self.goes_by_sets(group));
+        let is_balanced_by_sets = group.is_some_and(|group| self.is_balanced_by_sets(group));
         let owners = site.relations.group_of(daemon).and_then(|group| self.controller_of(group)?.owners(group));
         let producers = |is_own: bool| -> BTreeSet<Name> {
             let owned = owners.into_iter().flatten().filter(|(_, owner)| (*owner == daemon) == is_own);
@@ -56,11 +56,11 @@ impl World {
             let others = config.producers.values_mut().filter(|wanted| wanted.run == Run::Stopped);
             others.for_each(|wanted| wanted.run = Run::Unchanged);
         }
-        if goes_by_sets {
+        if is_balanced_by_sets {
             config.producers.clear();
             config.updaters.clear();
         }
-        if self.is_of_main_line() {
+        if self.is_development_branch() {
             let is_push = |mode| matches!(mode, UpdaterMode::Push | UpdaterMode::OnChange);
             let pushing = config.updaters.iter_mut().filter(|wanted| is_push(wanted.mode));
             pushing.for_each(|wanted| wanted.updater.mode = UpdaterMode::Pull);
