@@ -96,7 +96,7 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
             bail!("{} already exists. Add --force to overwrite the file, or choose another name", path.display())
         }
         Some(path) => {
-            _ = replace_private_file(path, &yaml).with_context(|| format!("cannot write {}", path.display()))?
+            replace_private_file(path, &yaml).with_context(|| format!("cannot write {}", path.display()))?;
         }
     }
     remarks.iter().for_each(|remark| errln!("{remark}"));
