@@ -35,7 +35,7 @@ PROFILE = ["--config", "profile.dev.package.maestro.opt-level=1", "--config", "p
 FUNCTIONS = [
     ("who is out of reach may still work", "src/controller/failure_detector.rs", "evidence", "Some(Evidence::Failed)", WORLDS),
     ("a lost aggregator is found out by the level above", "src/controller/failure_detector.rs", "evidence", "None", WORLDS),
-    ("dead connections are renewed", "src/controller/connection_repair.rs", "diagnose", "Verdict::Cleared", WORLDS),
+    ("dead connections are renewed", "src/controller/connection_repair.rs", "diagnose", "Liveness::Cleared", WORLDS),
     ("deletions spare daemons that lose count", "src/controller/deletion_guard.rs", "refcount_loss", "None", WORLDS),
     ("who fails again and again rests", "src/controller/crash_loops.rs", "on_down", "", WORLDS),
     ("who cannot store does not collect", "src/controller/store_failover.rs", "poll", "None", WORLDS),
@@ -160,6 +160,8 @@ def change_numbers(changes):
         lines = code.split("\n")
         for at, line in enumerate(lines):
             if re.match(r" *(//|(pub\S* (in \S+ )?)?(use|const|static) )", line):
+                continue
+            if re.match(r" *(pub\S* (in \S+ )?)?(const|static) .*=$", lines[at - 1]):
                 continue
 
             def read(found):
