@@ -89,7 +89,8 @@ async fn terminal_shows_what_load_waits_for_and_prompts_before_delete() {
     let lease = client.lease_grant(300, None).await.unwrap().id();
     client.put(LOCK, "process 4711 on node-9", Some(PutOptions::new().with_lease(lease))).await.unwrap();
     let (mut plain, mut watched) = (Running::start(&site, LOAD, None), Running::start(&site, LOAD, Some("")));
-    eventually("it is told", TIMEOUT, async || watched.output().contains("process 4711 on node-9").then_some(())).await;
+    eventually("the warning", TIMEOUT, async || watched.output().contains("process 4711 on node-9").then_some(()))
+        .await;
     client.delete(LOCK, None).await.unwrap();
     watched.ends_with(0).await;
     assert_eq!(plain.ends_with(0).await.lines().count(), 2, "without a terminal, the output is exactly two lines");

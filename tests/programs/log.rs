@@ -69,7 +69,7 @@ async fn blocked_log_does_not_stall_maestro_and_catches_up_later() {
     let is_loss = |line: &String| has_line_with(line, &[" agg-2 ", "[AGGREGATOR_DOWN]"]);
     let mut log = BufReader::new(reader).lines().map_while(Result::ok).filter(is_loss);
     std::thread::spawn(move || log.try_for_each(|line| sender.send(line)));
-    eventually("the loss is told", TIMEOUT, async || lines.try_recv().ok()).await;
+    eventually("the loss is logged", TIMEOUT, async || lines.try_recv().ok()).await;
     drop(maestro);
 
     let (mut maestro, _reader) = start_with_full_pipe(&site);

@@ -39,7 +39,7 @@ impl Site {
 
     /// Waits until the notifications with this key have exactly these values of `event`, and returns them.
     async fn until_notified(&self, key: &str, wanted: &[&str]) -> Vec<Value> {
-        eventually("the command is told", TIMEOUT, async || {
+        eventually("the command is notified", TIMEOUT, async || {
             let mut received = self.notifications();
             received.retain(|notification| notification["key"] == key);
             let events: Vec<&str> =
