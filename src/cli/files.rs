@@ -40,16 +40,30 @@ pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
 pub(crate) fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
     let yaml = read(path, SizeLimit::CONFIGURATION)?;
     let (cluster, diagnostics) = parse::read_cluster(&path.display().to_string(), &yaml);
-    match cluster {
-        Some(cluster) => {
-            for warning in diagnostics {
-                print_message(Level::WARN, warning);
-            }
-            warn_if_secrets_exposed(path);
-            Ok((cluster, yaml))
-        }
-        None => bail!("{}", parse::report(&diagnostics)),
+    let Some(cluster) = cluster else { bail!("{}", parse::report(&diagnostics)) };
+    print_warnings(path, diagnostics);
+    Ok((cluster, yaml))
+}
+
+/// Reads a cluster YAML file from which ldmsd configuration files are generated.
+///
+/// # Errors
+/// See [`read_cluster`].
+pub(crate) fn read_cluster_for_files(path: &Path, shows_warnings: bool) -> anyhow::Result<Cluster> {
+    let yaml = read(path, SizeLimit::CONFIGURATION)?;
+    let (cluster, diagnostics) = parse::read_cluster_for_files(&path.display().to_string(), &yaml);
+    let Some(cluster) = cluster else { bail!("{}", parse::report(&diagnostics)) };
+    if shows_warnings {
+        print_warnings(path, diagnostics);
     }
+    Ok(cluster)
+}
+
+fn print_warnings(path: &Path, warnings: Vec<parse::Diagnostic>) {
+    for warning in warnings {
+        print_message(Level::WARN, warning);
+    }
+    warn_if_secrets_exposed(path);
 }
 
 /// Returns the connection settings for etcd and the maestro instances that an etcd.yaml lists. Without a file, returns

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use super::discovery::local_clusters;
+use super::generate_options::GenerateOptions;
 use crate::cli::commands::{self, DiffOptions, Selection};
 use crate::cli::output::{errln, outln};
 use crate::cli::{self, LogFormat, LogLevel, Logging};
@@ -46,7 +47,8 @@ struct Arguments {
 
     /// The YAML file with the cluster configuration. If it is omitted, --generate-config-path, --daemon_name and
     /// --local read the configuration from etcd
-    #[arg(long = "ldms_config", value_name = "FILE", required_unless_present_any = ["generate_config_path", "daemon_name", "local"])]
+    #[arg(short = 'y', long = "ldms_config", value_name = "FILE")]
+    #[arg(required_unless_present_any = ["generate_config_path", "daemon_name", "local"])]
     ldms_config: Option<PathBuf>,
 
     /// The name of the LDMS cluster in etcd [default: for a load, the name of the YAML file without its extension;
@@ -90,14 +92,8 @@ struct Arguments {
     #[arg(long, requires = "diff")]
     exit_code: bool,
 
-    /// Write an ldmsd v4 configuration file for each daemon to DIR/DAEMON.conf. With these files, ldmsd runs without
-    /// maestro
-    #[arg(long, value_name = "DIR")]
-    generate_config_path: Option<PathBuf>,
-
-    /// Print the v4 configuration file of this daemon. With --generate-config-path, write only the file of this daemon
-    #[arg(long = "daemon_name", value_name = "NAME")]
-    daemon_name: Option<String>,
+    #[command(flatten)]
+    generate: GenerateOptions,
 
     /// Start the daemons that are configured for this host, and restart them if they exit. SIGTERM or Ctrl-C stops them
     #[arg(long, conflicts_with_all = ["check", "generate_config_path", "daemon_name"])]
@@ -217,7 +213,7 @@ pub fn maestro_ctrl() -> ExitCode {
         let ldmsd = arguments.ldmsd.as_deref();
         return cli::run_daemon(logging, None, || block_on(commands::local(&selection, directory, ldmsd)));
     }
-    cli::log_to_stderr(level(LogLevel::Warning));
+    cli::log_to_stderr(level(arguments.generate.log_level()));
     match block_on(discover_and_run(&arguments, selection, started)) {
         Ok(code) => match cli::output::stdout_failure() {
             None => code,
@@ -270,7 +266,7 @@ async fn discover_and_run(
     }
     let is_offline = match &arguments.command {
         Some(command) => matches!(command, Command::Import(_) | Command::Unsupported { .. }),
-        None => arguments.check || arguments.generate_config_path.is_some() || arguments.daemon_name.is_some(),
+        None => arguments.check || arguments.generate.is_requested(),
     };
     let only_queries_maestro =
         matches!(arguments.command, Some(Command::Status(_) | Command::Nodes(_) | Command::Plan(_) | Command::Names));
@@ -285,6 +281,8 @@ async fn discover_and_run(
 }
 
 async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> anyhow::Result<ExitCode> {
+    let generate = &arguments.generate;
+    generate.open_log_file()?;
     match &arguments.command {
         Some(Command::Status(arguments)) => return commands::status(selection, arguments, started).await,
         Some(Command::Plan(arguments)) => return commands::plan(selection, arguments).await,
@@ -301,9 +299,11 @@ async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> 
         Some(Command::Names) => commands::names(selection).await?,
         Some(Command::Dump) => commands::dump(selection).await?,
         Some(Command::Import(arguments)) => commands::import(arguments).await?,
-        None => match (&arguments.generate_config_path, arguments.daemon_name.as_deref()) {
-            (Some(directory), daemon) => commands::generate(selection, directory, daemon).await?,
-            (None, Some(daemon)) => commands::print(selection, daemon).await?,
+        None => match (&generate.generate_config_path, generate.daemon_name.as_deref()) {
+            (Some(directory), daemon) => {
+                commands::generate(selection, directory, daemon, generate.file_options()).await?;
+            }
+            (None, Some(daemon)) => commands::print(selection, daemon, generate.file_options()).await?,
             (None, None) if arguments.check => commands::check(selection)?,
             (None, None) if arguments.diff => {
                 let Arguments { verbose, json, exit_code, .. } = *arguments;

@@ -6,6 +6,7 @@ pub mod commands;
 mod daemon_main;
 mod discovery;
 mod files;
+mod generate_options;
 mod instance;
 mod log;
 mod maestro;
@@ -33,7 +34,10 @@ use output::errln;
 pub(crate) use state_directory::state_directory;
 
 pub use daemon_main::run_daemon;
-pub(crate) use files::{directory_or_home, read_cluster_and_yaml, reload_etcd_file_on_hangup, warn_if_secrets_exposed};
+pub(crate) use files::{
+    directory_or_home, read_cluster_and_yaml, read_cluster_for_files, reload_etcd_file_on_hangup,
+    warn_if_secrets_exposed,
+};
 pub use files::{etcd_file, read_cluster};
 
 use crate::util::excerpt;
@@ -134,11 +138,15 @@ fn without_output_syntax(arguments: impl Iterator<Item = OsString>) -> Vec<OsStr
     kept
 }
 
+fn long_names(option: &Arg) -> Vec<&str> {
+    option.get_long_and_visible_aliases().unwrap_or_default()
+}
+
 /// Rewrites each long option to the spelling that `command` defines, such as `--log_level` to `--log-level` or the
 /// reverse. Existing scripts use both spellings.
 fn normalize_option_spelling(command: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let commands = command.get_subcommands().chain([command]);
-    let known: Vec<&str> = commands.flat_map(Command::get_arguments).filter_map(Arg::get_long).collect();
+    let known: Vec<&str> = commands.flat_map(Command::get_arguments).flat_map(long_names).collect();
     let same = |a: &str, b: &str| a.len() == b.len() && a.replace('_', "-") == b.replace('_', "-");
     let mut options_ended = false;
     arguments

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::PerNodeOptions;
+use super::set_names::SetPatterns;
 use crate::config::model::{AggregatorGroup, AuthDomain, Cluster, Relations};
 use crate::util::Name;
 use crate::util::shared::ShrinkToFit;
@@ -21,6 +22,7 @@ pub struct IndexedCluster {
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
     pub(super) per_node: PerNodeOptions,
+    pub(super) set_patterns: SetPatterns,
 }
 
 /// The producers of a group with their authentication domains.
@@ -43,7 +45,8 @@ impl IndexedCluster {
         for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
             aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
         }
-        IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node }
+        let set_patterns = SetPatterns::of(&cluster);
+        IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node, set_patterns }
     }
 
     /// Replaces the cluster with one that differs only in the schedules and options of its plugins.

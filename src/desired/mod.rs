@@ -26,6 +26,7 @@ mod renamed;
 mod review;
 mod second_cluster;
 mod services;
+mod set_names;
 pub mod startup;
 mod store_plugins;
 #[cfg(test)]
@@ -53,6 +54,7 @@ pub use review::review;
 pub(crate) use second_cluster::is_shared;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry};
+pub use set_names::SetNaming;
 pub(crate) use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
 pub(crate) use unmanaged::UnmanagedObjects;
 pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};

@@ -14,8 +14,9 @@ use crate::util::{Name, hostlist};
 const PLACEHOLDER_OPTION: &str = "defaults=true";
 
 /// Returns the desired state of a plugin that samplers or aggregators run. A plugin that creates metric sets gets
-/// default identity options (`producer`, `instance`, `component_id`). Other plugins refuse unknown options.
-pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
+/// default identity options (`producer`, `instance`, `component_id`). Other plugins refuse unknown options. The default
+/// name of the set is `DAEMON/SET_NAME`.
+pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin, set_name: &str) -> PluginWanted {
     let schedule = plugin.interval.as_ref().map(|interval| Schedule {
         interval: interval.clone(),
         offset: plugin.offset.clone(),
@@ -25,7 +26,7 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin) -> PluginWanted {
     // A sampler samples nothing until it is configured, so it is configured even if the YAML file has no options.
     let empty_config = [PluginConfig::Attributes(BTreeMap::new())];
     let given = if plugin.config.is_empty() { &empty_config } else { plugin.config.as_slice() };
-    let instance = format!("{daemon}/{}", plugin.instance);
+    let instance = format!("{daemon}/{set_name}");
     let identity =
         [("producer", daemon.as_str()), ("instance", instance.as_str()), ("component_id", DEFAULT_COMPONENT_ID)];
     // Some plugins need no options, but a daemon refuses an empty `config`.
@@ -174,7 +175,7 @@ mod tests {
             exclusive_thread: false,
             config: config.into_iter().collect(),
         };
-        sampler_plugin(&"node-1".into(), &plugin).configs
+        sampler_plugin(&"node-1".into(), &plugin, &plugin.instance).configs
     }
 
     fn configs(config: impl IntoIterator<Item = PluginConfig>) -> Vec<String> {

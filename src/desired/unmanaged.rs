@@ -25,6 +25,9 @@ pub(crate) struct UnmanagedObjects {
     pub updaters: NameSet,
     /// Unmanaged producers that connect to the same address as a producer of the group.
     pub producers: NameSet,
+    /// Unmanaged producers at other addresses that maestro's own updaters fetch from. They may belong to another
+    /// cluster whose maestro uses the same updater names.
+    pub foreign: NameSet,
 }
 
 impl IndexedCluster {
@@ -60,8 +63,15 @@ impl IndexedCluster {
             let definitions = group.definitions.values();
             definitions.map(|definition| (definition.host.as_str(), definition.port)).collect::<HashSet<_>>()
         });
-        let twins = unknown.filter(|(_, found)| addresses.contains(&(found.host.as_str(), found.port)));
-        UnmanagedObjects { updaters, producers: twins.map(|(name, _)| name.clone()).collect() }
+        let mut objects = UnmanagedObjects { updaters, ..UnmanagedObjects::default() };
+        for (name, found) in unknown {
+            if addresses.contains(&(found.host.as_str(), found.port)) {
+                objects.producers.insert(name.clone());
+            } else if running().any(|(updater, found)| is_made_by_maestro(updater) && found.producers.contains(name)) {
+                objects.foreign.insert(name.clone());
+            }
+        }
+        objects
     }
 }
 

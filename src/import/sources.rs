@@ -189,7 +189,7 @@ fn invocation_source(
 /// Generates the configuration file for one daemon of a YAML file, as for `ldmsd -y`.
 fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<ConfigurationFile, String> {
     let name = Name::from(name.ok_or("`-y` requires `-n NAME` to select a daemon")?);
-    let (cluster, diagnostics) = parse::read_cluster_with(&yaml.path, &yaml.text, &|_| true);
+    let (cluster, diagnostics) = parse::read_cluster_for_files(&yaml.path, &yaml.text);
     let Some(cluster) = cluster.map(Arc::new) else {
         let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
         let first = error.map_or_else(String::new, |error| {

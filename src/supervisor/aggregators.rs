@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{LocalDaemon, ThisHost, local_daemons, supervise, withheld_variables};
+use super::{LdmsdProgram, LocalDaemon, ThisHost, local_daemons, supervise, withheld_variables};
 use crate::config::model::{Cluster, Daemon};
 use crate::report::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWithoutEndpoint, NothingToSupervise};
 use crate::report::catalog::host::AggregatorsNotStarted;
@@ -39,6 +39,7 @@ pub(crate) async fn supervise_aggregators(
         let error = anyhow::Error::from(error).context(format!("cannot create {} on {machine}", directory.display()));
         return recorder.raise(not_started(&error));
     }
+    let program = LdmsdProgram::inspect(program).await;
     let cluster = Arc::clone(&clusters.borrow_and_update());
     let mut withheld = None;
     let mut desired = local_aggregators(&cluster, &machine, &directory, &program, &mut withheld).await;
@@ -80,7 +81,7 @@ async fn local_aggregators(
     cluster: &Cluster,
     machine: &ThisHost,
     directory: &Path,
-    program: &Path,
+    program: &LdmsdProgram,
     withheld: &mut Option<ClusterEvent>,
 ) -> Vec<LocalDaemon> {
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());

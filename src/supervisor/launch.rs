@@ -9,10 +9,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
+use super::LdmsdProgram;
 use crate::config::model::Daemon;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::supervision::VariablesIgnored;
 use crate::util::NameSet;
+
+/// Keeps an ldmsd of LDMS 4.4 from detaching.
+pub(super) const FOREGROUND_OPTION: &str = "-F";
 
 /// The program, arguments and environment with which a daemon is started.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,20 +31,19 @@ pub(crate) struct Launch {
 impl Launch {
     /// Describes how to start a daemon that reads its whole configuration from a file, including its options and
     /// listening addresses. These are not repeated on the command line, because ldmsd rejects duplicate settings.
-    pub(crate) fn with_file(program: &Path, daemon: &Daemon, conf: &Path, log: &Path) -> Launch {
-        let arguments = ["-F".into(), "-c".into(), conf.into(), "-l".into(), log.into()];
-        Launch { program: program.into(), arguments: arguments.into(), environment: environment(daemon) }
+    pub(crate) fn with_file(program: &LdmsdProgram, daemon: &Daemon, conf: &Path, log: &Path) -> Launch {
+        Launch::new(program, daemon, vec!["-c".into(), conf.into(), "-l".into(), log.into()])
     }
 
     /// Describes how to start a daemon that only listens on its control endpoint, over which maestro configures it.
     /// Returns `None` if the daemon has no such endpoint.
-    pub(crate) fn bare(program: &Path, daemon: &Daemon, log: &Path) -> Option<Launch> {
+    pub(crate) fn bare(program: &LdmsdProgram, daemon: &Daemon, log: &Path) -> Option<Launch> {
         let endpoint = daemon.control_endpoint()?;
         let mut listen = format!("{}:{}", endpoint.xprt, endpoint.port);
         if !endpoint.bind_all {
             listen = format!("{listen}:{}", daemon.host_of(endpoint));
         }
-        let mut arguments: Vec<OsString> = vec!["-F".into(), "-l".into(), log.into(), "-x".into(), listen.into()];
+        let mut arguments: Vec<OsString> = vec!["-l".into(), log.into(), "-x".into(), listen.into()];
         if endpoint.auth.plugin != "none" {
             arguments.extend(["-a".into(), endpoint.auth.plugin.clone().into()]);
             for (key, value) in &endpoint.auth.options {
@@ -51,7 +54,14 @@ impl Launch {
             // The value may use the syntax of the configuration file command, `size=2GB`.
             arguments.extend(["-m".into(), memory.strip_prefix("size=").unwrap_or(memory).into()]);
         }
-        Some(Launch { program: program.into(), arguments, environment: environment(daemon) })
+        Some(Launch::new(program, daemon, arguments))
+    }
+
+    fn new(program: &LdmsdProgram, daemon: &Daemon, mut arguments: Vec<OsString>) -> Launch {
+        if program.needs_foreground_option() {
+            arguments.insert(0, FOREGROUND_OPTION.into());
+        }
+        Launch { program: program.path.clone(), arguments, environment: environment(daemon) }
     }
 
     /// Sets an environment variable for the daemon, unless the cluster configuration sets it.
@@ -126,6 +136,7 @@ fn is_program(metadata: &fs::Metadata) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ldmsd::Numbering;
     use crate::util::Name;
 
     const YAML: &str = r#"
@@ -153,6 +164,10 @@ daemons:
         cluster.daemons.get(&Name::from(name)).unwrap().clone()
     }
 
+    fn ldmsd() -> LdmsdProgram {
+        LdmsdProgram { path: "/bin/ldmsd".into(), version: Some(Numbering::V45) }
+    }
+
     fn line(launch: &Launch) -> String {
         let words: Vec<&str> = launch.arguments.iter().map(|argument| argument.to_str().unwrap()).collect();
         words.join(" ")
@@ -160,15 +175,15 @@ daemons:
 
     #[test]
     fn bare_command_line_specifies_the_control_endpoint() {
-        let bare = |name: &str| Launch::bare("/bin/ldmsd".as_ref(), &daemon(name), "/d/l".as_ref());
-        assert_eq!(line(&bare("agg-2").unwrap()), "-F -l /d/l -x sock:10101:node-2 -a ovis -A conf=/etc/secret -m 2GB");
-        assert_eq!(line(&bare("idle").unwrap()), "-F -l /d/l -x sock:10102 -m 1GB");
+        let bare = |name: &str| Launch::bare(&ldmsd(), &daemon(name), "/d/l".as_ref());
+        assert_eq!(line(&bare("agg-2").unwrap()), "-l /d/l -x sock:10101:node-2 -a ovis -A conf=/etc/secret -m 2GB");
+        assert_eq!(line(&bare("idle").unwrap()), "-l /d/l -x sock:10102 -m 1GB");
         assert_eq!(bare("foreign"), None);
     }
 
     #[test]
     fn literal_variables_are_set_at_startup() {
-        let launch = Launch::bare("/bin/ldmsd".as_ref(), &daemon("agg-1"), "/d/l".as_ref()).unwrap();
+        let launch = Launch::bare(&ldmsd(), &daemon("agg-1"), "/d/l".as_ref()).unwrap();
         let expected = BTreeMap::from([("LDMS_COMPONENT_ID".to_owned(), "7".to_owned())]);
         assert_eq!(launch.environment, expected);
         let launch = launch.with_default("HOSTNAME", "node-1").with_default("LDMS_COMPONENT_ID", "1");
@@ -183,7 +198,7 @@ daemons:
             agg.environment.insert(variable.into(), "/tmp/x".into());
         }
         let other = Daemon { name: "agg-2".into(), ..agg.clone() };
-        let launch = Launch::bare("/bin/ldmsd".as_ref(), &agg, "/d/l".as_ref()).unwrap();
+        let launch = Launch::bare(&ldmsd(), &agg, "/d/l".as_ref()).unwrap();
         assert!(launch.environment.keys().eq(["LDMS_COMPONENT_ID", "LD_LIBRARY_PATH"]), "{:?}", launch.environment);
         let event = withheld_variables([&agg, &other]).unwrap();
         let ignored = &event.details.get::<VariablesIgnored>().unwrap().daemons_by_variable;

@@ -5,7 +5,7 @@
 //!
 //! - When ldmsd rejects a line of its configuration file, it exits with the error number as its status. The last lines
 //!   of its log identify the line, but the log of such a short run is sometimes empty.
-//! - 4.4 daemonizes without `-F`, and writes no pid file with `-F`. The other versions ignore `-F`.
+//! - 4.4 daemonizes without `-F`, and writes no pid file with `-F`. The other versions do not need `-F`.
 //! - On SIGTERM, ldmsd exits within a few milliseconds with status 0. Only SIGKILL terminates an ldmsd that is stopped
 //!   (SIGSTOP).
 //! - ldmsd exits with status 17 if its file has a `listen` for a port that `-x` already specifies, and with status 7 if
@@ -17,6 +17,7 @@ mod failures;
 mod files;
 mod full_disk;
 mod launch;
+mod ldmsd_program;
 mod pid_file;
 mod private_file;
 mod process;
@@ -26,6 +27,7 @@ mod this_host;
 
 pub(crate) use aggregators::supervise_aggregators;
 pub(crate) use launch::{Launch, find_ldmsd, find_program, withheld_variables};
+pub(crate) use ldmsd_program::LdmsdProgram;
 pub(crate) use private_file::replace_private_file;
 pub(crate) use restarts::{LocalDaemon, supervise};
 pub(crate) use store_disks::{aggregators_with_unwritable_disks, watch_disks};

@@ -11,12 +11,12 @@ use nix::sys::signal::Signal;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::Launch;
 use super::failures::Failures;
 use super::files::{DaemonPaths, last_lines, rotate_log};
 use super::pid_file::PidFile;
 use super::private_file::{self, replace_private_file};
 use super::process::{Process, raise_open_file_limit};
+use super::{Launch, LdmsdProgram};
 use crate::config::model::Daemon;
 use crate::desired::startup::default_memory_variable;
 use crate::report::catalog::events::supervision::{
@@ -52,7 +52,7 @@ impl LocalDaemon {
     /// an absolute path: `NAME.conf`, `NAME.log`, `NAME.pid`. `host_name` is the value of `${HOSTNAME}` for the
     /// configuration, if the environment has none.
     pub(crate) fn with_file(
-        program: &Path,
+        program: &LdmsdProgram,
         directory: &Path,
         daemon: &Daemon,
         host_name: Option<&str>,
@@ -66,7 +66,7 @@ impl LocalDaemon {
     /// Describes a daemon that only listens and waits for maestro to configure it; see [`Launch::bare`]. Returns `None`
     /// if the daemon has no control endpoint.
     pub(crate) fn bare(
-        program: &Path,
+        program: &LdmsdProgram,
         directory: &Path,
         daemon: &Daemon,
         host_name: Option<&str>,

@@ -188,6 +188,10 @@ impl Examples {
             "found producers on top collect from the same daemons as maestro's producers (mine)",
         );
         self.add(
+            ClustersMixed { aggregators: only("top"), producers: only("mine") },
+            "found producers of another cluster on top",
+        );
+        self.add(
             SetNamesWillChange {
                 daemons: nodes(),
                 plugin: "vmstat".into(),

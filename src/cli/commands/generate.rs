@@ -1,37 +1,49 @@
 //! `--generate-config-path` and `--daemon_name`: generate v4 configuration files, with which ldmsd runs without
 //! maestro.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{panic, thread};
 
 use anyhow::{Context, bail};
 
 use super::target::read_cluster;
 use super::{Selection, printing};
+use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::config::model::Cluster;
 use crate::config::yaml::diagnostic::nearest;
 use crate::desired::startup::{MARK, StartupError, StartupFiles, default_memory_variable};
-use crate::supervisor::replace_private_file;
-use crate::util::Name;
+use crate::ldmsd::Numbering;
+use crate::supervisor::{LdmsdProgram, replace_private_file};
 use crate::util::words::pluralize;
+use crate::util::{Name, hostlist};
 
 /// How many file names the warning about stale files lists.
 const MAX_NAMES_IN_WARNING: usize = 5;
+
+/// How configuration files are generated.
+#[derive(Debug, Clone, Copy)]
+pub struct FileOptions {
+    /// The LDMS version that the operator has selected.
+    pub version: Option<Numbering>,
+    /// Whether to print the warnings about the YAML file.
+    pub shows_warnings: bool,
+}
 
 /// Prints the configuration file of one daemon.
 ///
 /// # Errors
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
-pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
-    let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
+pub async fn print(selection: &Selection, daemon: &str, options: FileOptions) -> anyhow::Result<()> {
+    let (cluster, files) = prepare(selection, options).await?;
     let name = find_daemon_name(&cluster, daemon)?;
-    printing::print(&StartupFiles::of(&cluster)?.file(name)?)?;
+    let file = files.generate(name)?;
+    warn_about_omissions(&[(name, file.omitted)]);
+    printing::print(&file.text)?;
     Ok(())
 }
 
@@ -43,32 +55,58 @@ pub async fn print(selection: &Selection, daemon: &str) -> anyhow::Result<()> {
 /// # Errors
 /// The cluster cannot be read, or a v4 file cannot express a daemon's configuration; nothing is written in these cases.
 /// Also fails, with the path in the message, if a file cannot be written.
-pub async fn generate(selection: &Selection, directory: &Path, daemon: Option<&str>) -> anyhow::Result<()> {
-    let cluster = Arc::new(with_enough_memory(read_cluster(selection).await?));
+pub async fn generate(
+    selection: &Selection,
+    directory: &Path,
+    daemon: Option<&str>,
+    options: FileOptions,
+) -> anyhow::Result<()> {
+    let (cluster, files) = prepare(selection, options).await?;
     let names: Vec<&Name> = match daemon {
         Some(daemon) => vec![find_daemon_name(&cluster, daemon)?],
         None => cluster.daemons.keys().collect(),
     };
-    let files = StartupFiles::of(&cluster)?;
-    in_parallel(&names, |name| files.file(name).map(drop))?;
+    warn_about_omissions(&in_parallel(&names, |name| files.generate(name).map(|file| (*name, file.omitted)))?);
 
     fs::create_dir_all(directory).with_context(|| format!("cannot create directory {}", directory.display()))?;
-    let written = AtomicUsize::new(0);
-    in_parallel(&names, |name| {
+    let were_written = in_parallel(&names, |name| {
         let path = directory.join(file_name(name));
         let file = files.file(name)?;
-        if replace_private_file(&path, &file).with_context(|| format!("cannot write {}", path.display()))? {
-            written.fetch_add(1, Ordering::Relaxed);
-        }
-        anyhow::Ok(())
+        replace_private_file(&path, &file).with_context(|| format!("cannot write {}", path.display()))
     })?;
     outln!("LDMSD v4 config files generated");
-    let written = written.into_inner();
+    let written = were_written.into_iter().filter(|was_written| *was_written).count();
     errln!("{}: {} written, {} unchanged", directory.display(), pluralize(written, "file"), names.len() - written);
     if daemon.is_none() {
         warn_about_stale_files(directory, &names);
     }
     Ok(())
+}
+
+async fn prepare(selection: &Selection, options: FileOptions) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
+    let cluster = match &selection.ldms_config {
+        Some(path) => cli::read_cluster_for_files(path, options.shows_warnings)?,
+        None => read_cluster(selection).await?,
+    };
+    let version = match options.version {
+        Some(version) => version,
+        None => LdmsdProgram::of_caller().await.and_then(|ldmsd| ldmsd.version).unwrap_or(Numbering::V45),
+    };
+    let cluster = Arc::new(with_enough_memory(cluster));
+    let files = StartupFiles::of(&cluster)?.for_version(version);
+    Ok((cluster, files))
+}
+
+/// Warns once about each command that the files of some daemons omit.
+pub(super) fn warn_about_omissions(omitted_by_daemon: &[(&Name, Vec<String>)]) {
+    let mut daemons_by_command: BTreeMap<&str, Vec<&Name>> = BTreeMap::new();
+    for (daemon, commands) in omitted_by_daemon {
+        commands.iter().for_each(|command| daemons_by_command.entry(command).or_default().push(daemon));
+    }
+    for (command, daemons) in daemons_by_command {
+        let daemons = hostlist::fold(&daemons);
+        errln!("warning: `{command}` requires LDMS 4.5, so it is omitted from the configuration of {daemons}");
+    }
 }
 
 /// Adds the required memory size to each daemon's environment, because whoever starts ldmsd may not know it.
@@ -94,12 +132,14 @@ fn find_daemon_name<'c>(cluster: &'c Cluster, daemon: &str) -> anyhow::Result<&'
 }
 
 /// Runs `work` for each item, with one thread per CPU. If several items fail, returns the error of the earliest.
-fn in_parallel<T: Sync, E: Send>(items: &[T], work: impl Fn(&T) -> Result<(), E> + Sync) -> Result<(), E> {
+fn in_parallel<T: Sync, R: Send, E: Send>(items: &[T], work: impl Fn(&T) -> Result<R, E> + Sync) -> Result<Vec<R>, E> {
     let threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
         let parts = items.chunks(items.len().div_ceil(threads).max(1));
-        let workers: Vec<_> = parts.map(|part| scope.spawn(|| part.iter().try_for_each(&work))).collect();
-        workers.into_iter().try_for_each(|worker| worker.join().unwrap_or_else(|panic| panic::resume_unwind(panic)))
+        let workers: Vec<_> = parts.map(|part| scope.spawn(|| part.iter().map(&work).collect::<Vec<_>>())).collect();
+        let results =
+            workers.into_iter().map(|worker| worker.join().unwrap_or_else(|panic| panic::resume_unwind(panic)));
+        results.flatten().collect()
     })
 }
 

@@ -11,13 +11,15 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 
 use super::Selection;
+use super::generate::warn_about_omissions;
 use super::target::read_cluster;
 use crate::cli;
 use crate::config::model::Cluster;
 use crate::desired::startup::StartupFiles;
+use crate::ldmsd::Numbering;
 use crate::report::catalog::events::supervision::{SupervisionStarted, SupervisionStopped};
 use crate::report::{ClusterEvent, EventRecorder};
-use crate::supervisor::{self, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
+use crate::supervisor::{self, LdmsdProgram, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
 use crate::util::Name;
 use crate::util::words::pluralize;
 
@@ -33,7 +35,7 @@ const MAX_HOSTS_SHOWN: usize = 5;
 /// ldmsd is not found, the cluster cannot be read, no daemon is configured for this host, a v4 file cannot express a
 /// daemon's configuration, or the files cannot be written. No daemon has been started in these cases.
 pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
-    let program = &find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?;
+    let program = &LdmsdProgram::inspect(find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?).await;
     let cluster = &read_cluster(selection).await?;
     let machine = ThisHost::query()?;
     let local_daemons = supervisor::local_daemons(cluster.daemons.values().collect(), &machine).await;
@@ -43,11 +45,12 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     let directory = cli::directory_or_home(directory)?;
     // Shells set HOSTNAME, but seldom export it.
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
-    let files = StartupFiles::of(&Arc::new(cluster.clone()))?;
+    let files = StartupFiles::of(&Arc::new(cluster.clone()))?.for_version(program.version.unwrap_or(Numbering::V45));
     let mut daemons = Vec::new();
     for &daemon in &local_daemons {
-        let conf = files.file(&daemon.name)?;
-        daemons.push(LocalDaemon::with_file(program, &directory, daemon, host_name, conf));
+        let file = files.generate(&daemon.name)?;
+        warn_about_omissions(&[(&daemon.name, file.omitted)]);
+        daemons.push(LocalDaemon::with_file(program, &directory, daemon, host_name, file.text));
     }
     fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
     if let Some(withheld) = withheld_variables(local_daemons.iter().copied()) {

@@ -33,7 +33,7 @@ pub use diff::{DiffOptions, diff};
 pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
 pub use dump::dump;
 pub use events::{EventsArguments, events};
-pub use generate::{generate, print};
+pub use generate::{FileOptions, generate, print};
 pub use import::{ImportArguments, import};
 pub use load::load;
 pub use local::local;

@@ -95,6 +95,18 @@ impl Plugin {
     }
 }
 
+/// Returns whether two metric set names can be equal after expansion. If a name contains a variable or a hostlist, only
+/// the text after its last `}` or `]` is compared.
+pub(crate) fn may_be_same_set(left: &str, right: &str) -> bool {
+    let known_end = |name: &str| name.rfind(['}', ']']).map(|index| name[index + 1..].to_owned());
+    match (known_end(left), known_end(right)) {
+        (None, None) => left == right,
+        (Some(end), None) => right.ends_with(&end),
+        (None, Some(end)) => left.ends_with(&end),
+        (Some(left), Some(right)) => left.ends_with(&right) || right.ends_with(&left),
+    }
+}
+
 /// One configuration command of a plugin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PluginConfig {

@@ -112,7 +112,7 @@ fn checked_plugin_name<'p>(plugin: &'p str, position: Position, report: &Report)
 
 fn warn_if_secret_file_missing(path: &str, position: Position, report: &Report) {
     // A path with a variable is expanded by the daemon.
-    if !path.contains("${") && !(report.file_exists)(Path::new(path)) {
+    if !report.is_for_files && !path.contains("${") && !(report.file_exists)(Path::new(path)) {
         let help = "copy the file to each host that runs maestro; without the secret, maestro cannot connect to \
                     the daemons that use it";
         report.warning(position, format!("secret file `{path}` was not found on this host"), help);

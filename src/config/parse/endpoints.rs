@@ -35,7 +35,7 @@ impl EndpointReader<'_> {
         let template = Endpoint::of(fields)?;
         fields.report_unknown_keys();
         let xprt = template.xprt.as_str();
-        if template.maestro_comm && TRANSPORTS.contains(&xprt) && xprt != "sock" {
+        if template.maestro_comm && TRANSPORTS.contains(&xprt) && xprt != "sock" && !self.report.is_for_files {
             let position = fields.value_position("xprt");
             let message = format!("maestro can connect to daemons only over `sock`, not over `{xprt}`");
             let help = format!(

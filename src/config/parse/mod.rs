@@ -61,6 +61,14 @@ pub(crate) fn read_active_cluster(file_name: &str, text: &str) -> (Option<Cluste
     read_with_report(report, text)
 }
 
+/// Like [`read_cluster`], for generating ldmsd configuration files. The daemons run without maestro, so nothing is
+/// reported that only concerns maestro's own connections to them.
+pub(crate) fn read_cluster_for_files(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
+    let mut report = Report::new(file_name, text);
+    report.is_for_files = true;
+    read_with_report(report, text)
+}
+
 /// Like [`read_cluster`], with `file_exists` as the check for secret files.
 pub fn read_cluster_with(
     file_name: &str,

@@ -103,6 +103,8 @@ pub(crate) struct Report {
     pub(crate) is_from_etcd: bool,
     /// Whether an earlier release accepted the document. Anything that such a release allowed is not an error.
     pub(crate) is_already_active: bool,
+    /// Whether the document is read only to generate ldmsd configuration files, so that maestro connects to no daemon.
+    pub(crate) is_for_files: bool,
     /// The position in the file of each [`ClusterPart`], for warnings that are found after parsing.
     positions: RefCell<BTreeMap<ClusterPart, Position>>,
 }
@@ -123,6 +125,7 @@ impl Report {
             file_exists: &|path| path.exists(),
             is_from_etcd: false,
             is_already_active: false,
+            is_for_files: false,
             positions: RefCell::default(),
         }
     }

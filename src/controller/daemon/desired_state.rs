@@ -7,7 +7,7 @@ use crate::config::model::UpdaterMode;
 use crate::controller::data_health::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
-    Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule,
+    Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule, SetNaming,
     has_per_log_levels, is_shared, removed_items_needing_restart, review,
 };
 use crate::ldmsd::Numbering;
@@ -55,7 +55,17 @@ impl Reconciler {
             to_prune: self.objects_to_remove(site),
             advertising: Some(advertising),
             boosts: self.boosts.poll(&self.observed, now.mono),
+            set_naming: self.set_naming(site),
         }
+    }
+
+    fn set_naming(&mut self, site: &IndexedCluster) -> SetNaming {
+        if self.numbering != Numbering::V44 {
+            return SetNaming::ByInstance;
+        }
+        let kept = self.kept_set_names.get_or_insert_default();
+        site.review_set_names(&self.target.daemon, &self.observed, kept);
+        SetNaming::ByLibrary { except: kept.clone() }
     }
 
     fn objects_to_remove(&mut self, site: &IndexedCluster) -> Inventory {

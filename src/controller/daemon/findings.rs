@@ -6,8 +6,9 @@ use super::Reconciler;
 use crate::controller::finding::Finding;
 use crate::desired::startup::{InactiveOption, inactive_options};
 use crate::desired::{DaemonConfig, IndexedCluster, Renamed, UnmanagedObjects, stores_needing_restart};
+use crate::ldmsd::Numbering;
 use crate::report::catalog::daemon_settings::{
-    CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
+    ClustersMixed, CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
 };
 use crate::report::catalog::storage::StoreNeedsRestart;
 
@@ -16,7 +17,7 @@ impl Reconciler {
     pub(super) fn findings(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
         let mut findings = Vec::new();
         findings.extend(self.conflicts.finding());
-        findings.extend(self.unmanaged_duplicates(site, config));
+        findings.extend(self.unmanaged_objects(site, config));
         findings.extend(self.sets_renamed_on_restart(site, config));
         findings.extend(self.ineffective_commands());
         findings.extend(self.quarantine.findings());
@@ -28,9 +29,10 @@ impl Reconciler {
         findings
     }
 
-    /// Finds updaters and producers that maestro did not create, and that duplicate its own.
-    fn unmanaged_duplicates(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
-        let UnmanagedObjects { updaters, producers } = site.unmanaged_objects(self.name(), config, &self.observed);
+    /// Finds updaters and producers that maestro did not create, and that interfere with its own.
+    fn unmanaged_objects(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
+        let UnmanagedObjects { updaters, producers, foreign } =
+            site.unmanaged_objects(self.name(), config, &self.observed);
         let mut findings = Vec::new();
         if !updaters.is_empty() {
             let finding = Finding::new(|all| DuplicateUpdaters { aggregators: all.places, updaters: all.objects });
@@ -39,6 +41,11 @@ impl Reconciler {
         if !producers.is_empty() {
             let finding = Finding::new(|all| DuplicateProducers { aggregators: all.places, producers: all.objects });
             findings.push(finding.with_objects(producers));
+        }
+        // On 4.5, the second cluster has its own updaters and stores.
+        if self.numbering == Numbering::V44 && !foreign.is_empty() {
+            let finding = Finding::new(|all| ClustersMixed { aggregators: all.places, producers: all.objects });
+            findings.push(finding.with_objects(foreign));
         }
         findings
     }

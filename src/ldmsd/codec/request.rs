@@ -73,12 +73,7 @@ impl Request {
             if value.contains('\0') {
                 return Err(EncodeError::Nul { verb, attribute });
             }
-            let Some(id) = attribute.id(numbering) else {
-                if is_tuning(attribute) {
-                    continue;
-                }
-                return Err(EncodeError::Attribute { verb, attribute });
-            };
+            let Some(id) = attribute_id(verb, attribute, numbering)? else { continue };
             let value = if value.is_empty() { Vec::new() } else { [value.as_bytes(), &[0]].concat() };
             attributes.push(WireAttribute { id, value });
         }
@@ -88,6 +83,31 @@ impl Request {
     pub fn encode(&self) -> Message {
         let body = encode_attributes(&self.attributes);
         Message { kind: MessageKind::Request, msg_no: self.msg_no, code: self.id, body }
+    }
+}
+
+impl Command {
+    /// Returns the command without the attributes that [`Request::from_command`] omits for a numbering.
+    ///
+    /// # Errors
+    /// Fails if the daemon does not support the command, or an attribute that cannot be omitted.
+    pub(crate) fn supported_by(&self, numbering: Numbering) -> Result<Command, EncodeError> {
+        self.verb.id(numbering).ok_or(EncodeError::Verb(self.verb))?;
+        let mut supported = Command::new(self.verb);
+        for (attribute, value) in &self.attributes {
+            if attribute_id(self.verb, *attribute, numbering)?.is_some() {
+                supported = supported.with(*attribute, value);
+            }
+        }
+        Ok(supported)
+    }
+}
+
+/// Returns the number of an attribute, or `None` if the numbering lacks the attribute and it can be omitted.
+fn attribute_id(verb: Verb, attribute: Attribute, numbering: Numbering) -> Result<Option<u32>, EncodeError> {
+    match attribute.id(numbering) {
+        None if !is_tuning(attribute) => Err(EncodeError::Attribute { verb, attribute }),
+        id => Ok(id),
     }
 }
 

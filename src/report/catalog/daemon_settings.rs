@@ -109,6 +109,22 @@ conditions! {
             .key(format!("found producers on {places} collect from the same daemons as maestro's producers ({names})"))
     }
 
+    /// The updaters of an LDMS 4.4 aggregator also fetch from producers that do not belong to this cluster.
+    CLUSTERS_MIXED = ClustersMixed { aggregators: NameSet, producers: NameSet } => {
+        let places = list(aggregators);
+        let names = list(producers);
+        let verb = plural(aggregators.len(), "collects", "collect");
+        Condition::warning(format!("{places} also {verb} from outside this cluster ({names})"))
+            .advice(
+                "LDMS 4.4 cannot keep two clusters apart on one aggregator, so their samples are stored together. \
+                 Give each cluster its own aggregators, or upgrade the shared ones to LDMS 4.5. If no other cluster \
+                 uses these producers, stop each with `prdcr_stop name=NAME`.",
+            )
+            .resolution("the aggregators collect only from this cluster")
+            .affecting(aggregators)
+            .key(format!("found producers of another cluster on {places}"))
+    }
+
     /// Metric sets were configured with other names than the configuration gives them.
     SET_NAMES_WILL_CHANGE = SetNamesWillChange { daemons: NameSet, plugin: Name, current: String, future: String } => {
         let places = list(daemons);

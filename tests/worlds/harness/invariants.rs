@@ -34,7 +34,8 @@ const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
 const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 19] = [
+pub(crate) const FINDINGS: [Code; 20] = [
+    daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
     daemon_settings::DuplicateProducers::CODE,

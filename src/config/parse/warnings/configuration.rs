@@ -14,7 +14,9 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     warn_about_duplicate_producers(cluster, report);
     warn_about_localhost(cluster, report);
     warn_about_narrow_advertisers(cluster, report);
-    warn_about_unconfigured(cluster, relations, report);
+    if !report.is_for_files {
+        warn_about_unconfigured(cluster, relations, report);
+    }
     warn_about_idle_aggregators(cluster, relations, report);
     warn_about_missing_bridges(cluster, relations, report);
 }

@@ -90,21 +90,23 @@ impl SampledData {
     }
 }
 
-/// Returns the metric set names that the file determines, and whether that list is complete.
-pub(super) fn instances(cluster: &Cluster) -> (Vec<String>, bool) {
-    let mut instances = Vec::new();
-    let mut is_complete = true;
-    for group in cluster.samplers.values() {
-        for plugin in group.plugins.iter().filter_map(|key| cluster.plugins.get(key)) {
-            let is_usual = plugin.has_known_schema()
-                && plugin.config.iter().all(|config| {
-                    matches!(config, PluginConfig::Attributes(_)) && config.values_of("instance").is_empty()
-                });
-            is_complete &= is_usual;
-            if is_usual {
-                instances.extend(group.daemons.iter().map(|daemon| format!("{daemon}/{}", plugin.instance)));
-            }
-        }
-    }
-    (instances, is_complete)
+/// Returns whether all metric sets of the cluster have their default names.
+pub(super) fn has_only_default_set_names(cluster: &Cluster) -> bool {
+    let is_unnamed = |config: &PluginConfig| {
+        matches!(config, PluginConfig::Attributes(_)) && config.values_of("instance").is_empty()
+    };
+    sampler_plugins(cluster).all(|(_, plugin)| plugin.has_known_schema() && plugin.config.iter().all(is_unnamed))
+}
+
+/// Returns the default names of all metric sets. `suffix` selects the part after the daemon's name.
+pub(super) fn default_set_names(cluster: &Cluster, suffix: fn(&Plugin) -> &str) -> impl Iterator<Item = String> {
+    sampler_plugins(cluster)
+        .flat_map(move |(daemons, plugin)| daemons.iter().map(move |daemon| format!("{daemon}/{}", suffix(plugin))))
+}
+
+/// Returns each plugin of each `samplers` entry, with the daemons of the entry.
+fn sampler_plugins(cluster: &Cluster) -> impl Iterator<Item = (&[Name], &Plugin)> {
+    cluster.samplers.values().flat_map(|group| {
+        group.plugins.iter().filter_map(|key| Some((group.daemons.as_slice(), cluster.plugins.get(key)?)))
+    })
 }

@@ -1,7 +1,7 @@
 //! Warns about names in the `config` of sampler plugins that are too long for LDMS, or that refer to a missing metric
 //! set.
 
-use crate::config::model::{Cluster, Daemon, Plugin, Relations};
+use crate::config::model::{Cluster, Daemon, Plugin, Relations, may_be_same_set};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::Name;
@@ -79,7 +79,7 @@ fn warn_about_unknown_job_set(
     let Some(configured) = plugin.option("job_set") else { return };
     let job_set = daemon.expand(configured);
     let others = || relations.plugins_of(cluster, &daemon.name).filter(|other| other.instance != plugin.instance);
-    if others().any(|other| may_be_equal(&job_set, &set_name(daemon, other))) {
+    if others().any(|other| may_be_same_set(&job_set, &set_name(daemon, other))) {
         return;
     }
     let help = match others().find(|other| JOB_PLUGINS.contains(&other.plugin.as_str())) {
@@ -90,8 +90,12 @@ fn warn_about_unknown_job_set(
         ),
         None => format!("add a plugin such as `slurm_sampler` with `instance: {configured}`, or remove `job_set`"),
     };
+    let is_default_on_4_4 = |other: &Plugin| {
+        other.option("instance").is_none() && may_be_same_set(&job_set, &format!("{}/{}", daemon.name, other.plugin))
+    };
+    let versions = if others().any(is_default_on_4_4) { "on LDMS 4.5, " } else { "" };
     let message = format!(
-        "no plugin creates the `job_set` `{job_set}` on `{}`, so the rows of `{}` will have no job ID",
+        "{versions}no plugin creates the `job_set` `{job_set}` on `{}`, so the rows of `{}` will have no job ID",
         daemon.name, plugin.instance
     );
     report.warn_at(part, message, help);
@@ -104,16 +108,4 @@ fn set_name(daemon: &Daemon, plugin: &Plugin) -> String {
 
 fn default_set_name(daemon: &Name, plugin: &Plugin) -> String {
     format!("{daemon}/{}", plugin.instance)
-}
-
-/// Returns whether two metric set names can be equal after expansion. If a name contains a variable or a hostlist, only
-/// the text after its last `}` or `]` is compared.
-fn may_be_equal(left: &str, right: &str) -> bool {
-    let known_end = |name: &str| name.rfind(['}', ']']).map(|index| name[index + 1..].to_owned());
-    match (known_end(left), known_end(right)) {
-        (None, None) => left == right,
-        (Some(end), None) => right.ends_with(&end),
-        (None, Some(end)) => left.ends_with(&end),
-        (Some(left), Some(right)) => left.ends_with(&right) || right.ends_with(&left),
-    }
 }

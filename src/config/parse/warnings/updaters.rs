@@ -1,7 +1,6 @@
 //! Warns about updaters that match no producer or no metric set.
 
-use super::data;
-use super::data::SampledData;
+use super::data::{SampledData, default_set_names, has_only_default_set_names};
 use crate::config::model::{AggregatorGroup, Cluster, MatchField, Relations, Updater};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
@@ -9,7 +8,7 @@ use crate::util::regex::matches_any;
 use crate::util::{Name, hostlist};
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
-    let mut instances = None;
+    let knows_set_names = data.is_complete && has_only_default_set_names(cluster);
     for (name, group) in &cluster.groups {
         // The file does not always list the daemons that advertise themselves. Their producers are named after their
         // hosts.
@@ -22,23 +21,24 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
             let by_schema: Vec<&str> = matches(MatchField::Schema).collect();
             let by_instance: Vec<&str> = matches(MatchField::Instance).collect();
             let finds_schema = by_schema.iter().any(|regex| !data.is_complete || matches_any(regex, &data.schemas));
-            let finds_instance = by_instance.iter().any(|regex| {
-                // The expression is usually `.*`, which matches the first name.
-                let (instances, is_complete) = instances.get_or_insert_with(|| data::instances(cluster));
-                !*is_complete || !data.is_complete || matches_any(regex, &*instances)
-            });
-            if updater.sets.is_empty() || finds_schema || finds_instance {
+            let finds_set = |suffix| {
+                by_instance
+                    .iter()
+                    .any(|regex| !knows_set_names || matches_any(regex, default_set_names(cluster, suffix)))
+            };
+            if updater.sets.is_empty() || finds_schema || finds_set(|plugin| &plugin.instance) {
                 continue;
             }
-            let help = match (by_schema.as_slice(), &instances) {
-                ([regex, ..], _) => data.unknown_schema_help(regex),
-                (_, Some((names, _))) => format!(
+            let help = match by_schema.first() {
+                Some(regex) => data.unknown_schema_help(regex),
+                None => format!(
                     "match the names of the metric sets, such as `{}`",
-                    names.first().map_or("", String::as_str)
+                    default_set_names(cluster, |plugin| &plugin.instance).next().unwrap_or_default()
                 ),
-                _ => continue,
             };
-            let message = "`sets` matches no metric set, so this updater will collect nothing";
+            // LDMS 4.4 names the sets after the library of their plugin.
+            let versions = if finds_set(|plugin| &plugin.plugin) { "on LDMS 4.5, " } else { "" };
+            let message = format!("{versions}`sets` matches no metric set, so this updater will collect nothing");
             report.warn_at(&ClusterPart::Sets(updater.name.clone()), message, help);
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use maestro::config::model::{UpdaterMode, parse_share_name};
 use maestro::controller::DaemonEntry;
-use maestro::desired::{Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, Roles, Run};
+use maestro::desired::{Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, Roles, Run, SetNaming};
 use maestro::ldmsd::{Numbering, Observation};
 use maestro::util::Name;
 
@@ -49,6 +49,10 @@ impl World {
             to_prune,
             advertising: Some(Advertising { advertisers, auto_starts_producers: false }),
             boosts: Vec::new(),
+            set_naming: match self.numbering() {
+                Numbering::V44 => SetNaming::ByLibrary { except: BTreeSet::new() },
+                Numbering::V45 => SetNaming::ByInstance,
+            },
         };
         let mut config = site.daemon_config(daemon, &roles, &Observation::default());
         if stands_by {
