@@ -1,7 +1,7 @@
 //! Holds a cluster together with the lookup tables that are derived from it once per configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
@@ -18,7 +18,8 @@ pub struct IndexedCluster {
     pub relations: Relations,
     /// The connections by which each daemon advertises itself, by name.
     pub advertisers: BTreeMap<Name, BTreeMap<Name, AdvertiserWanted>>,
-    groups: BTreeMap<Name, GroupProducers>,
+    /// Derived on first use, because only the aggregators of a group need its producers.
+    groups: BTreeMap<Name, OnceLock<GroupProducers>>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
     pub(super) per_node: PerNodeOptions,
@@ -36,8 +37,7 @@ impl IndexedCluster {
     pub fn of(cluster: Arc<Cluster>) -> IndexedCluster {
         let relations = Relations::of(&cluster);
         let advertisers = advertisers_to_all(&cluster, &relations);
-        let groups =
-            cluster.groups.iter().map(|(name, group)| (name.clone(), GroupProducers::of(&cluster, group))).collect();
+        let groups = cluster.groups.keys().map(|name| (name.clone(), OnceLock::new())).collect();
         let per_node = PerNodeOptions::of(&cluster);
         let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         let aggregators =
@@ -80,7 +80,9 @@ impl IndexedCluster {
 
     /// Returns all producers of an aggregator's group, any of which the aggregator may have.
     pub(super) fn producers_of(&self, aggregator: &Name) -> Option<&GroupProducers> {
-        self.groups.get(self.relations.group_of(aggregator)?)
+        let name = self.relations.group_of(aggregator)?;
+        let group = self.cluster.groups.get(name)?;
+        Some(self.groups.get(name)?.get_or_init(|| GroupProducers::of(&self.cluster, group)))
     }
 }
 

@@ -4,6 +4,8 @@
 //! inside or outside brackets, separate alternatives. Names keep their written order, and duplicates are kept: `a,a` is
 //! two names.
 
+use std::fmt::Write as _;
+
 use super::ParseError;
 
 /// The maximum number of names in one hostlist.
@@ -55,7 +57,11 @@ impl<'t> Hostlist<'t> {
     }
 
     pub(crate) fn expand(&self) -> Vec<String> {
-        let mut names = Vec::new();
+        self.expand_as()
+    }
+
+    pub(crate) fn expand_as<N: for<'n> From<&'n str>>(&self) -> Vec<N> {
+        let mut names = Vec::with_capacity(self.count());
         for word in &self.words {
             word.expand_into(&mut names);
         }
@@ -135,31 +141,38 @@ impl Word<'_> {
     }
 
     /// Appends the word's names, varying the last bracket fastest. Each name takes time linear in its length.
-    fn expand_into(&self, names: &mut Vec<String>) {
-        let wheels: Vec<Vec<String>> = self
-            .parts
-            .iter()
-            .map(|part| match part {
-                Part::Text(text) => vec![(*text).to_owned()],
-                Part::Numbers(ranges) => ranges
-                    .iter()
-                    .flat_map(|range| {
-                        (range.first..=range.last).map(|number| format!("{number:0width$}", width = range.width))
-                    })
-                    .collect(),
-            })
-            .collect();
-        let mut at = vec![0; wheels.len()];
+    fn expand_into<N: for<'n> From<&'n str>>(&self, names: &mut Vec<N>) {
+        let brackets: Vec<Vec<(u64, usize)>> = self.parts.iter().map(Part::numbers).collect();
+        let mut positions = vec![0; brackets.len()];
+        let mut name = String::new();
         for _ in 0..self.count() {
-            names.push(wheels.iter().zip(&at).map(|(wheel, &position)| wheel[position].as_str()).collect());
-            for (position, wheel) in at.iter_mut().zip(&wheels).rev() {
+            name.clear();
+            for ((part, numbers), position) in self.parts.iter().zip(&brackets).zip(&positions) {
+                match part {
+                    Part::Text(text) => name.push_str(text),
+                    Part::Numbers(_) => {
+                        let (number, width) = numbers[*position];
+                        let _infallible = write!(name, "{number:0width$}");
+                    }
+                }
+            }
+            names.push(N::from(&name));
+            for (position, numbers) in positions.iter_mut().zip(&brackets).rev() {
                 *position += 1;
-                if *position < wheel.len() {
+                if *position < numbers.len() {
                     break;
                 }
                 *position = 0;
             }
         }
+    }
+}
+
+impl Part<'_> {
+    /// Returns each number of a bracket with its minimum width. Text has no numbers.
+    fn numbers(&self) -> Vec<(u64, usize)> {
+        let Part::Numbers(ranges) = self else { return Vec::new() };
+        ranges.iter().flat_map(|range| (range.first..=range.last).map(|number| (number, range.width))).collect()
     }
 }
 

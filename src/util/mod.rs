@@ -11,6 +11,7 @@ pub(crate) mod boolean;
 pub mod hostlist;
 pub mod input;
 pub mod interval;
+pub(crate) mod multimap;
 pub mod name;
 pub(crate) mod name_set;
 mod parse_error;

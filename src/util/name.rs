@@ -16,7 +16,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Name {
     /// The first bytes of the [`sort_key`]. A change to a large cluster causes millions of comparisons. These bytes
     /// decide most of them without a pointer dereference.
-    head: [u64; 2],
+    head: (u64, u64),
     /// One character whose code point is the length of the sort key, then the key, then the text. If the key is empty,
     /// the text serves as the key.
     key_and_text: ArcStr,
@@ -55,7 +55,7 @@ impl Name {
 
 impl Default for Name {
     fn default() -> Name {
-        Name { head: [0; 2], key_and_text: arcstr::literal!("\0") }
+        Name { head: (0, 0), key_and_text: arcstr::literal!("\0") }
     }
 }
 
@@ -154,12 +154,12 @@ impl Ord for Name {
 }
 
 /// Returns the first bytes of a sort key as integers that compare in the same order.
-fn head(key: &str) -> [u64; 2] {
+fn head(key: &str) -> (u64, u64) {
     let mut bytes = [0; 16];
     let length = key.len().min(bytes.len());
     bytes[..length].copy_from_slice(&key.as_bytes()[..length]);
     let (parts, _) = bytes.as_chunks();
-    [parts[0], parts[1]].map(u64::from_be_bytes)
+    (u64::from_be_bytes(parts[0]), u64::from_be_bytes(parts[1]))
 }
 
 /// Returns a key whose byte order is the natural order of the text, or `None` if the text contains no number. Each
@@ -172,9 +172,9 @@ fn sort_key(text: &str) -> Option<String> {
     // The caller appends the text, so reserve room for it.
     let mut key = String::with_capacity(2 * text.len() + 8);
     let mut rest = text;
-    while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
+    while let Some(start) = rest.bytes().position(|byte| byte.is_ascii_digit()) {
         let (before, number) = rest.split_at(start);
-        let (number, after) = number.split_at(number.find(|c: char| !c.is_ascii_digit()).unwrap_or(number.len()));
+        let (number, after) = number.split_at(number.bytes().take_while(u8::is_ascii_digit).count());
         let digits = number.trim_start_matches('0');
         key += before;
         key.push(NUMBER_MARKER);

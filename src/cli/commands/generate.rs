@@ -16,7 +16,7 @@ use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::config::model::Cluster;
 use crate::config::yaml::diagnostic::nearest;
-use crate::desired::startup::{MARK, StartupError, StartupFiles, default_memory_variable};
+use crate::desired::startup::{MARK, StartupError, StartupFiles};
 use crate::ldmsd::Numbering;
 use crate::supervisor::{LdmsdProgram, replace_private_file};
 use crate::util::words::pluralize;
@@ -44,6 +44,8 @@ pub async fn print(selection: &Selection, daemon: &str, options: FileOptions) ->
     let file = files.generate(name)?;
     warn_about_omissions(&[(name, file.omitted)]);
     printing::print(&file.text)?;
+    // The process is about to exit, and freeing a cluster of 30,000 daemons would take a tenth of its run time.
+    std::mem::forget((cluster, files));
     Ok(())
 }
 
@@ -92,8 +94,8 @@ async fn prepare(selection: &Selection, options: FileOptions) -> anyhow::Result<
         Some(version) => version,
         None => LdmsdProgram::of_caller().await.and_then(|ldmsd| ldmsd.version).unwrap_or(Numbering::V45),
     };
-    let cluster = Arc::new(with_enough_memory(cluster));
-    let files = StartupFiles::of(&cluster)?.for_version(version);
+    let cluster = Arc::new(cluster);
+    let files = StartupFiles::of(&cluster)?.for_version(version).with_default_memory();
     Ok((cluster, files))
 }
 
@@ -107,16 +109,6 @@ pub(super) fn warn_about_omissions(omitted_by_daemon: &[(&Name, Vec<String>)]) {
         let daemons = hostlist::fold(&daemons);
         errln!("warning: `{command}` requires LDMS 4.5, so it is omitted from the configuration of {daemons}");
     }
-}
-
-/// Adds the required memory size to each daemon's environment, because whoever starts ldmsd may not know it.
-fn with_enough_memory(mut cluster: Cluster) -> Cluster {
-    for daemon in cluster.daemons.values_mut() {
-        if let Some((variable, size)) = default_memory_variable(daemon) {
-            daemon.environment.insert(variable.to_owned(), size.to_owned());
-        }
-    }
-    cluster
 }
 
 fn find_daemon_name<'c>(cluster: &'c Cluster, daemon: &str) -> anyhow::Result<&'c Name> {

@@ -52,7 +52,7 @@ impl Collision {
 impl Cluster {
     /// Fills in omitted offsets. A sampler gets zero, and an updater gets an offset shortly after that of its sources.
     pub(super) fn fill_in_omitted_offsets(&mut self) {
-        let offsets = OffsetPass::through(self).offsets;
+        let offsets = OffsetPass::through(self, &Relations::of(self)).offsets;
         for plugin in self.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
             plugin.offset.get_or_insert_with(|| Interval::from_us(0));
         }
@@ -63,8 +63,8 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn collisions(&self) -> Vec<Collision> {
-        OffsetPass::through(self).collisions
+    pub(crate) fn collisions(&self, relations: &Relations) -> Vec<Collision> {
+        OffsetPass::through(self, relations).collisions
     }
 }
 
@@ -106,8 +106,7 @@ struct OffsetPass {
 }
 
 impl OffsetPass {
-    fn through(cluster: &Cluster) -> OffsetPass {
-        let relations = Relations::of(cluster);
+    fn through(cluster: &Cluster, relations: &Relations) -> OffsetPass {
         let mut groups: Vec<(&Name, &AggregatorGroup)> = cluster.groups.iter().collect();
         groups.sort_by_key(|(name, _)| relations.level_of(name));
         let levels = groups.last().map_or(0, |(name, _)| relations.level_of(name));
@@ -116,7 +115,8 @@ impl OffsetPass {
         for (name, group) in groups {
             let daemons = group.producers.values().map(|producer| &producer.daemon);
             let daemons = daemons.chain(relations.daemons_advertising_to(name));
-            let samplers: BTreeSet<&Name> = daemons.flat_map(|daemon| relations.sampler_groups_of(daemon)).collect();
+            let mut samplers = BTreeSet::new();
+            samplers.extend(daemons.flat_map(|daemon| relations.sampler_groups_of(daemon)));
             let samplers = samplers.into_iter().filter_map(|group| cluster.samplers.get(group));
             let mut below = plugin_ticks(cluster, samplers.flat_map(|group| &group.plugins));
             below.extend(relations.groups_below(name).filter_map(|group| ticks.get(group)).flatten());
@@ -253,7 +253,8 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
     #[test]
     fn offsets_that_are_too_close_are_found() {
         let collisions = |first: &str, second: &str| {
-            let found = cluster("interval: 1s, offset: 10ms", first, second).collisions();
+            let cluster = cluster("interval: 1s, offset: 10ms", first, second);
+            let found = cluster.collisions(&Relations::of(&cluster));
             found.into_iter().map(|found| (found.updater.to_string(), found.after_us / 1000)).collect::<Vec<_>>()
         };
         let at = |offset: &str| format!("interval: 1s, offset: {offset}");

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Advertiser, Cluster, MessagingService, Plugin, ProducerKind, Subscription};
 use crate::util::Name;
-use crate::util::shared::ShrinkToFit;
+use crate::util::multimap::MultiMap;
 
 /// Cross references of a [`Cluster`], built once for each configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Relations {
     group_of: BTreeMap<Name, Name>,
-    collected_by: BTreeMap<Name, Vec<(Name, Name)>>,
-    sampler_groups: BTreeMap<Name, Vec<Name>>,
+    collected_by: MultiMap<(Name, Name)>,
+    sampler_groups: MultiMap<Name>,
     /// Aggregators by the hosts and the ports of their endpoints.
     aggregators: BTreeMap<String, BTreeMap<u16, Name>>,
     advertises_to: BTreeMap<Name, BTreeSet<Name>>,
@@ -22,29 +22,32 @@ pub struct Relations {
 
 impl Relations {
     pub fn of(cluster: &Cluster) -> Relations {
-        let mut relations = Relations::default();
+        let collected_by = cluster.groups.iter().flat_map(|(name, group)| {
+            let producers = group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge);
+            producers.map(|producer| (producer.daemon.clone(), (name.clone(), producer.name.clone())))
+        });
+        let sampler_groups = cluster
+            .samplers
+            .iter()
+            .flat_map(|(name, group)| group.daemons.iter().map(|daemon| (daemon.clone(), name.clone())));
+        let mut relations = Relations {
+            collected_by: collected_by.collect(),
+            sampler_groups: sampler_groups.collect(),
+            ..Relations::default()
+        };
         for (name, group) in &cluster.groups {
             for aggregator in &group.aggregators {
                 relations.group_of.insert(aggregator.clone(), name.clone());
             }
-            for producer in group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge) {
-                let collectors = relations.collected_by.entry(producer.daemon.clone()).or_default();
-                collectors.push((name.clone(), producer.name.clone()));
-            }
         }
-        for daemon in cluster.daemons.values().filter(|daemon| relations.group_of.contains_key(&daemon.name)) {
+        for daemon in relations.group_of.keys().filter_map(|name| cluster.daemons.get(name)) {
             for endpoint in &daemon.endpoints {
                 let ports = relations.aggregators.entry(daemon.host_of(endpoint).to_owned()).or_default();
                 ports.insert(endpoint.port, daemon.name.clone());
             }
         }
-        for (name, group) in &cluster.samplers {
-            for daemon in &group.daemons {
-                relations.sampler_groups.entry(daemon.clone()).or_default().push(name.clone());
-            }
-            for advertiser in &group.advertisers {
-                relations.add_advertiser(advertiser);
-            }
+        for advertiser in cluster.samplers.values().flat_map(|group| &group.advertisers) {
+            relations.add_advertiser(advertiser);
         }
         let mut below: BTreeMap<Name, BTreeSet<Name>> =
             cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
@@ -55,13 +58,7 @@ impl Relations {
                 below.entry(above.clone()).or_default().insert(group.clone());
             }
         }
-        Relations {
-            levels: levels(&below),
-            groups_below: below,
-            collected_by: relations.collected_by.into_iter().map(|(daemon, by)| (daemon, by.dense())).collect(),
-            sampler_groups: relations.sampler_groups.into_iter().map(|(daemon, of)| (daemon, of.dense())).collect(),
-            ..relations
-        }
+        Relations { levels: levels(&below), groups_below: below, ..relations }
     }
 
     fn add_advertiser(&mut self, advertiser: &Advertiser) {
@@ -103,7 +100,7 @@ impl Relations {
 
     /// Returns the groups that collect from a daemon, each with the daemon's producer name in that group.
     pub fn collected_by(&self, daemon: &Name) -> &[(Name, Name)] {
-        self.collected_by.get(daemon).map_or(&[], Vec::as_slice)
+        self.collected_by.get(daemon)
     }
 
     pub(crate) fn advertises_to(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
@@ -122,7 +119,7 @@ impl Relations {
     }
 
     pub(crate) fn sampler_groups_of(&self, daemon: &Name) -> &[Name] {
-        self.sampler_groups.get(daemon).map_or(&[], Vec::as_slice)
+        self.sampler_groups.get(daemon)
     }
 
     /// Returns the messaging services (streams, messages) to enable on a daemon. Unless the configuration enables or

@@ -20,8 +20,9 @@ const ADVERTISED_PRODUCER_PATTERN: &str = ":[0-9]+$";
 /// whole group is unchanged.
 pub(super) fn narrow_updaters_to_own_producers(group: &mut AggregatorGroup) {
     let known: BTreeSet<&Name> = group.updaters.iter().map(|updater| &updater.name).collect();
-    let referenced: BTreeSet<&Name> =
-        group.producers.values().flat_map(|producer| &producer.updaters).filter(|name| known.contains(name)).collect();
+    let mut referenced = BTreeSet::new();
+    referenced
+        .extend(group.producers.values().flat_map(|producer| &producer.updaters).filter(|name| known.contains(name)));
     let uses = |producer: &Producer, updater: &Updater| {
         producer.updaters.contains(&updater.name) || !producer.updaters.iter().any(|name| known.contains(name))
     };

@@ -1,5 +1,6 @@
 //! `aggregators`: reads groups of daemons, what they collect, and what they subscribe to.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::advertise::{self, Advertisement};
@@ -214,7 +215,7 @@ impl AggregatorsReader<'_> {
         let mut own = Vec::new();
         let mut disagreeing = Vec::new();
         for name in self.daemons.resolve_endpoints(&endpoints, self.report) {
-            let Some((daemon, _)) = self.daemons.endpoint(&name) else { continue };
+            let Some(daemon) = self.daemons.daemon_of_endpoint(&name) else { continue };
             if owners.as_ref().is_some_and(|owners| !owners.contains(&daemon.name)) {
                 foreign.push(name);
             } else if group.aggregators.binary_search(&daemon.name).is_ok() {
@@ -252,9 +253,12 @@ impl AggregatorsReader<'_> {
 /// Adds a producer to a group. An endpoint that two entries list becomes one producer with the updaters of both.
 /// Returns `false` if the other settings of the two entries differ.
 fn add_producer(group: &mut AggregatorGroup, producer: Producer) -> bool {
-    let Some(earlier) = group.producers.get_mut(&producer.name) else {
-        group.producers.insert(producer.name.clone(), producer);
-        return true;
+    let earlier = match group.producers.entry(producer.name.clone()) {
+        Entry::Occupied(earlier) => earlier.into_mut(),
+        Entry::Vacant(vacant) => {
+            vacant.insert(producer);
+            return true;
+        }
     };
     let agree = Producer { updaters: earlier.updaters.clone(), ..producer.clone() } == *earlier;
     if agree {

@@ -1,5 +1,7 @@
 //! `daemons`: reads every ldmsd and the endpoints that it listens on.
 
+use std::cell::LazyCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::daemon_options::expected;
@@ -20,7 +22,10 @@ const DAEMON_BYTES: usize = 1500;
 #[derive(Default)]
 pub(super) struct Daemons {
     pub(super) by_name: BTreeMap<Name, Daemon>,
+    /// Where each entry names its daemons, by its hostlist as written.
     positions: BTreeMap<Name, Position>,
+    /// The authentication domain of each endpoint entry, and where its endpoints are named.
+    domains: Vec<(Position, AuthDomain)>,
     /// The daemon of each endpoint, and where the endpoint is named.
     endpoints: BTreeMap<Name, (Name, Position)>,
     /// Whether an entry of the `daemons` section could not be read. Unknown names are then not reported, since that
@@ -46,8 +51,12 @@ impl Daemons {
     }
 
     pub(super) fn endpoint(&self, name: &Name) -> Option<(&Daemon, &Endpoint)> {
-        let daemon = self.by_name.get(&self.endpoints.get(name)?.0)?;
+        let daemon = self.daemon_of_endpoint(name)?;
         Some((daemon, daemon.endpoints.iter().find(|endpoint| endpoint.name == *name)?))
+    }
+
+    pub(super) fn daemon_of_endpoint(&self, name: &Name) -> Option<&Daemon> {
+        self.by_name.get(&self.endpoints.get(name)?.0)
     }
 
     /// Returns the names that are daemons, and reports the others.
@@ -99,12 +108,9 @@ impl Daemons {
     /// Warns of different authentication domains with the same name. An aggregator knows a domain by its name only, so
     /// it cannot collect from endpoints of both.
     fn warn_about_ambiguous_domains(&self, report: &Report) {
-        let endpoints = self.by_name.values().flat_map(|daemon| &daemon.endpoints);
         let mut uses: Vec<(Position, &AuthDomain)> =
-            endpoints.filter_map(|endpoint| Some((self.endpoints.get(&endpoint.name)?.1, &endpoint.auth))).collect();
+            self.domains.iter().map(|(position, domain)| (*position, domain)).collect();
         uses.sort();
-        // Endpoints that are named at the same place have the same domain.
-        uses.dedup();
         let mut first_uses: BTreeMap<&Name, (Position, &AuthDomain)> = BTreeMap::new();
         for (position, domain) in uses {
             let (first, other) = *first_uses.entry(&domain.name).or_insert((position, domain));
@@ -125,19 +131,18 @@ impl Daemons {
     /// Reports daemons that listen on the same address. This is an error if both are collected or both endpoints have
     /// `maestro_comm`. Otherwise it is a warning, because the file may be valid for other tools.
     pub(super) fn check_shared_addresses(&self, groups: &BTreeMap<Name, AggregatorGroup>, report: &Report) {
-        let producers = groups.values().flat_map(|group| group.producers.values());
-        let collected: HashSet<&Name> = producers.map(|producer| &producer.daemon).collect();
-        let mut users: HashMap<(&str, u16, &str), (&Daemon, &Endpoint)> = HashMap::new();
+        let producers = || groups.values().flat_map(|group| group.producers.values());
+        let collected = LazyCell::new(|| producers().map(|producer| &producer.daemon).collect::<HashSet<&Name>>());
+        let mut users: HashMap<(&str, u16, &str), (&Daemon, &Endpoint)> = HashMap::with_capacity(self.endpoints.len());
         for daemon in self.by_name.values().filter(|daemon| !daemon.host.is_empty()) {
             for endpoint in &daemon.endpoints {
                 let address = (daemon.host_of(endpoint), endpoint.port, endpoint.xprt.as_str());
                 let (other, first) = *users.entry(address).or_insert((daemon, endpoint));
-                let position = self.endpoints.get(&endpoint.name).map(|(_, position)| *position);
-                let Some(position) =
-                    position.filter(|position| other.name != daemon.name && !report.has_diagnostic_at(*position))
-                else {
+                if other.name == daemon.name {
                     continue;
-                };
+                }
+                let position = self.endpoints.get(&endpoint.name).map(|(_, position)| *position);
+                let Some(position) = position.filter(|position| !report.has_diagnostic_at(*position)) else { continue };
                 let (host, port, _) = address;
                 let message = format!(
                     "endpoints `{}` and `{}` both listen on port {port} of `{host}`",
@@ -189,14 +194,18 @@ impl Daemons {
         let hosts = hosts.and_then(|hosts| host_per_name(&hosts, ("daemons", &names), report));
         let group = &names.written;
         report.record_position(ClusterPart::Endpoints(group.clone()), fields.value_position("endpoints"));
+        self.positions.entry(group.clone()).or_insert(names.position);
         let mut duplicates = Vec::new();
         for (index, name) in names.list.iter().enumerate() {
-            if let Some(first) = self.positions.get(name) {
-                duplicates.push((name.clone(), *first));
-                continue;
-            }
-            let mut endpoints: Vec<Endpoint> =
-                entries.iter().flat_map(|entry| entry.endpoints_per_daemon[index].iter().cloned()).collect();
+            let vacant = match self.by_name.entry(name.clone()) {
+                Entry::Vacant(vacant) => vacant,
+                Entry::Occupied(first) => {
+                    duplicates.push((name.clone(), self.positions[&first.get().group]));
+                    continue;
+                }
+            };
+            let mut endpoints = Vec::with_capacity(entries.iter().map(|entry| entry.per_daemon).sum());
+            endpoints.extend(entries.iter().flat_map(|entry| entry.endpoints_of(index)));
             endpoints.sort_by(|a, b| a.name.cmp(&b.name));
             let daemon = Daemon {
                 name: name.clone(),
@@ -209,8 +218,7 @@ impl Daemons {
                 options: options.clone(),
                 ..template.clone()
             };
-            self.positions.insert(name.clone(), names.position);
-            self.by_name.insert(name.clone(), daemon);
+            vacant.insert(daemon);
         }
         report_duplicates("daemon", &duplicates, names.position, report);
         self.workloads.extend(Some(workload).filter(WorkloadEntry::is_specified));
@@ -218,15 +226,16 @@ impl Daemons {
 
     fn claim_endpoints(&mut self, entry: &EndpointEntry, daemons: &Names, report: &Report) {
         let mut duplicates = Vec::new();
-        for (daemon, endpoints) in daemons.list.iter().zip(&entry.endpoints_per_daemon) {
-            for endpoint in endpoints {
-                match self.endpoints.get(&endpoint.name) {
-                    Some((_, first)) => duplicates.push((endpoint.name.clone(), *first)),
-                    None => {
-                        self.endpoints.insert(endpoint.name.clone(), (daemon.clone(), entry.position));
-                    }
+        for (daemon, names) in daemons.list.iter().zip(entry.names.chunks(entry.per_daemon)) {
+            for name in names {
+                match self.endpoints.entry(name.clone()) {
+                    Entry::Occupied(first) => duplicates.push((name.clone(), first.get().1)),
+                    Entry::Vacant(vacant) => _ = vacant.insert((daemon.clone(), entry.position)),
                 }
             }
+        }
+        if duplicates.len() < entry.names.len() {
+            self.domains.push((entry.position, entry.template.auth.clone()));
         }
         report_duplicates("endpoint", &duplicates, entry.position, report);
     }

@@ -9,10 +9,30 @@ use crate::config::yaml::tree::Node;
 use crate::util::spread::stretch;
 use crate::util::{Name, hostlist};
 
+/// An entry of `endpoints`, which defines `per_daemon` endpoints for each daemon.
 pub(super) struct EndpointEntry {
     pub(super) position: Position,
-    /// The endpoints of each daemon, in the order of the daemons.
-    pub(super) endpoints_per_daemon: Vec<Vec<Endpoint>>,
+    /// The names of all endpoints, in the order of the daemons.
+    pub(super) names: Vec<Name>,
+    pub(super) per_daemon: usize,
+    /// The host of each endpoint, if the entry has its own `hosts`.
+    hosts: Option<Vec<Name>>,
+    /// The ports, which repeat if there are fewer ports than endpoints.
+    ports: Vec<u16>,
+    /// The settings that all endpoints have in common.
+    pub(super) template: Endpoint,
+}
+
+impl EndpointEntry {
+    /// Returns the endpoints of a daemon, given its index in the daemon entry.
+    pub(super) fn endpoints_of(&self, daemon: usize) -> impl Iterator<Item = Endpoint> {
+        (daemon * self.per_daemon..(daemon + 1) * self.per_daemon).map(|index| Endpoint {
+            name: self.names[index].clone(),
+            host: self.hosts.as_ref().map(|hosts| hosts[index].to_string()),
+            port: self.ports[index % self.ports.len()],
+            ..self.template.clone()
+        })
+    }
 }
 
 pub(super) struct EndpointReader<'a> {
@@ -56,7 +76,7 @@ impl EndpointReader<'_> {
                 "rename the endpoint; maestro uses `NAME~1`, `NAME~2`, … when it splits a sampler between aggregators";
             self.report.error(names.position, format!("endpoint name `{name}` has a reserved suffix"), help);
         }
-        // Each endpoint exists twice, because it is copied into its daemon.
+        // The factor allows for the copies of each endpoint in later stages, such as the keys for etcd.
         let copied_bytes = 2 * size_of::<Endpoint>() + xprt.len() + fields.get("auth").map_or(0, Node::bytes);
         if !self.report.try_reserve(names.list.len(), copied_bytes, names.position) {
             return None;
@@ -75,19 +95,8 @@ impl EndpointReader<'_> {
             Some(hosts) => Some(host_per_name(&hosts, ("endpoints", &names), self.report)?),
             None => None,
         };
-        let endpoints: Vec<Endpoint> = names
-            .list
-            .iter()
-            .enumerate()
-            .map(|(index, name)| Endpoint {
-                name: name.clone(),
-                host: hosts.as_ref().map(|hosts| hosts[index].to_string()),
-                port: ports[index % ports.len()],
-                ..template.clone()
-            })
-            .collect();
-        let endpoints_per_daemon = endpoints.chunks(count / daemons).map(<[_]>::to_vec).collect();
-        Some(EndpointEntry { position: names.position, endpoints_per_daemon })
+        let Names { position, list: names, .. } = names;
+        Some(EndpointEntry { position, names, per_daemon: count / daemons, hosts, ports, template })
     }
 
     /// Returns the default endpoint names: `HOST-PORT`, or `HOST-PORT/XPRT` for a transport other than `sock`.

@@ -15,7 +15,7 @@ use crate::config::yaml::record::{As, Form, Record};
 use crate::config::yaml::text::{mapping, scalar};
 use crate::config::yaml::tree::{Node, Value};
 use crate::util::spread::{Spread, spread};
-use crate::util::{Interval, Name, Permission};
+use crate::util::{Interval, Name, Permission, Shared};
 
 /// A reference to a plugin, or its inline definition.
 #[derive(Clone)]
@@ -32,13 +32,17 @@ enum PluginReference {
     Inline(Plugin),
 }
 
+type DaemonsByName = BTreeMap<Name, Shared<BTreeSet<Name>>>;
+
 /// Every plugin instance, and the daemons that use it.
 #[derive(Default)]
 pub(crate) struct PluginTable {
     plugins: BTreeMap<Name, Plugin>,
-    users: BTreeMap<Name, BTreeSet<Name>>,
-    /// A pair of plugin instance name and daemon name for each daemon that loads the instance.
-    instances: BTreeSet<(Name, Name)>,
+    users: DaemonsByName,
+    /// The daemons that load a plugin instance, by the name of the instance.
+    instances: DaemonsByName,
+    /// The daemons of the most recent use. All plugins of an entry share this set.
+    last_users: Shared<BTreeSet<Name>>,
     /// The key under which each plugin is stored in `plugins`, by its requested instance name and its
     /// [`settings_text`]. Identical inline definitions therefore become one plugin.
     keys: HashMap<(Name, String), Name>,
@@ -87,7 +91,7 @@ impl PluginTable {
             *number += 1;
             key = format!("{requested}@{number}").into();
         }
-        if daemons.iter().any(|daemon| self.instances.contains(&(requested.clone(), daemon.clone()))) {
+        if self.instances.get(&requested).is_some_and(|users| daemons.iter().any(|daemon| users.contains(daemon))) {
             plugin.instance = key.clone();
         }
         self.record_users(&key, &plugin.instance, daemons);
@@ -97,12 +101,25 @@ impl PluginTable {
     }
 
     fn record_users(&mut self, key: &Name, instance: &Name, daemons: &[Name]) {
-        self.instances.extend(daemons.iter().map(|daemon| (instance.clone(), daemon.clone())));
-        self.users.entry(key.clone()).or_default().extend(daemons.iter().cloned());
+        if !self.last_users.iter().eq(daemons) {
+            self.last_users = daemons.iter().cloned().collect();
+        }
+        for users in [self.instances.entry(instance.clone()).or_default(), self.users.entry(key.clone()).or_default()] {
+            if users.is_empty() {
+                users.clone_from(&self.last_users);
+            } else {
+                users.extend(daemons.iter().cloned());
+            }
+        }
     }
 
     /// Returns the first two plugins that would have the same instance name on the same daemon.
     pub(crate) fn clash(&self) -> Option<Clash> {
+        // Without a clash, each use of a plugin adds another pair of instance and daemon.
+        let count_pairs = |map: &DaemonsByName| map.values().map(|daemons| daemons.len()).sum::<usize>();
+        if count_pairs(&self.users) == count_pairs(&self.instances) {
+            return None;
+        }
         let mut taken: BTreeMap<(&Name, &Name), &Name> = BTreeMap::new();
         for (key, users) in &self.users {
             let instance = &self.plugins.get(key)?.instance;

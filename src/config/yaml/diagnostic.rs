@@ -6,6 +6,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::hostlist_cache::HostlistCache;
 use super::lines::Lines;
 use super::places::ClusterPart;
 pub use super::position::Position;
@@ -92,6 +93,7 @@ pub(crate) struct Report {
     /// The memory used by the expanded hostlists and the objects built from them. An expansion that would exceed
     /// [`MAX_BYTES`] is rejected, and sets this field to `usize::MAX`.
     expanded_bytes: Cell<usize>,
+    pub(super) hostlists: HostlistCache,
     /// The size and position of the largest contribution to `expanded_bytes`.
     largest: Cell<(usize, Position)>,
     /// Set for a file that may hold secrets. Returns the prefix of a line that is safe to show.
@@ -120,6 +122,7 @@ impl Report {
             deferred: RefCell::default(),
             reported: RefCell::default(),
             expanded_bytes: Cell::new(0),
+            hostlists: HostlistCache::default(),
             largest: Cell::new((0, Position { line: 1, column: 1 })),
             safe_prefix: None,
             file_exists: &|path| path.exists(),

@@ -445,7 +445,7 @@ pub(crate) fn names_of(node: &Node, what: &str, report: &Report) -> Option<Names
         }
         match Hostlist::parse(text) {
             Ok(names) if report.try_reserve(1, names.bytes(), item.position) => {
-                list.extend(names.expand().into_iter().map(Name::from));
+                list.extend(report.hostlists.expand(text, &names));
             }
             Ok(_) => is_valid = false,
             Err(error) => {

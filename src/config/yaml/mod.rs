@@ -3,6 +3,7 @@
 
 pub(crate) mod diagnostic;
 pub(crate) mod fields;
+mod hostlist_cache;
 pub(crate) mod kinds;
 mod lines;
 pub(crate) mod places;

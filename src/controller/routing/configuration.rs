@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::agent::{Message, Target};
-use crate::config::model::{Cluster, Exemptions};
+use crate::config::model::{Cluster, Exemptions, Relations};
 use crate::controller::conditions::Location;
 use crate::controller::configuration::{ConfigChange, removal_event};
 use crate::controller::daemon::Reconciler;
@@ -29,7 +29,7 @@ impl Controller {
     pub(in crate::controller) fn on_configured(&mut self, cluster: Arc<Cluster>, now: Now) {
         self.crash_loops.on_configured();
         // Only offsets that the operator has chosen can collide, so this comes before the defaults are filled in.
-        let collisions = cluster.collisions();
+        let collisions = cluster.collisions(&Relations::of(&cluster));
         match self.configuration.replace(&self.state, cluster, now.mono) {
             ConfigChange::Plugins { daemons, event } => {
                 self.state.site.reschedule(Arc::clone(self.configuration.cluster()));

@@ -17,7 +17,7 @@ fn wanted(library: &str, interval: Option<i64>, given: PluginConfig) -> PluginWa
         exclusive_thread: false,
         config: vec![given],
     };
-    sampler_plugin(&"node-1".into(), &plugin)
+    sampler_plugin(&"node-1".into(), &plugin, &plugin.instance)
 }
 
 fn path() -> PluginConfig {

@@ -14,6 +14,7 @@
 //!   one aggregator of a group, and the aggregator's listener starts the producer.
 
 mod options;
+mod placement;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -21,23 +22,22 @@ mod v44;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub use options::OptionError;
 pub(super) use options::runtime_commands;
 pub(crate) use options::{default_memory_variable, log_rotation_interval};
 pub(crate) use settings::{InactiveOption, inactive_options};
 
+use self::placement::StaticPlacement;
 use self::writer::FileWriter;
-use super::advertising::advertisers;
 use super::config::ListenWanted;
 use super::{
-    Advertising, Assignment, Change, DaemonConfig, IndexedCluster, LastApplied, Roles, SetNaming, advertising, plugins,
-    policies, producers, services, updaters,
+    Advertising, Change, DaemonConfig, IndexedCluster, LastApplied, Roles, SetNaming, advertising, plugins, policies,
+    producers, services, updaters,
 };
 use crate::config::model::{Cluster, Daemon, MessagingService, PluginConfig};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
-use crate::placement::{Aggregator, blocks_by_capacity};
 use crate::util::Name;
 
 /// The prefix of the first line of every generated file.
@@ -66,8 +66,10 @@ pub struct StartupFiles {
     /// The LDMS version that the files are written for.
     version: Numbering,
     site: IndexedCluster,
-    assignments: BTreeMap<Name, Arc<Assignment>>,
-    advertising: BTreeMap<Name, Advertising>,
+    /// Whether the files set the memory for metric sets where the cluster configuration does not.
+    sets_default_memory: bool,
+    /// Computed on first use, because the file of a sampler that does not advertise itself is independent of it.
+    placement: OnceLock<StaticPlacement>,
 }
 
 /// The configuration file of one daemon.
@@ -93,38 +95,17 @@ impl StartupFiles {
             check_words(name, Verb::Config, words)?;
         }
         let site = IndexedCluster::of(Arc::clone(cluster).resolved_for_daemons());
-        let mut held: BTreeMap<&Name, BTreeMap<Name, usize>> = BTreeMap::new();
-        let mut assignments = BTreeMap::new();
-        for (name, group) in &cluster.groups {
-            let mut started: BTreeMap<Name, BTreeSet<Name>> =
-                group.aggregators.iter().map(|aggregator| (aggregator.clone(), BTreeSet::new())).collect();
-            let producers: Vec<Name> = group.collected_producers().cloned().collect();
-            // If all aggregators are drained, they collect anyway, because no other can.
-            let has_others = group.aggregators.iter().any(|aggregator| !cluster.is_drained(aggregator));
-            let is_usable = |aggregator: &Name| !has_others || !cluster.is_drained(aggregator);
-            let aggregator = |name: &Name| Aggregator::of(cluster.workload_of(name).weight.percent(), is_usable(name));
-            for (producer, home) in blocks_by_capacity(&producers, &group.aggregators, aggregator) {
-                started.entry(home).or_default().insert(producer);
-            }
-            let usable = started.iter().filter(|(aggregator, _)| is_usable(aggregator));
-            let counts = usable.map(|(aggregator, own)| (aggregator.clone(), own.len()));
-            held.insert(name, counts.collect());
-            for (aggregator, mut started) in started {
-                started.extend(group.bridges().map(|bridge| bridge.name.clone()));
-                let assignment = Assignment { started, ..Assignment::default() };
-                assignments.insert(aggregator, Arc::new(assignment));
-            }
-        }
-        let mut advertising: BTreeMap<Name, Advertising> = BTreeMap::new();
-        for (daemon, advertisers) in advertisers(cluster, &site.relations, &held) {
-            advertising.insert(daemon, Advertising { advertisers, auto_starts_producers: true });
-        }
-        Ok(StartupFiles { version: Numbering::V45, site, assignments, advertising })
+        Ok(StartupFiles { version: Numbering::V45, site, sets_default_memory: false, placement: OnceLock::new() })
     }
 
     /// Selects the LDMS version that the files are written for.
     pub fn for_version(self, version: Numbering) -> StartupFiles {
         StartupFiles { version, ..self }
+    }
+
+    /// Makes the files provide enough memory for metric sets, because whoever starts ldmsd may not know the size.
+    pub(crate) fn with_default_memory(self) -> StartupFiles {
+        StartupFiles { sets_default_memory: true, ..self }
     }
 
     /// Returns the text of one daemon's file.
@@ -184,15 +165,22 @@ impl StartupFiles {
     }
 
     fn config(&self, daemon: &Daemon) -> DaemonConfig {
-        let none = Advertising { auto_starts_producers: true, ..Advertising::default() };
-        let advertising = self.advertising.get(&daemon.name).cloned().unwrap_or(none);
-        let assignment = self.assignments.get(&daemon.name).cloned().unwrap_or_default();
+        let is_placed = self.site.group_of(&daemon.name).is_some() || self.site.advertisers.contains_key(&daemon.name);
+        let placement = is_placed.then(|| self.placement.get_or_init(|| StaticPlacement::of(&self.site)));
+        let advertisers = placement.and_then(|placement| placement.advertisers.get(&daemon.name));
+        let advertising =
+            Advertising { advertisers: advertisers.cloned().unwrap_or_default(), auto_starts_producers: true };
+        let assignment = placement.and_then(|placement| placement.assignments.get(&daemon.name));
+        let assignment = assignment.cloned().unwrap_or_default();
         let set_naming = match self.version {
             Numbering::V44 => SetNaming::ByLibrary { except: BTreeSet::new() },
             Numbering::V45 => SetNaming::ByInstance,
         };
         let roles = Roles { assignment, advertising: Some(advertising), set_naming, ..Roles::default() };
         let mut config = self.site.daemon_config(&daemon.name, &roles, &Observation::default());
+        if let Some((variable, size)) = default_memory_variable(daemon).filter(|_| self.sets_default_memory) {
+            config.environment.insert(variable.to_owned(), size.to_owned());
+        }
         // The settings are written with the options.
         config.settings.clear();
         // The message service is disabled at startup anyway, and 4.4 exits if its file has `msg_disable`.

@@ -11,7 +11,7 @@ use crate::util::{Name, hostlist};
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     warn_about_uncollected(cluster, relations, report);
-    warn_about_duplicate_producers(cluster, report);
+    warn_about_duplicate_producers(cluster, relations, report);
     warn_about_localhost(cluster, report);
     warn_about_narrow_advertisers(cluster, report);
     if !report.is_for_files {
@@ -136,14 +136,17 @@ fn warn_about_unconfigured(cluster: &Cluster, relations: &Relations, report: &Re
         report.warn_at(
             &ClusterPart::Endpoints(entry.clone()),
             message,
-            "add `maestro_comm: true` to the endpoint that maestro should connect to",
+            "add `maestro_comm: true` to a `sock` endpoint, or start ldmsd with a generated file or with `-y`",
         );
     }
 }
 
 /// Warns about a producer at a loopback address, which an aggregator on another host resolves to its own host.
 fn warn_about_localhost(cluster: &Cluster, report: &Report) {
-    let is_local = |host: &str| is_loopback(&format!("{host}:1"));
+    let is_local = |host: &str| is_loopback(&[host, ":1"].concat());
+    if !cluster.daemons.values().any(|daemon| is_local(&daemon.host)) {
+        return;
+    }
     for (name, group) in &cluster.groups {
         let elsewhere = group.aggregators.iter().filter_map(|aggregator| cluster.daemons.get(aggregator));
         let Some(aggregator) = elsewhere.into_iter().find(|aggregator| !is_local(&aggregator.host)) else { continue };
@@ -167,10 +170,11 @@ fn warn_about_localhost(cluster: &Cluster, report: &Report) {
 }
 
 /// Warns about a daemon that a group collects through two producers. An aggregator collects each metric set only once.
-fn warn_about_duplicate_producers(cluster: &Cluster, report: &Report) {
+fn warn_about_duplicate_producers(cluster: &Cluster, relations: &Relations, report: &Report) {
     for (name, group) in &cluster.groups {
         let mut by_daemon: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
-        for producer in group.producers.values().filter(|producer| !producer.updaters.is_empty()) {
+        let fetched = group.producers.values().filter(|producer| !producer.updaters.is_empty());
+        for producer in fetched.filter(|producer| relations.collected_by(&producer.daemon).len() > 1) {
             by_daemon.entry(&producer.daemon).or_default().push(&producer.name);
         }
         by_daemon.retain(|_, producers| producers.len() > 1);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::config::model::{Cluster, Plugin, PluginConfig};
+use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::fields::suggestion;
 use crate::util::Name;
 
@@ -24,18 +24,17 @@ pub(super) struct SampledData {
 }
 
 impl SampledData {
-    pub(super) fn of(cluster: &Cluster) -> SampledData {
+    pub(super) fn of(cluster: &Cluster, relations: &Relations) -> SampledData {
         let samplers = cluster.samplers.values().flat_map(|group| &group.plugins);
         let keys: BTreeSet<&Name> = samplers.chain(cluster.groups.values().flat_map(|group| &group.plugins)).collect();
         // A daemon without plugins in this file may load some from its own configuration file.
-        let sampling: BTreeSet<&Name> = cluster.samplers.values().flat_map(|group| &group.daemons).collect();
-        let aggregating: BTreeSet<&Name> = cluster.groups.values().flat_map(|group| &group.aggregators).collect();
+        let is_described = |name| !relations.sampler_groups_of(name).is_empty() || relations.group_of(name).is_some();
         let mut data = SampledData {
             schemas: BTreeSet::new(),
             with_lists: BTreeSet::new(),
             metrics: BTreeMap::new(),
             libraries: BTreeMap::new(),
-            is_complete: cluster.daemons.keys().all(|name| sampling.contains(name) || aggregating.contains(name)),
+            is_complete: cluster.daemons.keys().all(is_described),
         };
         for plugin in keys.into_iter().filter_map(|key| cluster.plugins.get(key)) {
             data.add(plugin);

@@ -22,10 +22,10 @@ use data::SampledData;
 
 pub(super) fn check(cluster: &Cluster, report: &Report) {
     let relations = Relations::of(cluster);
-    let data = SampledData::of(cluster);
+    let data = SampledData::of(cluster, &relations);
     let mut resolved = cluster.clone();
     resolved.resolve_interval_variables();
-    offsets::check(&resolved, report);
+    offsets::check(&resolved, &relations, report);
     variables::check(&resolved, report);
     instances::check(cluster, &relations, report);
     configuration::check(cluster, &relations, report);
