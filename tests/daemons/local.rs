@@ -38,7 +38,7 @@ async fn local_daemons_start_and_all_stop_on_ctrl_c() {
     let files = machine.path("files");
     for (name, pid) in &pids {
         let path = |extension: &str| files.join(format!("{name}.{extension}"));
-        let arguments = format!("-F -c {} -l {}", path("conf").display(), path("log").display());
+        let arguments = format!("-c {} -l {}", path("conf").display(), path("log").display());
         assert_eq!(machine.starts(name), [(*pid, arguments)]);
         assert_eq!(fs::read_to_string(path("conf")).unwrap(), machine.generated(name));
         assert_eq!(fs::metadata(path("conf")).unwrap().permissions().mode() & 0o777, 0o600);
@@ -52,6 +52,21 @@ async fn local_daemons_start_and_all_stop_on_ctrl_c() {
     assert!(!machine.path("interrupted").exists(), "Ctrl-C has reached a daemon");
     let left: Vec<String> = machine.files().into_iter().filter(|name| name.ends_with("pid")).collect();
     assert!(left.is_empty(), "{left:?}");
+}
+
+#[tokio::test]
+async fn ldms_4_4_is_kept_in_the_foreground_and_gets_its_own_commands() {
+    let machine = Machine::new();
+    machine.set_ldmsd_options(&["-F", "-x"]);
+    machine.append("samplers: [ { daemons: sampler-1, plugins: [ mem ] } ]\n");
+    machine.append("plugins: { mem: { name: meminfo, interval: 1s } }\n");
+    let mut supervisor = machine.supervise(&[]);
+    machine.until_up(&["agg", "sampler-1"]).await;
+    assert!(machine.starts("sampler-1")[0].1.starts_with("-F -c "));
+    let conf = fs::read_to_string(machine.path("files/sampler-1.conf")).unwrap();
+    assert!(conf.contains("\nstart name=meminfo "), "{conf}");
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
 }
 
 #[tokio::test]
@@ -349,6 +364,8 @@ async fn configuration_not_expressible_as_file_starts_nothing() {
 async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running() {
     let machine = Machine::new();
     machine.append(AGGREGATES);
+    // An ldmsd of unknown version gets `-F`, as every ldmsd did from maestro 0.2.
+    machine.set_ldmsd_options(&[]);
     let mut maestro = machine.maestro_that_starts_aggregators();
     let pids = machine.until_up(&["agg"]).await;
     let log = machine.path("files/agg.log");
@@ -362,6 +379,7 @@ async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running()
     assert_eq!(maestro.exit_code().await, Some(0));
     assert!(is_alive(pids["agg"]), "the aggregator must outlive maestro");
 
+    machine.set_ldmsd_options(&["-x"]);
     let mut next = machine.maestro_that_starts_aggregators();
     next.until_entry(LdmsdAdopted { daemon: "agg".into(), pid: pids["agg"], is_outdated: false }).await;
     assert_eq!(machine.until_up(&["agg"]).await, pids);

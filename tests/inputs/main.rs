@@ -12,6 +12,7 @@ mod lint;
 mod notifiers;
 mod sizes;
 mod warnings;
+mod yaml_parser;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

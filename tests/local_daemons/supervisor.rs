@@ -43,9 +43,11 @@ daemons:
       - { names: "far-[1-2]-e", ports: "[10001]", xprt: sock, maestro_comm: True }
 "#;
 
-/// A mock ldmsd that records its arguments, sources `behaviour-NAME`, and runs until SIGTERM.
+/// A mock ldmsd that records its arguments, sources `behaviour-NAME`, and runs until SIGTERM. Its usage text is
+/// the file `usage`.
 const LDMSD: &str = r#"#!/bin/sh
 site=$(dirname "$(dirname "$0")")
+[ "$1" != -h ] || exec cat "$site/usage"
 while [ "$1" ] && [ "$1" != -l ]; do words="$words$1 "; shift; done
 name=$(basename "$2" .log)
 words="$words$*"
@@ -69,7 +71,14 @@ impl Machine {
         let ldmsd = site.path().join("sbin/ldmsd");
         fs::write(&ldmsd, LDMSD).unwrap();
         fs::set_permissions(&ldmsd, fs::Permissions::from_mode(0o755)).unwrap();
-        Machine { site }
+        let machine = Machine { site };
+        machine.set_ldmsd_options(&["-x"]);
+        machine
+    }
+
+    /// Sets the options that the mock ldmsd lists in its usage text. Only LDMS 4.4 lists `-F`.
+    pub(crate) fn set_ldmsd_options(&self, options: &[&str]) {
+        fs::write(self.path("usage"), options.join("\n")).unwrap();
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use cases::CASES;
 use maestro::desired::startup::StartupFiles;
+use maestro::ldmsd::Numbering;
 
 use crate::read;
 
@@ -72,7 +73,11 @@ const fn case(
 }
 
 fn lines(yaml: &str, daemon: &str) -> Vec<String> {
-    let files = StartupFiles::of(&std::sync::Arc::new(read("test.yaml", yaml))).unwrap();
+    lines_for(Numbering::V45, yaml, daemon)
+}
+
+fn lines_for(version: Numbering, yaml: &str, daemon: &str) -> Vec<String> {
+    let files = StartupFiles::of(&std::sync::Arc::new(read("test.yaml", yaml))).unwrap().for_version(version);
     let text = files.file(&daemon.into()).unwrap();
     text.lines().map(str::to_owned).collect()
 }

@@ -15,7 +15,7 @@ use maestro::ldmsd::{Client, Command, ConnectOptions, Numbering, Verb};
 use maestro::simulation::site::{FreePort, LoopbackNetwork, RealDaemon, eventually, real_ldmsd};
 use serde_json::Value;
 
-use super::{CASES, CLUSTER, Case, lines};
+use super::{CASES, CLUSTER, Case, lines, lines_for};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -65,8 +65,9 @@ async fn each_command_does_on_a_real_daemon_what_its_case_says() {
             None => Outcome::Taken,
         };
         let expected = expected(on_a_real_daemon, branch);
-        let in_a_file = site.starts_with(&edited).await;
-        let starts = branch == Branch::V44 || in_a_file != (*on_a_real_daemon == "refused");
+        let version = if branch == Branch::V44 { Numbering::V44 } else { Numbering::V45 };
+        let in_a_file = site.starts_with(&lines_for(version, &case.applied_to(CLUSTER), daemon)).await;
+        let starts = in_a_file != (*on_a_real_daemon == "refused");
         let is_wrong = outcome != expected || !starts;
         wrong += usize::from(is_wrong);
         let mark = if is_wrong { "!!!" } else { "   " };

@@ -7,5 +7,6 @@ pub(crate) mod edits;
 pub(crate) mod initial_states;
 pub(crate) mod removed_advertisers;
 pub(crate) mod set_deletions;
+pub(crate) mod set_names;
 pub(crate) mod settings;
 pub(crate) mod subscriptions;

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::Code;
-use maestro::report::catalog::daemon_settings::{DuplicateProducers, DuplicateUpdaters, SetNamesWillChange};
+use maestro::report::catalog::daemon_settings::{
+    ClustersMixed, DuplicateProducers, DuplicateUpdaters, SetNamesWillChange,
+};
 use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::report::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
 use maestro::report::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
@@ -13,7 +15,7 @@ use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::failover::single_faults::{converged_world, name};
-use crate::harness::clusters::{fixture, generated, read, written};
+use crate::harness::clusters::{TREE, fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
 use crate::harness::world::{SECOND_US, World};
 
@@ -143,6 +145,33 @@ fn manually_added_objects_are_reported_once_and_kept() {
     }
     world.run_for(REPORTED_WITHIN_US);
     assert_eq!(active_findings(&world), 1, "the updater `other` is left");
+    world.skip_convergence_check();
+}
+
+#[test]
+fn second_cluster_on_an_aggregator_of_ldms_4_4_is_reported() {
+    let mut world = World::new(1, LdmsVersion::V44, read(TREE));
+    world.start_maestro();
+    world.run_for(REPORTED_WITHIN_US);
+    // The other cluster's maestro adds its producer to the updater of the same name.
+    let other_maestro = [
+        "prdcr_add name=other-1 host=other-1 port=10001 xprt=sock type=active reconnect=1000000",
+        "prdcr_start name=other-1",
+        "updtr_stop name=updtr_1",
+        "updtr_prdcr_add name=updtr_1 regex=.*",
+        "updtr_start name=updtr_1",
+    ];
+    for line in other_maestro {
+        world.meddle(&name("top"), &Command::from_words(line.split(' ')).unwrap());
+    }
+    world.run_for(REPORTED_WITHIN_US);
+    assert_eq!(reported_codes(&mut world), [ClustersMixed::CODE]);
+    let mixed = world.history.reported::<ClustersMixed>()[0];
+    assert_eq!([mixed.aggregators.folded(), mixed.producers.folded()], ["top", "other-1"]);
+
+    world.meddle(&name("top"), &Command::new(Verb::PrdcrStop).with(Attribute::Name, "other-1"));
+    world.run_for(REPORTED_WITHIN_US);
+    assert_eq!(active_findings(&world), 0);
     world.skip_convergence_check();
 }
 
