@@ -2,8 +2,9 @@
 //!
 //! - **Concepts:** [`concepts`], [`failover`], [`balancing`]
 //! - **Tasks:** [`quick_start`], [`service`], [`configuration`], [`configuration_changes`], [`stores`],
-//!   [`migrate_from_files`], [`migrate_from_python`], [`monitoring`], [`routine_operations`], [`maintenance`],
-//!   [`high_availability`], [`security`], [`sizing`], [`troubleshooting`]
+//!   [`migrate_from_files`], [`migrate_from_python`], [`coming_from_ldmsd_y`], [`deployment_recipes`],
+//!   [`monitoring`], [`routine_operations`], [`maintenance`], [`high_availability`], [`security`], [`sizing`],
+//!   [`troubleshooting`]
 //! - **Reference:** [`conditions`], [`events`], [`command_line`], [`yaml_keys`], [`etcd_yaml`], [`http_api`],
 //!   [`metrics`], [`alerts`], [`limits`], [`supported_versions`], [`known_issues`], [`compatibility`],
 //!   [`changelog`]
@@ -31,6 +32,7 @@ pages! {
     architecture,
     balancing,
     changelog,
+    coming_from_ldmsd_y,
     command_line,
     compatibility,
     concepts,
@@ -38,6 +40,7 @@ pages! {
     configuration,
     configuration_changes,
     contributing,
+    deployment_recipes,
     etcd_yaml,
     events,
     failover,
