@@ -1,4 +1,4 @@
-//! The documentation and the systemd unit that the packages install.
+//! The documentation, the systemd unit and the dashboard that the packages install.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -50,4 +50,16 @@ fn service_fails_filtered_system_calls_instead_of_killing() {
     // The last assignment takes effect.
     let error = section.filter_map(|line| line.strip_prefix("SystemCallErrorNumber=")).last();
     assert!(matches!(error, Some("EPERM" | "ENOSYS")), "{error:?}");
+}
+
+/// `maestro_uncollected_producers` and `maestro_daemons` include drained samplers, which are not a problem.
+#[test]
+fn dashboard_does_not_count_drained_samplers_as_missing() {
+    let text = fs::read_to_string(root().join("config/grafana.json")).unwrap();
+    let dashboard: serde_json::Value = serde_json::from_str(&text).unwrap();
+    for panel in dashboard["panels"].as_array().unwrap() {
+        let (title, queries) = (panel["title"].to_string(), panel["targets"].to_string());
+        let counts_drained = queries.contains("maestro_uncollected_producers") || queries.contains("maestro_daemons");
+        assert!(!counts_drained || title.contains("including drained"), "{title}: {queries}");
+    }
 }
