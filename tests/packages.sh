@@ -1,50 +1,182 @@
 #!/usr/bin/env bash
-# Makes each package, installs it on a plain Debian in a folder, and does there what the guide's page on the service says.
-# Then upgrades it while data are collected, which may not cost a sample, and removes it.
+# Builds the packages and tests each one in a minimal Debian container. Runs the commands of src/guide/service.md, and
+# checks what that page says about upgrades, stopping the services and removing the package.
 #
-#   LDMS=/opt/ovis tests/packages.sh [deb|rpm]
+#   LDMS=/opt/ovis [PREVIOUS=DIR] tests/packages.sh [deb|rpm]
 #
-# LDMS is where a real LDMS has been installed. Needs root.
+# LDMS is the installation prefix of a real LDMS. With PREVIOUS, the upgrade starts from the packages of an earlier
+# release in DIR. Requires root.
 set -euo pipefail
 
-# On the plain machine, as its first and only user: $1 is deb or rpm, $2 is LDMS.
+units=(maestro maestro-local)
+parser=/usr/libexec/maestro/ldmsd_yaml_parser
+
+fail() {
+    echo "packages.sh: $*" >&2
+    exit 1
+}
+
+# Fails unless $1 has the value $3. $2 is the actual value.
+expect() { [ "$2" = "$3" ] || fail "$1: expected '$3', found '$2'"; }
+
+# Waits up to 60 s for a command to succeed.
+eventually() {
+    for _ in {1..60}; do
+        if "$@"; then return; fi
+        sleep 1
+    done
+    fail "timed out: $*"
+}
+
+main_pid() { systemctl show --property MainPID --value "$1"; }
+# Prints the result of `systemctl $1` for both units on one line.
+states() { systemctl "$1" "${units[@]}" | xargs || true; }
+ldmsds() { pgrep --exact ldmsd | xargs || true; }
+has_ldmsds() { [ "$(ldmsds | wc -w)" -eq "$1" ]; }
+is_collecting() { systemctl status maestro | grep 'Status: "All 4 producers are collected"'; }
+
+# Installs the package in /trial/second, even if that version is installed already.
+install_second() {
+    if [ "$kind" = deb ]; then apt install --reinstall --yes /trial/second/*; else dnf install /trial/second/*; fi
+}
+
+check_upgrade() {
+    echo "--- upgrade"
+    eventually is_collecting
+    eventually grep --quiet --no-messages '^[0-9]' /tmp/ldms/small/meminfo
+    sleep 5
+    local rows daemons maestro
+    rows=$(wc -l </tmp/ldms/small/meminfo) daemons=$(ldmsds) maestro=$(main_pid maestro)
+    install_second
+    sleep 15
+    [ "$(main_pid maestro)" != "$maestro" ] || fail "the upgrade did not restart maestro"
+    expect "ldmsds after the upgrade" "$(ldmsds)" "$daemons"
+    expect "units after the upgrade" "$(states is-enabled)" "enabled enabled"
+    # Each producer has one sample per second.
+    tail -n "+$rows" /tmp/ldms/small/meminfo | awk -F, '
+        $3 in last && $1 - last[$3] > 1.5 { print "lost: " $3 " from " last[$3] " to " $1; lost = 1 }
+        { last[$3] = $1; samples++ }
+        END { print samples " samples of " length(last) " producers"; exit lost || length(last) != 4 }'
+    maestro_ctrl status
+    systemctl --no-pager --lines 5 status "${units[@]}"
+}
+
+check_parser_link() {
+    echo "--- ldmsd_yaml_parser"
+    expect "target of $parser" "$(readlink --canonicalize $parser)" /usr/bin/maestro_ctrl
+    $parser --ldms_config /etc/maestro/maestro.yaml --daemon_name node-1 | grep meminfo
+    expect "files that would conflict with LDMS" "$(find /usr -xdev -name 'ldmsd_yaml_parser*')" $parser
+}
+
+check_killed_ldmsd() {
+    echo "--- killed ldmsd"
+    # A real out-of-memory kill needs the memory controller of cgroup v2, which a container often lacks.
+    for unit in "${units[@]}"; do
+        expect "OOMPolicy of $unit" "$(systemctl show --property OOMPolicy --value "$unit")" continue
+    done
+    local killed others
+    read -r killed others <<<"$(ldmsds)"
+    kill -KILL "$killed"
+    eventually test ! -e "/proc/$killed"
+    eventually has_ldmsds 7
+    for pid in $others; do kill -0 "$pid"; done
+
+    echo "--- killed maestro_ctrl"
+    kill -KILL "$(main_pid maestro-local)"
+    for pid in $others; do eventually test ! -e "/proc/$pid"; done
+    eventually has_ldmsds 7
+}
+
+check_policy() {
+    echo "--- policy-rc.d"
+    printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+    chmod +x /usr/sbin/policy-rc.d
+    local maestro
+    maestro=$(main_pid maestro)
+    install_second
+    apt remove --yes maestro
+    install_second
+    expect "PID of maestro" "$(main_pid maestro)" "$maestro"
+    expect "units that policy-rc.d protects" "$(states is-active)" "active active"
+    rm /usr/sbin/policy-rc.d
+}
+
+check_reinstallation() {
+    echo "--- removal and reinstallation"
+    apt remove --yes maestro
+    expect "processes after the removal" "$(pgrep --list-name 'maestro|ldmsd')" ""
+    install_second
+    expect "units after the reinstallation" "$(states is-enabled)" "enabled enabled"
+    expect "services after the reinstallation" "$(states is-active)" "inactive inactive"
+    systemctl start "${units[@]}"
+}
+
+check_start_aggregators() {
+    echo "--- --start-aggregators"
+    systemctl stop maestro-local
+    expect "ldmsds after maestro-local has stopped" "$(ldmsds)" ""
+    sed -i 's/^MAESTRO_OPTIONS="/&--start-aggregators /' /etc/maestro/options
+    systemctl restart maestro
+    eventually has_ldmsds 3
+    local daemons
+    daemons=$(ldmsds)
+    install_second
+    # Leave maestro time to adopt or replace the aggregators.
+    sleep 5
+    systemctl stop maestro
+    expect "aggregators after an upgrade and a stop" "$(ldmsds)" "$daemons"
+    systemctl kill maestro
+    eventually has_ldmsds 0
+    sed -i 's/--start-aggregators //' /etc/maestro/options
+    systemctl start "${units[@]}"
+}
+
+check_removal() {
+    echo "--- removal"
+    touch /usr/share/maestro/leftover
+    if [ "$kind" = deb ]; then apt purge --yes maestro; else rpm --erase maestro; fi 2>&1 | tee /trial/removal.log
+    # RPM only warns about a failed scriptlet.
+    if grep 'scriptlet failed' /trial/removal.log; then fail "a package script failed"; fi
+    expect "processes after the removal" "$(pgrep --list-name 'maestro|ldmsd')" ""
+    # These commands fail if the removal has deleted too much.
+    rm /usr/share/maestro/leftover /etc/maestro/maestro.yaml
+    rmdir /usr/share/maestro /etc/maestro
+    if [ "$kind" = rpm ]; then rm -r /var/lib/maestro /var/lib/maestro-local; fi
+    expect "files after the removal" "$(find /etc /usr /var/lib -xdev -name '*maestro*')" ""
+}
+
+# Runs in the container. $1 is deb or rpm, and $2 is the prefix of LDMS.
 on_the_machine() {
+    kind=$1
     cd /trial
     ln -s "$2"/sbin/* /usr/sbin/
     echo "$2/lib" >/etc/ld.so.conf.d/ldms.conf
     ldconfig
 
-    # The page has the commands for both kinds. RPM knows nothing of what Debian has installed.
-    if [ "$1" = deb ]; then dnf() { :; }; else apt() { :; }; dnf() { rpm --upgrade --nodeps --verbose "${@:2}"; }; fi
+    # The page has the commands for both package formats. RPM does not know which packages Debian has installed.
+    if [ "$kind" = deb ]; then
+        dnf() { :; }
+    else
+        apt() { :; }
+        dnf() { rpm --upgrade --replacepkgs --nodeps --verbose "${@:2}"; }
+    fi
     mkdir page && cd page
     cp ../first/* .
     set -v
     . <(sed -n '/^```sh/,/^```/{/^```/d;p}' ../guide/service.md)
     set +v
-    for page in maestro maestro_ctrl maestro.yaml; do man "$page" | head -n 4; done
+    for page in maestro maestro_ctrl maestro.yaml; do man "$page" | sed -n 1,4p; done
 
-    echo "--- data"
-    until systemctl status maestro | grep 'Status: "All 4 producers are collected"'; do sleep 1; done
-    until tail -n 2 /tmp/ldms/small/meminfo | grep ,; do sleep 1; done
-
-    echo "--- an upgrade"
-    sleep 5
-    local before
-    before=$(wc -l </tmp/ldms/small/meminfo)
-    if [ "$1" = deb ]; then apt install ../second/*; else dnf install ../second/*; fi
-    sleep 15
-    # Each producer has a sample a second.
-    tail -n "+$before" /tmp/ldms/small/meminfo | awk -F, '
-        $3 in last && $1 - last[$3] > 1.5 { print "lost: " $3 " from " last[$3] " to " $1; lost = 1 }
-        { last[$3] = $1; samples++ }
-        END { print samples " samples of " length(last) " producers"; exit lost || length(last) != 4 }'
-    maestro_ctrl status
-    systemctl --no-pager --lines 5 status maestro maestro-local
-
-    echo "--- a removal"
-    if [ "$1" = deb ]; then apt purge --yes maestro; else rpm --erase maestro; fi
-    if systemctl is-active maestro maestro-local || pgrep -l 'maestro|ldmsd'; then exit 1; fi
-    find / -xdev -path /trial -prune -o -path /proc -prune -o -name '*maestro*' -print
+    check_upgrade
+    check_parser_link
+    check_killed_ldmsd
+    if [ "$kind" = deb ]; then
+        check_policy
+        check_reinstallation
+    fi
+    check_start_aggregators
+    check_removal
+    touch /trial/passed
 }
 
 if [ "${1:-}" = --on-the-machine ]; then
@@ -52,31 +184,39 @@ if [ "${1:-}" = --on-the-machine ]; then
     exit
 fi
 
+previous=${PREVIOUS:+$(realpath "$PREVIOUS")}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-: "${LDMS:?set it to where LDMS has been installed, such as /opt/ovis}"
+: "${LDMS:?set it to the installation prefix of LDMS, such as /opt/ovis}"
 . tests/prerequisites.sh
 need debootstrap debootstrap
 need systemd-nspawn systemd-container
 
 plain=$PWD/target/plain
 if [ ! -e "$plain/etc/debian_version" ]; then
-    # rpm for the other package, the libraries for LDMS.
-    debootstrap --variant=minbase --include=systemd-sysv,man-db,procps,rpm,libjansson4,libssl3 bookworm "$plain" >/dev/null
+    # LDMS needs the two libraries.
+    debootstrap --variant=minbase --include=systemd-sysv,man-db,procps,rpm,libjansson4,libssl3 \
+        bookworm "$plain" >/dev/null
 fi
-# systemd-nspawn wants systemd on this machine too, although it does without.
+# systemd-nspawn checks that the host runs systemd, but works without it.
 if [ ! -e /run/systemd/system ]; then
     mkdir -p /run/systemd/system
     trap 'rmdir /run/systemd/system' EXIT
 fi
 
+# Release 2 is the upgrade. It is built first, so that target/packages is left with release 1.
+config/package.sh "${1:-all}" 2
+rm -rf target/trial-upgrade
+cp -r target/packages target/trial-upgrade
+config/package.sh "${1:-all}"
+(cd target/packages && sha256sum --check --strict SHA256SUMS)
+
 for kind in ${1:-deb rpm}; do
+    grep --quiet "  maestro.*\.$kind$" target/packages/SHA256SUMS || fail "SHA256SUMS does not list the $kind"
     trial=target/trial-$kind
     rm -rf "$trial"
     mkdir -p "$trial"/{first,second}
-    config/package.sh "$kind"
-    cp target/packages/*."$kind" "$trial/first"
-    config/package.sh "$kind" 2
-    cp target/packages/*."$kind" "$trial/second"
+    cp "${previous:-target/packages}"/*."$kind" "$trial/first"
+    cp target/trial-upgrade/*."$kind" "$trial/second"
     cp -r src/guide tests/packages.sh "$trial"
     cat >"$trial/trial.service" <<UNIT
 [Unit]
@@ -85,14 +225,16 @@ FailureAction=exit
 
 [Service]
 Type=oneshot
+TimeoutStartSec=15min
 ExecStart=/bin/bash -e /trial/packages.sh --on-the-machine $kind $LDMS
 StandardOutput=journal+console
 StandardError=journal+console
 UNIT
-    # Nothing that happens there stays in the folder.
+    # The overlay discards all changes to the container.
     systemd-nspawn --quiet --directory="$plain" --volatile=overlay --boot --register=no --keep-unit --private-network \
         --bind="$PWD/$trial:/trial" --bind-ro="$PWD/$trial/trial.service:/etc/systemd/system/trial.service" \
         --bind-ro="$LDMS" systemd.wants=trial.service systemd.mask=console-getty.service systemd.show_status=no \
         </dev/null
+    [ -e "$trial/passed" ] || fail "the test of the $kind did not finish"
     echo "packages.sh: the $kind was installed, started, upgraded and removed"
 done
