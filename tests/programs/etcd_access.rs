@@ -51,7 +51,7 @@ async fn tls_requires_correct_files() {
         (&secured, &ours[1..], &["etcd.yaml:", "`cert`", "`key`", "`ca`"]),
         (&secured, &[ours[0], ("cert", "client.key"), ours[2]], &["client.key", "certificate"]),
         (&secured, &[ours[0], ours[1], ("key", "client.pem")], &["client.pem", "private key"]),
-        (&secured, &[ours[0], ours[1], ("key", "server.key")], &["client.pem", "KeyMismatch"]),
+        (&secured, &[ours[0], ours[1], ("key", "server.key")], &["client.pem", "`cert`", "`key`"]),
         (&plain, &ours[..1], &["TLS", "`ca`", "etcd.yaml"]),
     ] {
         let failed = load(etcd, files);

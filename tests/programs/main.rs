@@ -11,6 +11,7 @@ mod diff_json;
 mod drain_retention;
 mod draining;
 mod etcd_access;
+mod etcd_certificates;
 mod etcd_outage;
 mod failing_daemons;
 mod filters;

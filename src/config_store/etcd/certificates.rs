@@ -3,16 +3,14 @@
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
-use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions};
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject;
+use etcd_client::{Certificate, Identity, TlsOptions};
 use tokio::time::Instant;
-use x509_cert::der::Decode;
 
 use super::TlsFiles;
 use super::errors::Cause;
+use super::tls_requirements::{IdentityProblem, check_authorities, check_identity, client_rejection, expiry_times};
 use crate::config_store::StoreError;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::service::{CertificateExpiring, TlsFilesInvalid, TlsFilesValid};
@@ -36,7 +34,6 @@ struct State {
 }
 
 /// The contents of the TLS files (CA bundle, client certificate and key), in PEM format.
-#[derive(Clone, PartialEq, Eq)]
 struct PemContents {
     ca: Vec<u8>,
     identity: Option<(Vec<u8>, Vec<u8>)>,
@@ -90,34 +87,20 @@ impl Certificates {
         }
     }
 
-    /// Returns an error message if the client certificate has expired. In that case etcd closes the connection without
-    /// giving a reason.
-    pub(super) fn client_expiry_message(&self) -> Option<String> {
+    /// Returns why etcd would reject the client certificate, if the certificate shows a reason.
+    pub(super) fn client_rejection(&self) -> Option<String> {
         let (path, _) = self.files.identity.as_ref()?;
-        let state = self.state();
-        let expiry = expiry_times(&state.last_valid.identity.as_ref()?.0).min()?;
-        (expiry < SystemTime::now()).then(|| {
-            let date = humantime::format_rfc3339_seconds(expiry);
-            format!("the client certificate in {} expired at {date}. Renew the certificate", path.display())
-        })
+        let reason = client_rejection(&self.state().last_valid.identity.as_ref()?.0, SystemTime::now())?;
+        Some(format!("the client certificate in {} {reason}", path.display()))
     }
 
     async fn read_usable(&self) -> Result<PemContents, StoreError> {
         let files = self.files.clone();
-        let contents = match tokio::task::spawn_blocking(move || PemContents::read(&files)).await {
-            Ok(read) => read?,
+        match tokio::task::spawn_blocking(move || PemContents::read(&files)).await {
+            Ok(read) => read,
             // The runtime is shutting down.
             Err(_) => std::future::pending().await,
-        };
-        let is_new = contents != self.state().last_valid;
-        if is_new {
-            let authorities = PemContents { ca: contents.ca.clone(), identity: None };
-            authorities.check().await.map_err(|cause| tls_file_error(&self.files.ca, cause))?;
-            if let Some((certificate, _)) = &self.files.identity {
-                contents.check().await.map_err(|cause| tls_file_error(certificate, cause))?;
-            }
         }
-        Ok(contents)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -127,12 +110,12 @@ impl Certificates {
 }
 
 impl PemContents {
+    /// Reads the files, and checks that the TLS library can use them.
     fn read(files: &TlsFiles) -> Result<PemContents, StoreError> {
-        let identity = match &files.identity {
-            Some((certificate, key)) => Some((read_pem(certificate, "certificate")?, read_pem(key, "private key")?)),
-            None => None,
-        };
-        Ok(PemContents { ca: read_pem(&files.ca, "certificate")?, identity })
+        let identity = files.identity.as_ref().map(|(certificate, key)| read_identity(certificate, key)).transpose()?;
+        let ca = read_pem(&files.ca, "certificate")?;
+        check_authorities(&ca).map_err(|problem| tls_file_error(&files.ca, Cause::Message(problem)))?;
+        Ok(PemContents { ca, identity })
     }
 
     fn options(&self) -> TlsOptions {
@@ -142,15 +125,14 @@ impl PemContents {
             None => options,
         }
     }
+}
 
-    /// Checks that the client library accepts the contents. This opens no connection, because the library connects only
-    /// on the first request.
-    async fn check(&self) -> Result<(), Cause> {
-        let options = ConnectOptions::new().with_tls(self.options());
-        match Client::connect(["https://localhost"], Some(options)).await {
-            Ok(_) => Ok(()),
-            Err(error) => Err(Cause::Tls(Box::new(error))),
-        }
+fn read_identity(certificate: &Path, key: &Path) -> Result<(Vec<u8>, Vec<u8>), StoreError> {
+    let identity = (read_pem(certificate, "certificate")?, read_pem(key, "private key")?);
+    match check_identity(&identity.0, &identity.1) {
+        Ok(()) => Ok(identity),
+        Err(IdentityProblem::Certificate(problem)) => Err(tls_file_error(certificate, Cause::Message(problem))),
+        Err(IdentityProblem::Key(problem)) => Err(tls_file_error(key, Cause::Message(problem))),
     }
 }
 
@@ -191,16 +173,6 @@ pub(super) fn warnings(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: 
 
 fn expiry_warning(path: &Path, expiry: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
     (expiry <= now + WARNING_PERIOD).then(|| CertificateExpiring { path: path.to_owned(), expiry, now }.into())
-}
-
-/// Returns the expiry time of each certificate in the PEM data.
-fn expiry_times(pem: &[u8]) -> impl Iterator<Item = SystemTime> {
-    let certificates = CertificateDer::pem_slice_iter(pem).filter_map(Result::ok);
-    // The TLS library refuses or ignores a certificate that cannot be read here.
-    certificates.filter_map(|der| {
-        let certificate = x509_cert::Certificate::from_der(&der).ok()?;
-        Some(UNIX_EPOCH + certificate.tbs_certificate().validity().not_after.to_unix_duration())
-    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Classifies etcd errors by how to handle them, and adds advice to obscure connection errors.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 use std::{fmt, io};
 
 use etcd_client::Error;
@@ -13,8 +13,6 @@ use etcd_client::Error;
 pub enum Cause {
     /// An error from etcd or from its client library.
     Etcd(Box<Error>),
-    /// The client library rejected the TLS files.
-    Tls(Box<Error>),
     /// A connection error, with a diagnosis that is printed instead of the library's message.
     Diagnosed {
         error: Box<Error>,
@@ -33,10 +31,6 @@ impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Cause::Etcd(error) => f.write_str(&reason(error)),
-            Cause::Tls(error) => match &**error {
-                Error::TransportError(error) => f.write_str(&root_cause(error)),
-                error => write!(f, "{error}"),
-            },
             Cause::Diagnosed { diagnosis: text, .. } | Cause::Message(text) => f.write_str(text),
             Cause::Timeout(timeout) => write!(f, "no response within {} s", timeout.as_secs_f32()),
             Cause::Io(error) => write!(f, "{error}"),
@@ -173,56 +167,69 @@ pub(super) enum Tls {
     WithIdentity,
 }
 
-/// The root cause of a transport error, such as `connection refused`.
-pub(super) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut cause = error;
-    while let Some(deeper) = cause.source() {
-        cause = deeper;
-    }
+/// Returns the root cause of a transport error.
+pub(super) fn root_cause<'e>(error: &'e (dyn std::error::Error + 'static)) -> &'e (dyn std::error::Error + 'static) {
+    std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error)
+}
+
+/// Returns the message of a root cause, such as `connection refused`.
+pub(super) fn describe(cause: &(dyn std::error::Error + 'static)) -> String {
     match cause.downcast_ref::<io::Error>() {
         Some(io) if io.raw_os_error().is_some() => io.kind().to_string(),
         _ => cause.to_string(),
     }
 }
 
-/// Returns a readable message if `reason` reports an expired server certificate. The TLS library gives the expiry time
-/// only in seconds.
-pub(super) fn server_expiry_message(reason: &str) -> Option<String> {
-    let (_, end) = reason.split_once("not valid after ")?;
-    let seconds = end.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()?;
-    let date = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds));
-    Some(format!("the etcd server certificate expired at {date}. Renew the certificate"))
+/// Returns the error of the TLS library, if it is the root cause. `io::Error::source` skips the error that it wraps.
+pub(super) fn tls_error<'e>(cause: &'e (dyn std::error::Error + 'static)) -> Option<&'e rustls::Error> {
+    cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref()
 }
 
-/// Returns advice on the etcd.yaml settings for an error message of the TLS or HTTP library. Returns `None` if the
-/// message is self-explanatory, such as `connection refused`.
-pub(super) fn tls_settings_advice(tls: Tls, reason: &str) -> Option<&'static str> {
-    let contains = |texts: &[&str]| texts.iter().any(|text| reason.contains(text));
-    // On a protocol mismatch, the server closes the connection. Which of these errors results depends on timing.
-    let hung_up = contains(&["broken pipe", "connection closed", "connection reset", "frame with invalid size"]);
-    match tls {
-        Tls::Off if hung_up => Some("if etcd requires TLS, set `ca` in etcd.yaml"),
-        Tls::Off => None,
-        _ if contains(&["UnknownIssuer", "BadSignature"]) => {
-            Some("the server certificate is not signed by any authority in the `ca` file of etcd.yaml")
+/// How a connection to etcd has failed, if the TLS settings may be the cause.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Symptom {
+    /// The server did not respond to the TLS handshake with TLS.
+    NotTls,
+    /// The server sent a TLS alert.
+    Alert,
+    /// The server closed the connection without a reason.
+    HungUp,
+}
+
+impl Symptom {
+    /// Returns `None` if the error is self-explanatory, such as `connection refused`.
+    pub(super) fn of(tls_error: Option<&rustls::Error>, reason: &str) -> Option<Symptom> {
+        // The HTTP/2 library reduces the errors of an established connection to text. Which of them results from a
+        // closed connection depends on timing.
+        let contains = |texts: &[&str]| texts.iter().any(|text| reason.contains(text));
+        match tls_error {
+            Some(rustls::Error::InvalidMessage(_)) => Some(Symptom::NotTls),
+            Some(rustls::Error::AlertReceived(_)) => Some(Symptom::Alert),
+            Some(_) => None,
+            None if contains(&["handshake eof"]) => Some(Symptom::NotTls),
+            None if contains(&["fatal alert"]) => Some(Symptom::Alert),
+            None => contains(&["broken pipe", "connection closed", "connection reset", "frame with invalid size"])
+                .then_some(Symptom::HungUp),
         }
-        _ if contains(&["NotValidForName"]) => {
-            Some("set `host` in etcd.yaml to a name that the server certificate lists")
+    }
+
+    /// Returns advice on the settings in etcd.yaml.
+    pub(super) fn advice(self, tls: Tls) -> &'static str {
+        match (tls, self) {
+            (Tls::Off, _) => "if etcd requires TLS, set `ca` in etcd.yaml",
+            (_, Symptom::NotTls) => "if etcd does not use TLS, remove `ca` from etcd.yaml",
+            (Tls::Anonymous, Symptom::Alert) => {
+                "if etcd requires a client certificate, set `cert` and `key` in etcd.yaml"
+            }
+            (Tls::Anonymous, Symptom::HungUp) => {
+                "if etcd requires a client certificate, set `cert` and `key` in etcd.yaml; if etcd does not use TLS, \
+                 remove `ca`"
+            }
+            (Tls::WithIdentity, _) => {
+                "etcd may have rejected the client certificate; `cert` in etcd.yaml must be signed by a CA in etcd's \
+                 --trusted-ca-file"
+            }
         }
-        _ if contains(&["handshake eof", "InvalidContentType"]) => {
-            Some("if etcd does not use TLS, remove `ca` from etcd.yaml")
-        }
-        Tls::Anonymous if contains(&["fatal alert"]) => {
-            Some("if etcd requires a client certificate, set `cert` and `key` in etcd.yaml")
-        }
-        Tls::Anonymous if hung_up => Some(
-            "if etcd requires a client certificate, set `cert` and `key` in etcd.yaml; if etcd does not use TLS, \
-             remove `ca`",
-        ),
-        Tls::WithIdentity if contains(&["fatal alert"]) || hung_up => {
-            Some("etcd may have rejected the client certificate; check `cert` in etcd.yaml")
-        }
-        Tls::Anonymous | Tls::WithIdentity => None,
     }
 }
 
@@ -270,14 +277,6 @@ mod tests {
     }
 
     #[test]
-    fn expired_server_certificate_is_reported_with_its_date() {
-        let reason = "invalid peer certificate: certificate expired: verification time 1798056076 (UNIX), but certificate is \
-                      not valid after 1798052325 (3751 seconds ago)";
-        assert!(server_expiry_message(reason).unwrap().contains("2026-12-23T18:58:45Z"));
-        assert_eq!(server_expiry_message("connection refused"), None);
-    }
-
-    #[test]
     fn causes_of_several_members_are_listed_only_if_they_differ() {
         let timeout = |endpoint: &str, seconds| (endpoint.to_owned(), Cause::Timeout(Duration::from_secs(seconds)));
         let [short, long] = [2, 5].map(|seconds| Cause::Timeout(Duration::from_secs(seconds)).to_string());
@@ -290,10 +289,8 @@ mod tests {
 
     #[test]
     fn self_explanatory_error_gets_no_advice() {
-        for tls in [Tls::Off, Tls::Anonymous, Tls::WithIdentity] {
-            for reason in ["connection refused", "no response within 2 s", "no leader"] {
-                assert_eq!(tls_settings_advice(tls, reason), None, "{reason}");
-            }
+        for reason in ["connection refused", "no response within 2 s", "no leader"] {
+            assert_eq!(Symptom::of(None, reason), None, "{reason}");
         }
     }
 }

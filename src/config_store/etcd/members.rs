@@ -11,7 +11,8 @@ use tokio::time::sleep;
 
 use super::certificates::Certificates;
 use super::connection::Connection;
-use super::errors::{Cause, ErrorClass, Tls, classify, reason, root_cause, server_expiry_message, tls_settings_advice};
+use super::errors::{Cause, ErrorClass, Symptom, Tls, classify, describe, reason, root_cause, tls_error};
+use super::tls_requirements::server_problem;
 use super::{EtcdOptions, Login};
 use crate::config_store::StoreError;
 
@@ -109,7 +110,6 @@ impl Members {
     pub(super) fn fault(&self, member: usize, error: Error) -> Fault {
         let member = self.endpoints[member].clone();
         let error = Box::new(error);
-        let identity = self.certificates.as_ref().and_then(|certificates| certificates.files.identity.as_ref());
         Fault::Refused(match classify(&error) {
             // The new token was rejected too, so users or roles are being changed.
             ErrorClass::LogInAgain if self.login.is_some() => return Fault::Busy(Cause::Etcd(error)),
@@ -120,33 +120,31 @@ impl Members {
             ErrorClass::LogInAgain | ErrorClass::Denied => StoreError::Denied { member, cause: Cause::Etcd(error) },
             ErrorClass::NoSpace => StoreError::NoSpace { member },
             ErrorClass::Corrupt => StoreError::Corrupt { member },
-            ErrorClass::AuthDisabled | ErrorClass::Compacted | ErrorClass::Permanent => match (&*error, identity) {
-                // For example, the certificate does not match the key.
-                (Error::TransportError(_), Some((path, _))) => {
-                    StoreError::TlsFile { path: path.clone(), cause: Cause::Tls(error) }
-                }
-                _ => StoreError::Failed { member, cause: Cause::Etcd(error) },
-            },
+            ErrorClass::AuthDisabled | ErrorClass::Compacted | ErrorClass::Permanent => {
+                StoreError::Failed { member, cause: Cause::Etcd(error) }
+            }
         })
     }
 
     /// Explains why an etcd member does not respond, with advice if the TLS settings may be the cause.
     fn diagnose(&self, error: &Error) -> String {
-        let reason = match error {
-            Error::GRpcStatus(status) => status.source().map_or_else(|| reason(error), root_cause),
-            _ => reason(error),
+        let cause = match error {
+            Error::GRpcStatus(status) => status.source().map(root_cause),
+            _ => None,
         };
+        let tls_error = cause.and_then(tls_error);
+        if let Some(problem) = tls_error.and_then(|error| server_problem(error, &self.endpoints)) {
+            return problem;
+        }
+        let reason = cause.map_or_else(|| reason(error), describe);
+        let Some(symptom) = Symptom::of(tls_error, &reason) else { return reason };
         let certificates = self.certificates.as_ref();
         let tls = match certificates {
             None => Tls::Off,
             Some(certificates) if certificates.files.identity.is_none() => Tls::Anonymous,
             Some(_) => Tls::WithIdentity,
         };
-        match tls_settings_advice(tls, &reason) {
-            Some(advice) => {
-                certificates.and_then(Certificates::client_expiry_message).unwrap_or(format!("{reason} ({advice})"))
-            }
-            None => server_expiry_message(&reason).unwrap_or(reason),
-        }
+        let rejection = certificates.filter(|_| symptom != Symptom::NotTls).and_then(Certificates::client_rejection);
+        rejection.unwrap_or_else(|| format!("{reason} ({})", symptom.advice(tls)))
     }
 }

@@ -22,6 +22,7 @@ mod read;
 mod save;
 mod session;
 mod state;
+mod tls_requirements;
 mod watch;
 mod writer;
 
@@ -72,7 +73,7 @@ impl EtcdStore {
     ///
     /// # Errors
     ///
-    /// [`StoreError::NoMember`]; [`StoreError::TlsFile`] if a certificate or key cannot be read.
+    /// [`StoreError::NoMember`]; [`StoreError::TlsFile`] if a certificate or key is unusable.
     pub fn new(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
         let etcd =
             Etcd { members: tokio::sync::watch::Sender::new(Members::new(options)?), out_of_space: Notify::new() };
