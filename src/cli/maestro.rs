@@ -13,7 +13,7 @@ use crate::cli::{LogFormat, LogLevel, Logging};
 use crate::config::model::DEFAULT_MAX_REMOVED_PERCENT;
 use crate::config_store::{EtcdStore, LocalCopies};
 use crate::ha::Coordinator;
-use crate::http::{ConfigSource, DEFAULT_ADDRESS, HttpServer, Notify, Overview};
+use crate::http::{ConfigSource, DEFAULT_ADDRESS, HttpServer, Notify, Overview, parse_allowed_host};
 use crate::placement::Tolerance;
 use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
 use crate::report::catalog::events::service::MaestroStopping;
@@ -65,6 +65,11 @@ struct Arguments {
     /// the entry of this instance in `maestro_members`]
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
     listen: Option<String>,
+
+    /// Also accept HTTP requests for this host name, such as that of a Kubernetes Service or a reverse proxy. Repeat
+    /// the option, or separate names with commas
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = parse_allowed_host)]
+    allow_host: Vec<String>,
 
     /// Run this program when a problem starts, changes or clears. The notification is passed as JSON on standard input
     #[arg(long, value_name = "COMMAND")]
@@ -120,7 +125,7 @@ struct Arguments {
     standby: bool,
 
     /// Start the aggregators that are configured for this host, and restart them if they exit. maestro does not stop
-    /// them when it exits
+    /// them when it exits, but systemd stops them with the unit
     #[arg(long)]
     start_aggregators: bool,
 
@@ -234,12 +239,13 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
     let mut interrupt = signal(SignalKind::interrupt())?;
     // Install the handler early, because SIGHUP terminates the process by default.
     let hangups = signal(SignalKind::hangup())?;
+    let starts_aggregators = arguments.start_aggregators;
     let mut stop = Box::pin(async move {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        ClusterEvent::from(MaestroStopping {}).log();
+        ClusterEvent::from(MaestroStopping { starts_aggregators }).log();
     });
     let mut job = run_options(&arguments, recorder.clone())?;
     let notify = arguments.notify.clone().map(|command| Notify { command, after: arguments.notify_after });
@@ -259,7 +265,7 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
     let open = || {
         HttpServer::open(
             address.clone(),
-            None,
+            &arguments.allow_host,
             ConfigSource::File { copy: copy.clone() },
             recorder.clone(),
             notify.clone(),
@@ -332,8 +338,9 @@ async fn serve_from_etcd(
         () = &mut *stop => return Ok(()),
         first = etcd.follow() => first,
     };
+    let hosts: Vec<String> = arguments.allow_host.into_iter().chain(me.as_ref().map(Name::to_string)).collect();
     let mut port =
-        HttpServer::open(address.clone(), me.as_ref(), ConfigSource::Etcd(store.clone()), job.recorder.clone(), notify);
+        HttpServer::open(address.clone(), &hosts, ConfigSource::Etcd(store.clone()), job.recorder.clone(), notify);
     if address.is_some() {
         tokio::spawn(runtime::measure_etcd(store.clone(), port.metrics(), job.recorder.clone()));
     }

@@ -6,9 +6,9 @@
 //! - any IP address, because no website owns an address
 //! - `localhost`
 //! - the name of this machine, also within its DNS search domains
-//! - the names in `--listen` and `maestro_members`
+//! - the names in `--listen` and `--allow-host`, and the name of this instance in `maestro_members`
 //!
-//! Prometheus sends the name of its target. By default, a proxy sends the name under which it reaches maestro.
+//! The health probes respond under any name, but an unknown name gets only the status code.
 //!
 //! **Cross-site requests.** A website can also use this machine's address, for example as the source of an image. It
 //! cannot read the response, but it would cause load. The browser marks such requests with `Sec-Fetch-Site`. A link
@@ -27,26 +27,50 @@ use axum::response::{IntoResponse, Response};
 use crate::supervisor::ThisHost;
 use crate::util::address::{host_and_port, ip};
 
+/// The routes that load balancers and Kubernetes query, under names that maestro may not know.
+const PROBES: [&str; 2] = ["/livez", "/readyz"];
+
+/// Parses a value of `--allow-host`.
+pub(crate) fn parse_allowed_host(text: &str) -> Result<String, String> {
+    let name = text.trim();
+    let is_label =
+        |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    if ip(name).is_some() || name.strip_suffix('.').unwrap_or(name).split('.').all(is_label) {
+        return Ok(name.to_owned());
+    }
+    let problem = if name.contains('/') {
+        ", not a URL"
+    } else if host_and_port(name).is_some() {
+        " without a port"
+    } else if name.contains('*') {
+        " without wildcards"
+    } else {
+        ""
+    };
+    Err(format!("expected a host name{problem}, such as maestro.example.org"))
+}
+
 /// The accepted host names, in lowercase.
 #[derive(Debug)]
 pub(super) struct AllowedHosts(BTreeSet<String>);
 
 impl AllowedHosts {
-    /// Collects the names of this machine, and the hosts of `addresses`, which have the form `HOST:PORT`.
-    pub(super) fn of(addresses: &[&str]) -> AllowedHosts {
+    /// Collects the names of this machine, and the `configured` ones, which have the form `HOST` or `HOST:PORT`.
+    pub(super) fn of(configured: &[String]) -> AllowedHosts {
         let machine = ThisHost::query().map(|machine| machine.name).unwrap_or_default();
         let resolver = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
-        AllowedHosts::from(addresses, &machine, &resolver)
+        AllowedHosts::from(configured, &machine, &resolver)
     }
 
-    fn from(addresses: &[&str], machine: &str, resolver: &str) -> AllowedHosts {
+    fn from(configured: &[String], machine: &str, resolver: &str) -> AllowedHosts {
         let short = machine.split('.').next().unwrap_or_default();
         let domains = resolver.lines().filter_map(|line| {
             let mut words = line.split_whitespace();
             words.next().filter(|word| ["search", "domain"].contains(word)).map(|_| words)
         });
         let in_domains = domains.flatten().map(|domain| format!("{short}.{}", domain.trim_end_matches('.')));
-        let configured = addresses.iter().filter_map(|address| Some(host_and_port(address)?.0.to_owned()));
+        let configured = configured.iter().map(|name| host_and_port(name).map_or(name.as_str(), |(host, _)| host));
+        let configured = configured.map(|host| host.trim_end_matches('.').to_owned());
         let names = ["localhost", machine, short].map(str::to_owned).into_iter().chain(in_domains).chain(configured);
         AllowedHosts(names.filter(|name| !name.is_empty()).map(|name| name.to_ascii_lowercase()).collect())
     }
@@ -65,7 +89,7 @@ fn is_cross_site_subresource(headers: &HeaderMap) -> bool {
     is("sec-fetch-site", "cross-site") && !is("sec-fetch-dest", "document")
 }
 
-/// Middleware that rejects cross-site requests, and requests whose `Host` is not this machine.
+/// Middleware that rejects cross-site requests, and requests whose `Host` is not accepted.
 pub(super) async fn reject_foreign_requests(
     State(hosts): State<Arc<AllowedHosts>>,
     request: Request,
@@ -78,8 +102,13 @@ pub(super) async fn reject_foreign_requests(
     if request.headers().get(HOST).is_none_or(|host| hosts.has(host.to_str().unwrap_or_default())) {
         return next.run(request).await;
     }
+    if PROBES.contains(&request.uri().path()) {
+        // The body of `/readyz` may name daemons, files and etcd members.
+        let status = next.run(request).await.status();
+        return (status, format!("{status}\n")).into_response();
+    }
     let text = "maestro does not accept this host name. Use its IP address or the name of its host, or start it with \
-                --listen NAME:PORT\n";
+                --allow-host NAME\n";
     (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }
 
@@ -88,9 +117,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_names_of_this_machine_are_accepted() {
+    fn only_configured_names_and_those_of_this_machine_are_accepted() {
         let resolver = "# by hand\nnameserver 10.0.0.1\nsearch cluster.example ib.example.\n";
-        let hosts = AllowedHosts::from(&["maestro.example:4411", "[::1]:4411"], "node-7", resolver);
+        let hosts = AllowedHosts::from(
+            &["maestro.example:4411", "[::1]:4411", "Proxy.example."].map(str::to_owned),
+            "node-7",
+            resolver,
+        );
         for ours in [
             "localhost:4411",
             "LOCALHOST",
@@ -101,6 +134,7 @@ mod tests {
             "Node-7.cluster.example.:4411",
             "node-7.ib.example",
             "maestro.example:80",
+            "proxy.example:8080",
         ] {
             assert!(hosts.has(ours), "{ours}");
         }

@@ -21,6 +21,7 @@ mod systemd;
 
 pub use client::{QueryError, get_json};
 pub use control_loop::{ControlQuery, Overview};
+pub(crate) use host::parse_allowed_host;
 pub(crate) use host_names::resolve_addresses;
 pub use identity::{ConfigSource, Identity, directory_id};
 pub use metrics::Metrics;

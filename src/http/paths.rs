@@ -63,9 +63,9 @@ impl RelationsCache {
 
 type Shared = State<Arc<Sources>>;
 
-/// Builds the router. The hosts in `addresses` are accepted as `Host` headers. `queries` leads to the control loop.
+/// Builds the router. The `hosts` are accepted as `Host` headers. `queries` leads to the control loop.
 pub(super) fn router(
-    addresses: &[&str],
+    hosts: &[String],
     config: ConfigSource,
     queries: mpsc::Sender<ControlQuery>,
     metrics: Metrics,
@@ -96,7 +96,7 @@ pub(super) fn router(
         .merge(page::files())
         .fallback(|| async { (StatusCode::NOT_FOUND, USAGE) })
         .method_not_allowed_fallback(|| async { (StatusCode::METHOD_NOT_ALLOWED, USAGE) })
-        .layer(from_fn_with_state(Arc::new(AllowedHosts::of(addresses)), host::reject_foreign_requests))
+        .layer(from_fn_with_state(Arc::new(AllowedHosts::of(hosts)), host::reject_foreign_requests))
         .layer(map_response(page::add_security_headers))
         .with_state(Arc::new(sources))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -14,7 +14,6 @@ use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
 use crate::report::EventRecorder;
 use crate::report::catalog::events::service::HttpListening;
 use crate::report::catalog::host::{ListenFailed, ListenLoopbackOnly};
-use crate::util::Name;
 use crate::util::address::is_loopback;
 
 /// The capacity of the query channel to the control loop. When it is full, further clients wait.
@@ -35,31 +34,41 @@ pub struct HttpServer {
 impl HttpServer {
     /// Starts the server on `address` (`HOST:PORT`), retrying until the address is free. Requires a tokio runtime.
     ///
-    /// Without an address, nothing listens, but systemd and the notification program are still notified. `me` is the
-    /// name of this instance in `maestro_members`, whose host is also accepted as a `Host` header. Events are served
-    /// from `recorder`.
+    /// Without an address, nothing listens, but systemd and the notification program are still notified. `hosts` has
+    /// further names to accept in the `Host` header, each as `HOST` or `HOST:PORT`. Events are served from `recorder`.
     pub fn open(
         address: Option<String>,
-        me: Option<&Name>,
+        hosts: &[String],
         source: ConfigSource,
         recorder: EventRecorder,
         notify: Option<Notify>,
     ) -> HttpServer {
         let (sender, queries) = mpsc::channel(QUERY_QUEUE_CAPACITY);
         let metrics = Metrics::default();
-        let me = me.map(Name::to_string).unwrap_or_default();
+        let (bind_attempted, until_bind_attempted) = oneshot::channel();
         let mut tasks = JoinSet::new();
         if systemd::is_enabled() {
-            tasks.spawn(systemd::run(ControlLoop::new(sender.clone())));
+            let control_loop = ControlLoop::new(sender.clone());
+            tasks.spawn(async move {
+                // Without an address, the sender is dropped, which also ends the wait.
+                let _ = until_bind_attempted.await;
+                systemd::run(control_loop).await;
+            });
         }
         if let Some(notify) = notify {
             tasks.spawn(notify_command::run(notify, ControlLoop::new(sender.clone()), recorder.clone()));
         }
         if let Some(address) = address {
             let metrics = metrics.clone();
+            let hosts = [hosts, std::slice::from_ref(&address)].concat();
             tasks.spawn(async move {
-                let router = paths::router(&[&address, &me], source, sender, metrics, recorder.clone());
-                let listener = listen(&address, &recorder).await;
+                let router = paths::router(&hosts, source, sender, metrics, recorder.clone());
+                let first_attempt = bind(&address, &recorder).await;
+                let _ = bind_attempted.send(());
+                let listener = match first_attempt {
+                    Some(listener) => listener,
+                    None => bind_with_retries(&address, &recorder).await,
+                };
                 recorder.clear(ListenFailed::CODE);
                 recorder.emit(HttpListening { address });
                 serve(listener, router).await;
@@ -93,20 +102,30 @@ impl HttpServer {
     }
 }
 
-/// Binds the address, retrying until it succeeds. The rest of maestro keeps running in the meantime.
-async fn listen(address: &str, recorder: &EventRecorder) -> TcpListener {
-    loop {
-        match TcpListener::bind(address).await {
-            Ok(listener) => {
-                let is_bound_to_loopback = listener.local_addr().is_ok_and(|bound| bound.ip().is_loopback());
-                if is_bound_to_loopback && !is_loopback(address) {
-                    recorder.raise(ListenLoopbackOnly { address: address.to_owned() });
-                }
-                return listener;
+/// Binds the address, or reports why that has failed.
+async fn bind(address: &str, recorder: &EventRecorder) -> Option<TcpListener> {
+    match TcpListener::bind(address).await {
+        Ok(listener) => {
+            let is_bound_to_loopback = listener.local_addr().is_ok_and(|bound| bound.ip().is_loopback());
+            if is_bound_to_loopback && !is_loopback(address) {
+                recorder.raise(ListenLoopbackOnly { address: address.to_owned() });
             }
-            Err(error) => recorder.raise(ListenFailed { address: address.to_owned(), error: error.to_string() }),
+            Some(listener)
         }
+        Err(error) => {
+            recorder.raise(ListenFailed { address: address.to_owned(), error: error.to_string() });
+            None
+        }
+    }
+}
+
+/// Retries a failed [`bind`] until it succeeds. The rest of maestro keeps running in the meantime.
+async fn bind_with_retries(address: &str, recorder: &EventRecorder) -> TcpListener {
+    loop {
         sleep(BIND_RETRY_DELAY).await;
+        if let Some(listener) = bind(address, recorder).await {
+            return listener;
+        }
     }
 }
 
@@ -128,13 +147,7 @@ mod tests {
         let (sender, queries) = mpsc::channel(1);
         tokio::spawn(serve(
             listener,
-            paths::router(
-                &["127.0.0.1:0"],
-                ConfigSource::File { copy: None },
-                sender,
-                Metrics::default(),
-                EventRecorder::default(),
-            ),
+            paths::router(&[], ConfigSource::File { copy: None }, sender, Metrics::default(), EventRecorder::default()),
         ));
         let times = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&times);
@@ -146,7 +159,15 @@ mod tests {
                     let status = Status { cluster: "orion".into(), ..Status::default() };
                     let unready = Some("agg-[1-3] has no plan yet".into());
                     let cluster = Arc::default();
-                    Overview { me: "vm".into(), status, cluster, unready, is_waiting: false, others: Vec::new() }
+                    Overview {
+                        me: "vm".into(),
+                        status,
+                        cluster,
+                        unready,
+                        is_starting: true,
+                        is_waiting: false,
+                        others: Vec::new(),
+                    }
                 };
                 port.next().await.respond(overview, BTreeMap::new);
             }
@@ -173,7 +194,9 @@ mod tests {
             ("GET / HTTP/1.0\r\nAccept: text/html, */*\r\n\r\n", "200 OK", "<title>maestro</title>"),
             ("GET /etc/passwd HTTP/1.0\r\n\r\n", "404 ", " /livez /readyz "),
             ("POST /status HTTP/1.0\r\n\r\n", "405 ", "GET"),
-            ("GET /status HTTP/1.1\r\nHost: evil.example\r\n\r\n", "421 ", "--listen"),
+            ("GET /status HTTP/1.1\r\nHost: evil.example\r\n\r\n", "421 ", "--allow-host"),
+            ("GET /livez HTTP/1.1\r\nHost: evil.example\r\n\r\n", "200 OK", "\r\n\r\n200 OK\n"),
+            ("GET /readyz HTTP/1.1\r\nHost: evil.example\r\n\r\n", "503 ", "\r\n\r\n503 Service Unavailable\n"),
             ("GET /events HTTP/1.0\r\nSec-Fetch-Site: cross-site\r\n\r\n", "403 ", ""),
             ("GET /events?name=n-[0-999999] HTTP/1.0\r\n\r\n", "404 ", "n-[0-999999]"),
         ] {

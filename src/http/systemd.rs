@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use sd_notify::NotifyState;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use super::control_loop::{ControlLoop, Overview};
 use super::other_instances::merged_status;
 
-/// The notification interval until maestro is ready. `systemctl start` may be delayed by this much.
+/// How long unassigned producers may delay `READY=1`, so that the state of the cluster cannot block a boot.
+const STARTUP_LIMIT: Duration = Duration::from_secs(30);
+
+/// The notification interval until the start is over. `systemctl start` may be delayed by this much.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The notification interval once maestro is ready, unless the unit's watchdog requires a shorter one.
+/// The notification interval after the start, unless the unit's watchdog requires a shorter one.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Returns whether systemd expects notifications.
@@ -24,14 +27,18 @@ pub(super) fn is_enabled() -> bool {
 
 /// Notifies systemd periodically. Never returns.
 ///
+/// For systemd, ready means that the start is over, not that maestro can do its work. `READY=1` therefore does not wait
+/// for etcd or for a quorum, unlike `/readyz`.
+///
 /// If the control loop hangs, no pings are sent, so the unit's watchdog kills the process.
 pub(super) async fn run(control_loop: ControlLoop) {
     // A third of the watchdog timeout leaves room for two late responses.
     let interval = sd_notify::watchdog_enabled().map_or(INTERVAL, |deadline| INTERVAL.min(deadline / 3));
+    let startup_deadline = Instant::now() + STARTUP_LIMIT;
     let mut is_ready = false;
     loop {
         if let Ok(overview) = control_loop.overview().await {
-            is_ready |= overview.unready.is_none();
+            is_ready |= !overview.is_starting || Instant::now() >= startup_deadline;
             notify("WATCHDOG=1".to_owned()).await;
             if is_ready {
                 // Repeating this notification is harmless.

@@ -37,8 +37,12 @@ pub(super) fn build(
     // An instance that waits for another one to exit is working as intended.
     let is_waiting = single.is_some_and(SingleMaestro::is_waiting);
     let unready = if is_waiting { None } else { unready_reason(&status, &me) };
+    let is_registering = peers.is_some_and(Peers::is_registering)
+        || single.is_some_and(|single| single.claim.state() == ClaimState::Starting);
+    let is_suspended = status.maestros.iter().any(|maestro| maestro.name == me && maestro.suspended.is_some());
+    let is_starting = unready.is_some() && (is_registering || !is_suspended);
     let others = peers.map(Peers::others).unwrap_or_default();
-    Overview { me, status, cluster: controller.cluster().clone(), unready, is_waiting, others }
+    Overview { me, status, cluster: controller.cluster().clone(), unready, is_starting, is_waiting, others }
 }
 
 /// Returns the overview of an instance `me` that has no configuration yet. `reason` is shown to operators.
@@ -52,7 +56,15 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
         configuration: Configuration { trouble: reason.clone(), ..Configuration::default() },
         ..Status::default()
     };
-    Overview { me: me.clone(), status, cluster: Arc::default(), unready: reason, is_waiting: false, others: Vec::new() }
+    Overview {
+        me: me.clone(),
+        status,
+        cluster: Arc::default(),
+        unready: reason,
+        is_starting: false,
+        is_waiting: false,
+        others: Vec::new(),
+    }
 }
 
 /// Returns the name of an instance without peers, which is its `host`, and the instances to list in its status.

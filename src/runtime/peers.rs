@@ -69,6 +69,11 @@ impl Peers {
         maestros.iter().any(|maestro| maestro.name == me && maestro.leads)
     }
 
+    /// Returns whether the first attempt to register in etcd is still in progress.
+    pub(super) fn is_registering(&self) -> bool {
+        matches!(*self.presence.borrow(), Presence::Absent(Absence::Starting))
+    }
+
     /// Returns a check that passes while the current lease is valid, for the commands that the controller issues now.
     pub(super) fn lease_check(&self) -> LeaseCheck {
         let presence = self.presence.clone();

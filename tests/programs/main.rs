@@ -19,6 +19,7 @@ mod following_events;
 mod full_disk;
 mod generating;
 mod golden;
+mod host_names;
 mod http;
 mod interrupted_loading;
 mod large_removals;

@@ -3,10 +3,11 @@
 use std::os::unix::net::UnixDatagram as Blocking;
 use std::time::Duration;
 
-use maestro::simulation::site::{Process, eventually};
+use maestro::simulation::site::{FreePort, Process, eventually};
 use tokio::net::UnixDatagram;
 
-use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
+use crate::http::get;
+use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, list};
 
 /// A simulated systemd: the receiving end of `NOTIFY_SOCKET`.
 struct Systemd(UnixDatagram);
@@ -19,7 +20,10 @@ impl Systemd {
         command.env("NOTIFY_SOCKET", site.path("notify")).env("WATCHDOG_USEC", "2000000");
         // With one worker thread, any blocking call stalls all of maestro.
         command.env("TOKIO_WORKER_THREADS", "1");
-        command.args(["--listen", "off", "--probe-interval", "100ms"]).args(arguments);
+        command.args(["--probe-interval", "100ms"]).args(arguments);
+        if !arguments.iter().any(|argument| ["--listen", "--member"].contains(argument)) {
+            command.args(["--listen", "off"]);
+        }
         (Systemd(socket), Process::start(&mut command, "cargo builds it for this test"))
     }
 
@@ -50,10 +54,11 @@ async fn systemd_receives_cluster_status_and_watchdog_pings() {
     site.load();
     etcd.stop();
     let (systemd, maestro) = Systemd::start(&site, &WITH_ETCD);
-    let before = systemd.until_received(&etcd.endpoint()).await;
-    assert!(!before.iter().any(|message| message.contains("READY")), "{before:?}");
+    // maestro has finished its start while it waits for etcd.
+    for message in ["READY=1", &etcd.endpoint(), "WATCHDOG=1"] {
+        systemd.until_received(message).await;
+    }
     etcd.restart().await;
-    systemd.until_received("READY=1").await;
     systemd.until_received("STATUS=All 8 producers are collected").await;
     site.sim_command("kill", &["agg-2"]);
     systemd.until_received("1 aggregator is down").await;
@@ -65,6 +70,42 @@ async fn systemd_receives_cluster_status_and_watchdog_pings() {
     eventually("the watchdog bites", TIMEOUT, async || next().await.err()).await;
     maestro.signal("CONT");
     systemd.until_received("WATCHDOG=1").await;
+}
+
+#[tokio::test]
+async fn first_of_several_instances_is_ready_without_a_quorum() {
+    let site = Site::start().await;
+    let etcd = site.start_etcd().await;
+    let ports = [(); 3].map(|()| FreePort::reserve());
+    let members = ports.each_ref().map(FreePort::endpoint);
+    site.write_etcd_yaml("etcd.yaml", &[etcd.endpoint()], &format!("maestro_members: [ {} ]\n", list(&members)));
+    site.load();
+    let (systemd, _maestro) = Systemd::start(&site, &[&WITH_ETCD[..], &["--member", &members[0]]].concat());
+    // maestro reports the missing quorum only after its start, and so with a `READY=1` in the same round.
+    let before = systemd.until_received("STATUS=suspended: 1 of 3").await;
+    assert!(before.iter().any(|message| message == "READY=1"), "{before:?}");
+    assert!(get(&members[0], "/readyz", "").0.starts_with("HTTP/1.0 503 "));
+    systemd.until_received("WATCHDOG=1").await;
+}
+
+#[tokio::test]
+async fn producers_are_assigned_and_port_is_open_when_the_start_is_over() {
+    let site = Site::start().await;
+    let port = FreePort::reserve();
+    let (systemd, _maestro) = Systemd::start(&site, &[&WITH_FILE[..], &["--listen", &port.endpoint()]].concat());
+    systemd.until_received("READY=1").await;
+    let (head, body) = get(&port.endpoint(), "/readyz", "");
+    assert!(head.starts_with("HTTP/1.0 200 "), "{body}");
+}
+
+#[tokio::test]
+async fn invalid_configuration_fails_the_start() {
+    let site = Site::without_daemons();
+    site.write_text("invalid.yaml", "daemons: 3\n");
+    let (systemd, mut maestro) = Systemd::start(&site, &["--ldms_config", "invalid.yaml"]);
+    assert_eq!(maestro.exit_code_within(TIMEOUT).await, Some(1));
+    let socket = systemd.0.into_std().unwrap();
+    assert!(socket.recv(&mut [0; 1000]).is_err(), "systemd must receive nothing");
 }
 
 #[tokio::test]

@@ -34,6 +34,7 @@ impl Server {
             status: samples::status(),
             cluster: Arc::new(read_cluster("small.yaml", include_str!("../../config/small.yaml")).0.unwrap()),
             unready: waiting.then(|| "not ready".to_owned()),
+            is_starting: false,
             is_waiting: waiting,
             others: Vec::new(),
         };
@@ -41,7 +42,7 @@ impl Server {
         recorder.emit(SamplerReturned { sampler: "node-1".into() });
         let mut port = HttpServer::open(
             Some(free.endpoint()),
-            None,
+            &[],
             ConfigSource::File { copy: Some(std::env::temp_dir().join("small.json")) },
             recorder,
             None,

@@ -202,6 +202,7 @@ mod tests {
             status,
             cluster: Arc::default(),
             unready: None,
+            is_starting: false,
             is_waiting: false,
             others: Vec::new(),
         }

@@ -21,13 +21,8 @@ const WALL: (u32, u32) = (1920, 1080);
 /// Starts maestro's HTTP server, and opens the web UI in a browser.
 async fn open() -> (HttpServer, FreePort, Browser) {
     let free = FreePort::reserve();
-    let port = HttpServer::open(
-        Some(free.endpoint()),
-        None,
-        ConfigSource::File { copy: None },
-        EventRecorder::default(),
-        None,
-    );
+    let port =
+        HttpServer::open(Some(free.endpoint()), &[], ConfigSource::File { copy: None }, EventRecorder::default(), None);
     eventually("maestro listens", Duration::from_secs(40), async || {
         tokio::net::TcpStream::connect(free.endpoint()).await.ok()
     })
@@ -38,7 +33,15 @@ async fn open() -> (HttpServer, FreePort, Browser) {
 
 fn overview_of(status: Status) -> Overview {
     let me = status.maestros[0].name.clone();
-    Overview { me, status, cluster: Default::default(), unready: None, is_waiting: false, others: Vec::new() }
+    Overview {
+        me,
+        status,
+        cluster: Default::default(),
+        unready: None,
+        is_starting: false,
+        is_waiting: false,
+        others: Vec::new(),
+    }
 }
 
 #[tokio::test]
