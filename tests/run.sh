@@ -28,6 +28,7 @@ need chromium chromium
 need promtool prometheus
 need jq jq
 need curl curl
+need openssl openssl
 need ip iproute2
 need zsh zsh
 need fish fish

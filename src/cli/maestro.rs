@@ -125,7 +125,7 @@ struct Arguments {
     standby: bool,
 
     /// Start the aggregators that are configured for this host, and restart them if they exit. maestro does not stop
-    /// them when it exits, but systemd stops them with the unit
+    /// them when it exits
     #[arg(long)]
     start_aggregators: bool,
 
@@ -239,13 +239,12 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
     let mut interrupt = signal(SignalKind::interrupt())?;
     // Install the handler early, because SIGHUP terminates the process by default.
     let hangups = signal(SignalKind::hangup())?;
-    let starts_aggregators = arguments.start_aggregators;
     let mut stop = Box::pin(async move {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        ClusterEvent::from(MaestroStopping { starts_aggregators }).log();
+        ClusterEvent::from(MaestroStopping {}).log();
     });
     let mut job = run_options(&arguments, recorder.clone())?;
     let notify = arguments.notify.clone().map(|command| Notify { command, after: arguments.notify_after });

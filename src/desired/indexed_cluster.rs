@@ -6,9 +6,9 @@ use std::sync::{Arc, OnceLock};
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::PerNodeOptions;
-use super::set_names::SetPatterns;
-use crate::config::model::{AggregatorGroup, AuthDomain, Cluster, Relations};
+use crate::config::model::{AggregatorGroup, AuthDomain, Cluster, MatchField, Relations};
 use crate::util::Name;
+use crate::util::regex::Pattern;
 use crate::util::shared::ShrinkToFit;
 
 /// A cluster, its cross references, and what all aggregators of a group have in common.
@@ -23,7 +23,8 @@ pub struct IndexedCluster {
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
     pub(super) per_node: PerNodeOptions,
-    pub(super) set_patterns: SetPatterns,
+    /// The `sets` patterns that select metric sets by name.
+    pub(super) set_patterns: Vec<Pattern>,
 }
 
 /// The producers of a group with their authentication domains.
@@ -45,7 +46,7 @@ impl IndexedCluster {
         for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
             aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
         }
-        let set_patterns = SetPatterns::of(&cluster);
+        let set_patterns = set_patterns(&cluster);
         IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node, set_patterns }
     }
 
@@ -84,6 +85,13 @@ impl IndexedCluster {
         let group = self.cluster.groups.get(name)?;
         Some(self.groups.get(name)?.get_or_init(|| GroupProducers::of(&self.cluster, group)))
     }
+}
+
+fn set_patterns(cluster: &Cluster) -> Vec<Pattern> {
+    let sets = cluster.groups.values().flat_map(|group| &group.updaters).flat_map(|updater| &updater.sets);
+    let expressions: BTreeSet<&str> =
+        sets.filter(|set| set.field == MatchField::Instance).map(|set| set.regex.as_str()).collect();
+    expressions.into_iter().filter_map(Pattern::new).collect()
 }
 
 impl GroupProducers {

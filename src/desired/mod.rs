@@ -38,7 +38,7 @@ mod write_only;
 pub use change::{AppliedEntry, Change, Step, Subject};
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
-    ProducerDefinition, ProducerWanted, Roles, Run, Schedule, UpdaterWanted,
+    ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
 pub(crate) use coverage::Coverage;
 pub use indexed_cluster::IndexedCluster;
@@ -54,7 +54,6 @@ pub use review::review;
 pub(crate) use second_cluster::is_shared;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry};
-pub use set_names::SetNaming;
 pub(crate) use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
 pub(crate) use unmanaged::UnmanagedObjects;
 pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};

@@ -9,40 +9,13 @@
 use std::collections::BTreeSet;
 
 use super::change::Subject;
+use super::config::SetNaming;
 use super::indexed_cluster::IndexedCluster;
 use super::last_applied::DaemonRecord;
-use crate::config::model::{Cluster, Daemon, MatchField, Plugin, may_be_same_set};
+use crate::config::model::{Daemon, Plugin, may_be_same_set};
 use crate::ldmsd::Observation;
 use crate::util::Name;
 use crate::util::regex::Pattern;
-
-/// How the metric sets of one daemon are named by default.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum SetNaming {
-    /// `DAEMON/INSTANCE`, as on LDMS 4.5.
-    #[default]
-    ByInstance,
-    /// `DAEMON/LIBRARY`, as on LDMS 4.4. The sets of the plugin instances in `except` keep `DAEMON/INSTANCE`.
-    ByLibrary { except: BTreeSet<Name> },
-}
-
-/// The `sets` patterns of a cluster that select metric sets by name.
-#[derive(Debug, Clone, Default)]
-pub(super) struct SetPatterns(Vec<Pattern>);
-
-impl SetPatterns {
-    pub(super) fn of(cluster: &Cluster) -> SetPatterns {
-        let sets = cluster.groups.values().flat_map(|group| &group.updaters).flat_map(|updater| &updater.sets);
-        let expressions: BTreeSet<&str> =
-            sets.filter(|set| set.field == MatchField::Instance).map(|set| set.regex.as_str()).collect();
-        SetPatterns(expressions.into_iter().filter_map(Pattern::new).collect())
-    }
-
-    /// Returns whether a pattern would no longer select a set if it were renamed.
-    fn depend_on(&self, name: &str, new_name: &str) -> bool {
-        self.0.iter().any(|pattern| pattern.is_match(name) && !pattern.is_match(new_name))
-    }
-}
 
 impl IndexedCluster {
     /// Returns whether the default name of a plugin's metric set on a daemon is `DAEMON/LIBRARY`, and differs from
@@ -57,7 +30,8 @@ impl IndexedCluster {
             let job_set = other.option("job_set").map(|name| daemon.expand(name));
             job_set.is_some_and(|name| may_be_same_set(&name, &by_instance) && !may_be_same_set(&name, &by_library))
         };
-        !self.set_patterns.depend_on(&by_instance, &by_library)
+        let is_needed_by = |pattern: &Pattern| pattern.is_match(&by_instance) && !pattern.is_match(&by_library);
+        !self.set_patterns.iter().any(is_needed_by)
             && !self.relations.plugins_of(&self.cluster, &daemon.name).any(is_job_set)
     }
 

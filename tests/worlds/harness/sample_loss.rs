@@ -4,6 +4,8 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::config::model::AggregatorGroup;
+use maestro::config::model::Plugin;
+use maestro::ldmsd::Numbering;
 use maestro::ldmsd::Verb;
 use maestro::util::Name;
 
@@ -33,6 +35,11 @@ struct Gap {
 }
 
 impl World {
+    /// Returns the part of a plugin's default set name that follows the daemon's name.
+    fn set_suffix<'p>(&self, plugin: &'p Plugin) -> &'p str {
+        if self.numbering() == Numbering::V44 { &plugin.plugin } else { &plugin.instance }
+    }
+
     /// Returns the aggregator groups that the samples of `sampler` pass through, level by level.
     fn levels_above(&self, sampler: &Name) -> Vec<Vec<&AggregatorGroup>> {
         let mut levels = Vec::new();
@@ -92,7 +99,7 @@ impl World {
                 let plugin = &self.cluster.plugins[plugin];
                 let Some(sampled_us) = plugin.interval.as_ref().and_then(|interval| interval.us()) else { continue };
                 let step_us = u64::try_from(sampled_us.max(slowest_us)).unwrap();
-                let instance = format!("{sampler}/{}", plugin.instance);
+                let instance = format!("{sampler}/{}", self.set_suffix(plugin));
                 let arrived = self.arrived(&hosts, &instance, since_us);
                 let on_the_way_us = levels.len() as u64 * step_us + TRANSIT_US;
                 for hole in holes(&arrived, step_us, since_us, self.now_us() - on_the_way_us) {
@@ -168,7 +175,7 @@ impl World {
         }
         let lost = arrived.into_iter().map(|(set, times)| {
             let plugin = set.split('/').nth(1).unwrap_or_default();
-            let plugin = self.cluster.plugins.values().find(|candidate| *candidate.instance == *plugin);
+            let plugin = self.cluster.plugins.values().find(|candidate| self.set_suffix(candidate) == plugin);
             let sampled_us = plugin.and_then(|plugin| plugin.interval.as_ref()).and_then(|interval| interval.us());
             let step_us = u64::try_from(sampled_us.max(fetched_us).unwrap()).unwrap();
             let (first_us, last_us) = (times.first().copied(), times.last().copied());

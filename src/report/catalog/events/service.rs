@@ -9,21 +9,19 @@ use crate::util::words::pluralize;
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// When the main process of a unit exits, systemd stops the other processes of that unit.
-const STARTED_LDMSDS_STOP: &str =
-    "All ldmsds keep running, except that systemd stops any that this program has started in its unit.";
-
 events! {
     /// maestro is exiting on request.
-    MAESTRO_STOPPING = MaestroStopping { starts_aggregators: bool } => {
-        ClusterEvent::info("maestro is stopping")
-            .advice(if *starts_aggregators { STARTED_LDMSDS_STOP } else { "All ldmsds keep running." })
+    MAESTRO_STOPPING = MaestroStopping {} => {
+        ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")
     }
 
     /// maestro or `maestro_ctrl --local` has panicked, and exits with status 101.
     INTERNAL_ERROR = Panicked { location: String, message: String } => {
         ClusterEvent::warning(format!("exiting because of an internal error at {location}: {message}"))
-            .advice(format!("{STARTED_LDMSDS_STOP} Restart the program, and report this message as a bug."))
+            .advice(
+                "All ldmsds keep running, except under maestro-local.service, where systemd restarts them. Restart the \
+                 program, and report this message as a bug.",
+            )
     }
 
     /// maestro has opened its HTTP port.
