@@ -136,6 +136,10 @@ impl LocalCopies {
         self.replace(&self.path_of(cluster), &to_json(tree))
     }
 
+    pub(crate) fn has_checkpoint(&self, cluster: &str) -> bool {
+        self.path(cluster, CHECKPOINT_EXTENSION).exists()
+    }
+
     /// Reads the checkpoint of a cluster without etcd, skipping invalid lines.
     pub(crate) fn read_checkpoint(&self, cluster: &str) -> BTreeMap<StateKey, String> {
         let text = fs::read(self.path(cluster, CHECKPOINT_EXTENSION)).unwrap_or_default();

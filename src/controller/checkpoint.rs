@@ -184,13 +184,13 @@ impl Checkpoint {
         self.expire_departures(cluster, now);
         let is_removed = |name: &Name, record: &mut DaemonRecord| match cluster.daemons.get(name) {
             Some(daemon) => {
-                let has_moved = control_address(daemon).is_some_and(|address| address != record.address);
+                let has_moved = daemon.control_address().is_some_and(|address| address != record.address);
                 has_moved && !record.address.is_empty() && is_own(name)
             }
             None => !self.departures.contains_key(name) || previous.cluster.daemons.contains_key(name),
         };
         let records: Vec<(Name, DaemonRecord)> = self.daemons.extract_if(.., is_removed).collect();
-        let addresses: BTreeSet<String> = cluster.daemons.values().filter_map(control_address).collect();
+        let addresses: BTreeSet<String> = cluster.daemons.values().filter_map(Daemon::control_address).collect();
         let mut removed = RemovedDaemons::default();
         for (name, record) in records {
             self.outages.remove(&name);
@@ -326,11 +326,6 @@ impl Checkpoint {
             self.groups.insert(group.clone(), parts);
         }
     }
-}
-
-fn control_address(daemon: &Daemon) -> Option<String> {
-    let endpoint = daemon.control_endpoint()?;
-    Some(format!("{}:{}", daemon.host_of(endpoint), endpoint.port))
 }
 
 fn is_worth_writing(previous: &DaemonRecord, current: &DaemonRecord, activity: Activity) -> bool {

@@ -6,13 +6,13 @@
 //! - The set already has that name. maestro 0.2 used it on every LDMS version.
 //! - A `sets` pattern or a `job_set` refers to that name.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::change::Subject;
 use super::config::SetNaming;
 use super::indexed_cluster::IndexedCluster;
 use super::last_applied::DaemonRecord;
-use crate::config::model::{Daemon, Plugin, may_be_same_set};
+use crate::config::model::{Cluster, Daemon, Plugin, Relations, may_be_same_set};
 use crate::ldmsd::Observation;
 use crate::util::Name;
 use crate::util::regex::Pattern;
@@ -58,6 +58,18 @@ impl IndexedCluster {
 }
 
 impl DaemonRecord {
+    /// Returns the records that keep the set names of a cluster which maestro 0.2 has configured without a checkpoint.
+    pub(crate) fn keeping_set_names(cluster: &Cluster) -> BTreeMap<Name, DaemonRecord> {
+        let relations = Relations::of(cluster);
+        let records = cluster.daemons.values().filter_map(|daemon| {
+            let plugins = relations.plugins_of(cluster, &daemon.name).filter(|plugin| has_two_names(plugin));
+            let kept: BTreeSet<Name> = plugins.map(|plugin| plugin.instance.clone()).collect();
+            let address = daemon.control_address().filter(|_| !kept.is_empty())?;
+            Some((daemon.name.clone(), DaemonRecord { address, kept_set_names: Some(kept), ..DaemonRecord::default() }))
+        });
+        records.collect()
+    }
+
     /// Returns the plugin instances whose sets keep the name `DAEMON/INSTANCE`, or `None` if the record is not that of
     /// a 4.4 daemon.
     pub(crate) fn plugins_with_kept_set_names(&self) -> Option<BTreeSet<Name>> {

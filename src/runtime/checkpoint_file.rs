@@ -11,8 +11,9 @@ use super::checkpoint_writer::{BATCH_DELAY, WriteQueue, parse_entries};
 use super::event_log_writer::take_notification_entry;
 use super::{CheckpointWriter, ExemptionStore, Update};
 use crate::config::model::ExemptionMap;
-use crate::config_store::{LocalCopies, StateKey, StateKind};
+use crate::config_store::{LocalCopies, StateKey, StateKind, layout};
 use crate::controller::CheckpointEntries;
+use crate::desired::DaemonRecord;
 use crate::report::EventRecorder;
 use crate::report::catalog::events::configuration::CheckpointDamaged;
 use crate::report::catalog::host::CheckpointWriteFailed;
@@ -31,8 +32,27 @@ pub(super) fn open(
     let Some(copies) = copies else { return (CheckpointEntries::default(), CheckpointWriter::none()) };
     report_damage(&copies, &cluster, &recorder);
     let mut written = copies.read_checkpoint(&cluster);
+    if !copies.has_checkpoint(&cluster) {
+        written = first_checkpoint(&copies, &cluster);
+    }
     let entries = parse_entries(&mut written);
     (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, queue, recorder)))
+}
+
+/// Creates the checkpoint for a state directory of release 4461001, which kept only a copy of the configuration. Returns
+/// its entries, which are empty for a new state directory.
+fn first_checkpoint(copies: &LocalCopies, cluster: &str) -> BTreeMap<StateKey, String> {
+    let previous = copies.read(cluster).and_then(|tree| layout::read(&tree).ok()).unwrap_or_default();
+    let entries = DaemonRecord::keeping_set_names(&previous).into_iter().filter_map(|(daemon, record)| {
+        let key = StateKey { kind: StateKind::Daemons, name: daemon.to_string(), part: None };
+        Some((key, serde_json::to_string(&record).ok()?))
+    });
+    let entries: BTreeMap<StateKey, String> = entries.collect();
+    if !entries.is_empty() {
+        // The copy is about to be replaced. If this write fails, the checkpoint writer retries and reports the error.
+        let _ = copies.write_checkpoint(cluster, &entries);
+    }
+    entries
 }
 
 fn report_damage(copies: &LocalCopies, cluster: &str, recorder: &EventRecorder) {
@@ -105,5 +125,35 @@ async fn write_behind(
                 recorder.raise(CheckpointWriteFailed { directory, error: error.to_string() });
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse::parse_valid;
+    use crate::controller::DaemonEntry;
+
+    #[tokio::test]
+    async fn state_directory_with_only_a_copy_keeps_the_set_names_of_its_samplers() {
+        let directory = tempfile::tempdir().unwrap();
+        let copies = LocalCopies::in_directory(directory.path().to_owned());
+        let write_copy = |names: &str| {
+            let yaml = format!(
+                "daemons: [ {{ names: &n '{names}', hosts: *n, endpoints: [ {{ ports: 411, maestro_comm: true }} ] }} ]
+samplers: [ {{ daemons: *n, plugins: [ mem, vmstat ] }} ]
+plugins: {{ mem: {{ name: meminfo, interval: 1s }}, vmstat: {{ interval: 1s }} }}"
+            );
+            copies.write("site", &layout::write(&parse_valid(&yaml))).unwrap();
+        };
+        let kept_at_start = || -> Vec<String> {
+            let (entries, _) = open(Some(copies.clone()), "site".into(), EventRecorder::default());
+            let describe = |entry: DaemonEntry| format!("{} {:?}", entry.address, entry.kept_set_names);
+            entries.daemons.into_values().map(describe).collect()
+        };
+        write_copy("n1");
+        assert_eq!(kept_at_start(), [r#"n1:411 Some({"mem"})"#]);
+        write_copy("n[1-2]");
+        assert_eq!(kept_at_start(), [r#"n1:411 Some({"mem"})"#], "a sampler that is added later is not affected");
     }
 }

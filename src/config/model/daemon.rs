@@ -61,6 +61,12 @@ impl Daemon {
         self.endpoints.iter().find(|endpoint| endpoint.maestro_comm)
     }
 
+    /// Returns the `host:port` of the control endpoint.
+    pub(crate) fn control_address(&self) -> Option<String> {
+        let endpoint = self.control_endpoint()?;
+        Some(format!("{}:{}", self.host_of(endpoint), endpoint.port))
+    }
+
     /// Returns whether the configuration enables the stream or message service, or `None` if it does not specify that.
     pub(crate) fn service_setting(&self, service: MessagingService) -> Option<bool> {
         match service {

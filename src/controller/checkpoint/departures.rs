@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Checkpoint, control_address};
+use super::Checkpoint;
 use crate::config::model::Cluster;
 use crate::desired::{DaemonRecord, IndexedCluster};
 use crate::util::{Name, NameSet, WallTime};
@@ -55,7 +55,7 @@ impl Checkpoint {
     pub(super) fn expire_departures(&mut self, cluster: &Cluster, now: WallTime) {
         let oldest_ms = (now - RETENTION).as_millis();
         let is_obsolete = |name: &Name, departure: &mut Departure| match cluster.daemons.get(name) {
-            Some(daemon) => control_address(daemon).as_ref() != self.daemons.get(name).map(|record| &record.address),
+            Some(daemon) => daemon.control_address().as_ref() != self.daemons.get(name).map(|record| &record.address),
             None => departure.at_ms < oldest_ms,
         };
         let obsolete: BTreeSet<Name> = self.departures.extract_if(.., is_obsolete).map(|(name, _)| name).collect();
