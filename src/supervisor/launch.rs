@@ -13,7 +13,7 @@ use super::LdmsdProgram;
 use crate::config::model::Daemon;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::supervision::VariablesIgnored;
-use crate::util::NameSet;
+use crate::util::{NameSet, size};
 
 /// Keeps an ldmsd of LDMS 4.4 from detaching.
 pub(super) const FOREGROUND_OPTION: &str = "-F";
@@ -52,7 +52,7 @@ impl Launch {
         }
         if let Some(memory) = ["memory", "set_memory"].iter().find_map(|key| daemon.options.get(*key)) {
             // The value may use the syntax of the configuration file command, `size=2GB`.
-            arguments.extend(["-m".into(), memory.strip_prefix("size=").unwrap_or(memory).into()]);
+            arguments.extend(["-m".into(), size::whole(memory.strip_prefix("size=").unwrap_or(memory)).into()]);
         }
         Some(Launch::new(program, daemon, arguments))
     }

@@ -28,6 +28,11 @@ pub(crate) fn in_bytes(text: &str) -> String {
     parse(text).map_or_else(|| text.to_owned(), |bytes| bytes.to_string())
 }
 
+/// Converts a size with a fraction, such as `1.5G`, to bytes. ldmsd accepts only a whole number before the unit.
+pub(crate) fn whole(text: &str) -> String {
+    if text.contains('.') { in_bytes(text) } else { text.to_owned() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

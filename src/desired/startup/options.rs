@@ -152,6 +152,9 @@ fn command(option: &str, value: &str) -> Result<Command, OptionError> {
         "default_quota" => {
             Command::new(Verb::Option).with(Attribute::String, format!("--default_quota {}", size::in_bytes(value)))
         }
+        "set_memory" => {
+            Command::new(Verb::Option).with(Attribute::String, format!("--set_memory {}", size::whole(value)))
+        }
         known => Command::new(Verb::Option).with(Attribute::String, format!("--{known} {value}")),
     })
 }
@@ -168,6 +171,7 @@ mod tests {
     #[test]
     fn values_are_options_and_mappings_are_commands() {
         assert_eq!(line("set_memory", "512M").unwrap(), "option --set_memory 512M");
+        assert_eq!(line("memory", "1.5G").unwrap(), "option --set_memory 1610612736");
         assert_eq!(
             line("default_auth_args", "conf=/etc/secret").unwrap(),
             "option --default_auth_args conf=/etc/secret"

@@ -31,7 +31,15 @@ pub(super) fn translate(command: &Command) -> Option<Command> {
         }
         Verb::LogLevel => log_level(&Command::from_words(command.to_string().split_whitespace()).ok()?),
         Verb::Option if text.starts_with("--default_quota") => None,
-        Verb::PrdcrAdd if command.get(Attribute::Type) == Some("bridge") => None,
+        // LDMS 4.4.6 has no bridges, and crashes when it starts a passive producer that has not connected.
+        Verb::PrdcrAdd if matches!(command.get(Attribute::Type), Some("bridge" | "passive")) => None,
+        // A listener of 4.4 always collects over the advertiser's own connection.
+        Verb::PrdcrListenAdd => {
+            use Attribute::{AdvertiserAuth, AdvertiserPort, AdvertiserXprt};
+            let mut listener = command.supported_by(Numbering::V44).ok()?;
+            listener.attributes.retain(|(key, _)| !matches!(key, AdvertiserAuth | AdvertiserPort | AdvertiserXprt));
+            Some(listener)
+        }
         _ => command.supported_by(Numbering::V44).ok(),
     }
 }
@@ -71,6 +79,7 @@ mod tests {
     #[test]
     fn tuning_attributes_are_dropped() {
         assert_eq!(translated("prdcr_add name=p rail=2 quota=1024 port=1").unwrap(), "prdcr_add name=p port=1");
+        assert_eq!(translated("prdcr_listen_add name=l advertiser_port=1").unwrap(), "prdcr_listen_add name=l");
     }
 
     #[test]
@@ -80,6 +89,7 @@ mod tests {
             "log_level level=error,critical",
             "option --default_quota 1024",
             "prdcr_add name=p type=bridge",
+            "prdcr_add name=p type=passive",
             "prdcr_subscribe regex=.* message_tag=jobs",
             "smplrp_start name=jobs",
         ] {
