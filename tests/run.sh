@@ -60,7 +60,8 @@ check cargo test --locked --lib --bins --test '[!w]*'
 if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     # Every test that needs an ldmsd has "real" in its path.
     selection=(--ignored real)
-    if [[ "$("$MAESTRO_TEST_LDMSD" -V)" == *"LDMSD Version: 4.4."* ]]; then selection+=(--skip since_4_5); fi
+    # Only LDMS 4.4 lists -F. A build from a source archive does not know its version.
+    if [[ "$("$MAESTRO_TEST_LDMSD" -h 2>&1)" == *" -F "* ]]; then selection+=(--skip since_4_5); fi
     check cargo test --locked --test daemons --test files --test guide -- "${selection[@]}"
 else
     echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{ArgGroup, Args};
+use clap::{ArgGroup, Args, ValueEnum};
 use nix::unistd::dup2_stderr;
 
 use super::LogLevel;
@@ -23,8 +23,8 @@ const PARSER_NAME: &str = "ldmsd_yaml_parser";
 #[command(group = ArgGroup::new("generate").multiple(true).args(["generate_config_path", "daemon_name"]))]
 pub(super) struct GenerateOptions {
     /// Write an ldmsd v4 configuration file for each daemon to DIR/DAEMON.conf. With these files, ldmsd runs without
-    /// maestro
-    #[arg(short = 'p', long, visible_alias = "output_path", value_name = "DIR")]
+    /// maestro. The option is also accepted as --output_path
+    #[arg(short = 'p', long, alias = "output_path", value_name = "DIR")]
     pub(super) generate_config_path: Option<PathBuf>,
 
     /// Print the v4 configuration file of this daemon. With --generate-config-path, write only the file of this daemon
@@ -36,10 +36,9 @@ pub(super) struct GenerateOptions {
     #[arg(long, value_name = "VERSION", requires = "generate", value_parser = ldms_version())]
     ldms_version: Option<Numbering>,
 
-    /// When generating files, `error` hides the warnings about the YAML file [default: warning, or error if this
-    /// program is run as ldmsd_yaml_parser]
-    #[arg(short = 'l', long = "log_level", value_name = "LEVEL", requires = "generate")]
-    #[arg(ignore_case = true, hide_possible_values = true)]
+    /// When generating files, the level of the messages to print: debug, info, warning, error or critical [default:
+    /// warning, or error if this program is run as ldmsd_yaml_parser]
+    #[arg(short = 'l', long = "log_level", value_name = "LEVEL", requires = "generate", value_parser = parse_level)]
     log_level: Option<LogLevel>,
 
     /// When generating files, append messages to this file instead of printing them
@@ -72,6 +71,10 @@ impl GenerateOptions {
         let redirected = opened.and_then(|file| Ok(dup2_stderr(file)?));
         redirected.with_context(|| format!("cannot open the log file {}", path.display()))
     }
+}
+
+fn parse_level(text: &str) -> Result<LogLevel, &'static str> {
+    LogLevel::from_str(text, true).map_err(|_| "write debug, info, warning, error or critical")
 }
 
 fn ldms_version() -> impl TypedValueParser<Value = Numbering> {

@@ -138,15 +138,11 @@ fn without_output_syntax(arguments: impl Iterator<Item = OsString>) -> Vec<OsStr
     kept
 }
 
-fn long_names(option: &Arg) -> Vec<&str> {
-    option.get_long_and_visible_aliases().unwrap_or_default()
-}
-
 /// Rewrites each long option to the spelling that `command` defines, such as `--log_level` to `--log-level` or the
 /// reverse. Existing scripts use both spellings.
 fn normalize_option_spelling(command: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let commands = command.get_subcommands().chain([command]);
-    let known: Vec<&str> = commands.flat_map(Command::get_arguments).flat_map(long_names).collect();
+    let known: Vec<&str> = commands.flat_map(Command::get_arguments).filter_map(Arg::get_long).collect();
     let same = |a: &str, b: &str| a.len() == b.len() && a.replace('_', "-") == b.replace('_', "-");
     let mut options_ended = false;
     arguments

@@ -122,3 +122,11 @@ fn diagnostics_escape_control_characters() {
         assert_no_control_characters(&outcome.stderr);
     }
 }
+
+#[test]
+fn invalid_hostlist_of_peers_is_the_only_error() {
+    let outcome =
+        Sandbox::new().check(&CLUSTER.replace("{ daemons: *nodes, updaters", "{ daemons: 'node-[1-', updaters"));
+    outcome.assert(1, &["unclosed `[`"]);
+    assert_eq!(outcome.stderr.matches("error:").count(), 1, "{}", outcome.stderr);
+}

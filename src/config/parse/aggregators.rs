@@ -187,6 +187,8 @@ impl AggregatorsReader<'_> {
         let daemons = fields.names("daemons");
         let endpoints = match (fields.get_or_misspelled("endpoints"), &daemons) {
             (None, Some(daemons)) => self.daemons.endpoints_to_collect_from(daemons, self.report),
+            // The error in `daemons` has been reported.
+            (None, None) if fields.get("daemons").is_some() => None,
             _ => fields.required_names("endpoints"),
         };
         let template = Producer::of(&fields);

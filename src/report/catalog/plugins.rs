@@ -44,7 +44,7 @@ conditions! {
             .advice(
                 "The plugin is running but takes no samples, usually because another plugin hangs in the same \
                  thread. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` for it \
-                 (LDMS 4.5 or later).",
+                 (LDMS 4.5.1 or later).",
             );
         with_plugin_details(condition, plugin, samplers, "is blocked")
     }
@@ -66,7 +66,7 @@ conditions! {
         } else {
             format!(
                 " Other plugins ({}) wait for it and can lose samples too, so set `exclusive_thread: true` for \
-                 {plugin} (LDMS 4.5 or later).",
+                 {plugin} (LDMS 4.5.1 or later).",
                 list(delayed)
             )
         };
