@@ -15,7 +15,7 @@ use super::tree::{escape, unescape};
 /// The category of an entry in the state that maestro keeps for itself. Its etcd key is under `/maestro/PREFIX/KIND/`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum StateKind {
-    /// What maestro must remember about each daemon because the daemon does not report it.
+    /// The checkpoint record of each daemon: the settings that the daemon does not report.
     Daemons,
     /// The producers that maestro may have added to the aggregators of a group.
     Producers,

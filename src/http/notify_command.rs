@@ -83,7 +83,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
 struct Notifier {
     options: Notify,
     recorder: EventRecorder,
-    /// What has been notified so far. `None` unless this maestro instance sends the notifications.
+    /// The notifications sent so far. `None` unless this maestro instance sends the notifications.
     state: Option<NotificationState>,
     is_program_missing: bool,
     ready_since: Option<Instant>,

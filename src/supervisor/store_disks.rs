@@ -186,7 +186,7 @@ fn size_of_files(directories: &BTreeSet<PathBuf>) -> Option<u64> {
     Some(sizes.iter().sum())
 }
 
-/// Returns whether systemd shows this process a private or empty directory in place of a parent of `path`.
+/// Returns whether systemd shows this process a private or empty directory instead of a parent of `path`.
 fn is_hidden_by_systemd(path: &Path, mountinfo: &str) -> bool {
     mountinfo.lines().any(|mount| {
         let mut fields = mount.split(' ').skip(3);

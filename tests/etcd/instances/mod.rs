@@ -60,7 +60,10 @@ async fn resign(mut membership: Membership) {
 }
 
 async fn next(membership: &mut Membership) -> Publication {
-    timeout(DEADLINE, membership.next_publication()).await.expect("a publication in time").expect("it goes on")
+    timeout(DEADLINE, membership.next_publication())
+        .await
+        .expect("a publication in time")
+        .expect("the membership is still running")
 }
 
 fn sampler(name: &str) -> Topic {

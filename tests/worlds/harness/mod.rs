@@ -1,4 +1,4 @@
-//! What all simulation tests share: the simulated world, its faults, and the invariants that are checked in every world.
+//! The shared code of the simulation tests: the simulated world, its faults, and the invariants of every world.
 
 pub(crate) mod actual_state;
 pub(crate) mod agents;

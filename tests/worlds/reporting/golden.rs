@@ -172,7 +172,7 @@ fn silences() {
     scenario.then("nobody can tell whether they work", 30, |_| {});
     scenario.then("they go on", 60, |world| ["top", "agg-1", "agg-2"].iter().for_each(|one| world.resume(&name(one))));
     scenario.then("an aggregator hangs", 10, |world| world.hang(&name("agg-3")));
-    scenario.then("it goes on", 60, |world| world.resume(&name("agg-3")));
+    scenario.then("agg-3 resumes", 60, |world| world.resume(&name("agg-3")));
     scenario.then("a sampler hangs", 20, |world| world.hang(&name("node-3")));
     scenario.record_status(&["node-3"]);
     scenario.compare("silences.txt");
