@@ -1,5 +1,7 @@
 //! `maestro`: keeps the daemons of an LDMS cluster configured and balanced.
 
+mod version;
+
 /// Parsing the responses of thousands of daemons consists mostly of allocations. mimalloc needs 25% less CPU time for
 /// that than the allocator of the C library.
 #[global_allocator]
@@ -14,7 +16,7 @@ fn main() -> std::process::ExitCode {
     // Without any delay, the same pages are released and mapped again thousands of times.
     // SAFETY: the function takes any option and any value, and no other thread runs yet.
     unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, 2) };
-    maestro::cli::maestro()
+    maestro::cli::maestro(version::VERSION)
 }
 
 #[cfg(test)]

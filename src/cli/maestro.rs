@@ -39,7 +39,7 @@ Examples:
 /// When an aggregator fails, maestro moves its producers to the rest of its group. When the aggregator recovers, it
 /// gets them back. Collection continues while maestro is stopped.
 #[derive(Debug, Parser)]
-#[command(name = "maestro", version = cli::VERSION, after_help = EXAMPLES)]
+#[command(name = "maestro", version, after_help = EXAMPLES)]
 struct Arguments {
     /// The etcd.yaml file that lists the etcd members [default: etcd at 127.0.0.1:2379]
     #[arg(long, value_name = "FILE", conflicts_with = "ldms_config")]
@@ -197,9 +197,9 @@ pub fn maestro_definition() -> clap::Command {
     Arguments::command()
 }
 
-/// Runs the program `maestro`.
-pub fn maestro() -> ExitCode {
-    let arguments: Arguments = cli::arguments();
+/// Runs the program `maestro`. `--version` prints `version`.
+pub fn maestro(version: &'static str) -> ExitCode {
+    let arguments: Arguments = cli::arguments(version);
     let level = if arguments.debug { LogLevel::Debug } else { arguments.log_level };
     let logging = Logging { level, format: arguments.log_format.unwrap_or_else(LogFormat::for_stderr) };
     let recorder = EventRecorder::default();

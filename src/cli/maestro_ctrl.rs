@@ -34,7 +34,7 @@ maestro_ctrl has no such command, so nothing was changed. Use one of these inste
 
 /// Validate and load the configuration of an LDMS cluster, show its status, and drain or pause its daemons.
 #[derive(Debug, Parser)]
-#[command(name = "maestro_ctrl", version = cli::VERSION, after_help = EXAMPLES)]
+#[command(name = "maestro_ctrl", version, after_help = EXAMPLES)]
 #[command(subcommand_negates_reqs = true, arg_required_else_help = true)]
 struct Arguments {
     #[command(subcommand)]
@@ -187,10 +187,10 @@ pub fn maestro_ctrl_definition() -> clap::Command {
     Arguments::command()
 }
 
-/// Runs the program `maestro_ctrl`.
-pub fn maestro_ctrl() -> ExitCode {
+/// Runs the program `maestro_ctrl`. `--version` prints `version`.
+pub fn maestro_ctrl(version: &'static str) -> ExitCode {
     let started = Instant::now();
-    let parsed = cli::try_arguments::<Arguments>();
+    let parsed = cli::try_arguments::<Arguments>(version);
     let (arguments, matches) = match parsed.and_then(|parsed| parsed.0.check_json().map(|()| parsed)) {
         Ok(parsed) => parsed,
         Err(error) if error.use_stderr() && cli::find_subcommand_name::<Arguments>().as_deref() == Some("status") => {

@@ -23,7 +23,6 @@ use std::process;
 
 use clap::error::ContextValue;
 use clap::{Arg, ArgMatches, Command, Parser};
-use git_version::git_version;
 pub(crate) use instance::own_member;
 pub(crate) use log::log_to_stderr;
 pub use log::{LogFormat, LogLevel, Logging};
@@ -42,25 +41,17 @@ pub use files::{etcd_file, read_cluster};
 
 use crate::util::excerpt;
 
-/// The version of the programs and, where they are built from a clone, the commit.
-pub(crate) const VERSION: &str = git_version!(
-    args = ["--always", "--abbrev=9", "--exclude=*"],
-    prefix = concat!(env!("CARGO_PKG_VERSION"), " ("),
-    suffix = ")",
-    fallback = env!("CARGO_PKG_VERSION")
-);
-
 /// Parses the command line. Exits after a usage error, `--help`, `--version` or `--manual`.
-pub fn arguments<A: Parser>() -> A {
-    try_arguments().map_or_else(|error| exit_with(&error), |(arguments, _)| arguments)
+pub fn arguments<A: Parser>(version: &'static str) -> A {
+    try_arguments(version).map_or_else(|error| exit_with(&error), |(arguments, _)| arguments)
 }
 
 /// Parses the command line, and also returns the matches, which give the source of each value. Exits after `--manual`.
 ///
 /// # Errors
 /// The arguments are invalid, or request the help or the version.
-pub(crate) fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error> {
-    let command = manual::with_option(A::command());
+pub(crate) fn try_arguments<A: Parser>(version: &'static str) -> Result<(A, ArgMatches), clap::Error> {
+    let command = manual::with_option(A::command().version(version));
     let arguments = normalize_option_spelling(&command, without_output_syntax(std::env::args_os()).into_iter());
     // An empty variable counts as unset. `--manual` excludes all other options, and variables must not count as such.
     let wants_manual = arguments.iter().any(|word| word.to_string_lossy().split('=').next() == Some("--manual"));
@@ -70,7 +61,7 @@ pub(crate) fn try_arguments<A: Parser>() -> Result<(A, ArgMatches), clap::Error>
         command.mut_args(|option| if option.get_env().is_some_and(is_ignored) { option.env(None) } else { option });
     let matches = command.try_get_matches_from(arguments)?;
     if let Some(directory) = matches.get_one::<PathBuf>(manual::OPTION) {
-        if let Err(error) = manual::write(&A::command(), directory) {
+        if let Err(error) = manual::write(&A::command().version(version), directory) {
             errln!("cannot write the manual to {}: {error}", directory.display());
             process::exit(1);
         }
