@@ -16,6 +16,7 @@ pub mod protocol;
 pub mod session;
 pub mod status;
 pub mod verb;
+mod version;
 
 pub use attribute::Attribute;
 pub use client::{Answer, Client, ClientError, CloseReason, ConnectOptions};
@@ -25,3 +26,4 @@ pub use hazards::Hazard;
 pub use line::LineError;
 pub use observation::Observation;
 pub use verb::{Numbering, Verb};
+pub use version::LdmsVersion;

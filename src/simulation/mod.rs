@@ -5,6 +5,7 @@
 //! - [`VirtualAgent`]: maestro's side of a connection to a daemon of a [`VirtualCluster`].
 //! - [`SimulatedCluster`]: simulated daemons on real sockets, with a journal of samples that reveals gaps. The example
 //!   `ldmsd_sim` runs such a cluster, and other processes send it requests through [`control`].
+//! - [`plugin_facts`]: what each plugin did on real daemons, and therefore does on simulated ones.
 //! - [`site`]: test fixtures for the services around a cluster, such as etcd.
 
 mod agent;
@@ -13,6 +14,7 @@ pub mod control;
 pub mod daemon;
 mod journal;
 mod net;
+pub mod plugin_facts;
 mod report;
 pub mod site;
 mod virtual_cluster;

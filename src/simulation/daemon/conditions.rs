@@ -35,6 +35,7 @@ pub struct Conditions {
     pub ignores_producer_starts: bool,
     /// munged is down on the daemon's host: existing connections work, but no producer can make a new one.
     pub lacks_munged: bool,
+    pub is_busy: bool,
 }
 
 /// Where a plugin hangs in its sample function.

@@ -1,24 +1,29 @@
-//! Sampler and store plugins: load, config, start, stop, term ([`crate::ldmsd::protocol::plugins`]).
+//! Sampler and store plugins: their state, `start`, `stop` and the status queries
+//! ([`crate::ldmsd::protocol::plugins`]). Each plugin behaves as its [`PluginFacts`] say.
+
+mod configuring;
+mod loading;
 
 use regex::Regex;
 
-use super::plugin_catalogue::{Library, PluginKind, library};
 use super::quantity::{interval_us as read_interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno};
 use super::sets::MetricSet;
 use super::{Action, Daemon, Hang, LdmsVersion, SECOND_US};
 use crate::ldmsd::{Attribute, Verb};
-
-/// The permission bits of a set whose configuration specifies none (measured).
-const DEFAULT_SET_PERM: u32 = 0o440;
+use crate::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
 #[derive(Debug)]
 pub(super) struct Plugin {
-    library: &'static Library,
+    pub(super) facts: &'static PluginFacts,
     /// The position in the load order. LDMS 4.4 lists the most recently loaded plugin first.
     order: u64,
     configured: bool,
+    /// The plugin has refused a configuration without releasing its lock.
+    holds_lock: bool,
     running: Option<Sampling>,
+    /// The interval and the offset of the last `start`, which LDMS 4.4 reports.
+    schedule_us: (u64, i64),
     /// The development branch has stopped the plugin after an error, and refuses `start` until it gets `stop`.
     needs_stop: bool,
     /// Each sample fails, until the plugin is unloaded.
@@ -58,6 +63,20 @@ impl Sampling {
 }
 
 impl Plugin {
+    fn new(facts: &'static PluginFacts, order: u64) -> Plugin {
+        Plugin {
+            facts,
+            order,
+            configured: false,
+            holds_lock: false,
+            running: None,
+            schedule_us: (SECOND_US, 0),
+            needs_stop: false,
+            is_broken: false,
+            set: None,
+        }
+    }
+
     /// Returns the current state of the set, including its latest sample.
     pub(super) fn current_set(&self, now_us: u64) -> Option<MetricSet> {
         let mut set = self.set.clone()?;
@@ -76,120 +95,15 @@ impl Plugin {
     }
 
     pub(super) fn is_store(&self) -> bool {
-        self.library.kind == PluginKind::Store
+        self.facts.kind != "sampler"
     }
 
     pub(super) fn library_name(&self) -> &'static str {
-        self.library.name
+        &self.facts.library
     }
 }
 
 impl Daemon {
-    pub(super) fn load(&mut self, attributes: &Attributes) -> Outcome {
-        let name = attributes.require(Attribute::Name, "The attribute 'name' is required by load.")?;
-        let v44 = self.imitation == LdmsVersion::V44;
-        // LDMS 4.4 has one instance per library, and uses `name` as the library name.
-        let plugin = if v44 { name } else { attributes.get(Attribute::Plugin).unwrap_or(name) };
-        let existing = self.plugins.contains_key(name);
-        let Some(library) = library(plugin) else {
-            let missing = format!("lib{plugin}.so: cannot open shared object file: No such file or directory");
-            return Err(if v44 {
-                Reply::error(-1, format!("Failed to load the plugin '{plugin}'. dlerror {missing}"))
-            } else {
-                Reply::error(
-                    errno::ENOENT,
-                    format!("Error 2 plugin '{plugin}': failed to load the plugin, dlerror: {missing}\n"),
-                )
-            });
-        };
-        if existing {
-            let text = match (v44, library.kind) {
-                (true, _) => format!("Plugin '{name}' already loaded"),
-                (false, PluginKind::Sampler) => {
-                    format!("Error 17 adding sampler named '{name}' with plugin '{plugin}'\n")
-                }
-                (false, PluginKind::Store) => format!("Error 17 adding store named '{name}' with plugin '{plugin}'\n"),
-            };
-            return Err(Reply::error(errno::EEXIST, text));
-        }
-        let order = self.plugins.values().map(|plugin| plugin.order + 1).max().unwrap_or(0);
-        let plugin =
-            Plugin { library, order, configured: false, running: None, needs_stop: false, is_broken: false, set: None };
-        self.plugins.insert(name.to_owned(), plugin);
-        Ok(Reply::ok())
-    }
-
-    pub(super) fn config(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
-        let name = attributes.require(Attribute::Name, "The attribute 'name' is required by config.")?;
-        let v44 = self.imitation == LdmsVersion::V44;
-        let Some(plugin) = self.plugins.get(name) else {
-            return Err(if v44 {
-                Reply::error(errno::ENOENT, format!("Plugin '{name}' configuration error."))
-            } else {
-                Reply::error(errno::ENOENT, format!("The specified plugin instance '{name}' does not exist."))
-            });
-        };
-        let options = attributes.require(Attribute::String, "No config attributes are provided.")?;
-        let refuse = |code: i32| {
-            let text = if v44 {
-                format!("Plugin '{name}' configuration error.")
-            } else {
-                format!("Error {code} configuring plugin instance '{name}'.")
-            };
-            Reply::error(code, text)
-        };
-        if plugin.is_store() {
-            if plugin.configured {
-                return Err(refuse(errno::EINVAL));
-            }
-        } else if plugin.configured {
-            let busy = if v44 { errno::EINVAL } else { errno::EBUSY };
-            if plugin.running.is_some() && !v44 {
-                let text = format!("The plugin instance '{name}' is running. Please stop it before re-configuring it.");
-                return Err(Reply::error(busy, text));
-            }
-            if !plugin.library.multiple && !v44 {
-                let text = format!("The sampler '{name}' does not support multiple configurations.");
-                return Err(Reply::error(errno::EINVAL, text));
-            }
-            return Err(refuse(busy));
-        }
-
-        let set = if plugin.is_store() {
-            self.configure_store(plugin.library.name, options).map_err(refuse)?;
-            None
-        } else if plugin.library.metrics == 0 {
-            None
-        } else {
-            let mut set = sampler_set(plugin.library, options).ok_or_else(|| refuse(errno::EINVAL))?;
-            set.duration_us = self.conditions.sample_durations_us.get(plugin.library.name).copied().unwrap_or(0);
-            if self.conditions.refusing_plugins.contains(plugin.library.name) {
-                return Err(refuse(errno::EINVAL));
-            }
-            if self.holds_set(&set.instance) {
-                return Err(refuse(errno::EEXIST));
-            }
-            if !self.has_room_for(&set) {
-                return Err(refuse(errno::ENOMEM));
-            }
-            Some(set)
-        };
-        let default_hint = format!("{SECOND_US}:0");
-        let Some(plugin) = self.plugins.get_mut(name) else { return Err(refuse(errno::ENOENT)) };
-        plugin.configured = true;
-        plugin.set = set;
-        if let Some(set) = &mut plugin.set {
-            // On 4.4, a set has the default interval as its hint before the sampler is started (measured).
-            set.hint = v44.then_some(default_hint);
-            self.actions.push(Action::Announce { kind: 2, set: set.to_json('L') });
-        }
-        // On 4.5, a sampler can be started before it is configured. It begins to sample once it has a set.
-        if plugin.running.is_some() {
-            self.begin_sampling(name.to_owned(), now_us);
-        }
-        Ok(Reply::ok())
-    }
-
     pub(super) fn start(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by start.")?;
         let interval = attributes.require(Attribute::Interval, "The attribute 'interval' is required by start.")?;
@@ -215,14 +129,17 @@ impl Daemon {
         let offset = attributes.get(Attribute::Offset).unwrap_or("0");
         let offset_us = read_interval_us(offset).ok_or_else(|| invalid("offset", offset))?;
         if interval_us == 0 {
-            self.actions.push(Action::Exit { reason: "a sampler was started with the interval 0" });
-            return Ok(Reply::ok());
+            return self.crash("a sampler was started with the interval 0");
         }
         let Ok(interval_us) = u64::try_from(interval_us) else { return Err(invalid("interval", interval)) };
         if offset_us.unsigned_abs() > interval_us / 2 {
             return Err(Reply::error(errno::EINVAL, "Sampler parameters interval and offset are incompatible."));
         }
         let exclusive_thread = attributes.get(Attribute::ExclusiveThread).is_some_and(|value| value != "0");
+        if plugin.configured && plugin.facts.result(Trial::Sample) == Some(TrialResult::Fatal) {
+            return self.crash("a plugin crashed at its first sample");
+        }
+        plugin.schedule_us = (interval_us, offset_us);
         plugin.running =
             Some(Sampling { interval_us, offset_us, since_us: now_us, exclusive_thread, hang: None, blocked_us: None });
         self.begin_sampling(name.to_owned(), now_us);
@@ -272,9 +189,10 @@ impl Daemon {
     /// Stops the plugins that fail to sample. Like ldmsd, the daemon neither restarts them nor notifies clients.
     pub(super) fn stop_failing_plugins(&mut self, now_us: u64) {
         for plugin in self.plugins.values_mut().filter(|plugin| plugin.running.is_some()) {
-            let in_transaction = self.conditions.plugins_failing_in_transaction.contains(plugin.library.name);
-            plugin.is_broken |= self.conditions.plugins_failing_until_reload.contains(plugin.library.name);
-            if !in_transaction && !plugin.is_broken && !self.conditions.failing_plugins.contains(plugin.library.name) {
+            let in_transaction = self.conditions.plugins_failing_in_transaction.contains(plugin.library_name());
+            plugin.is_broken |= self.conditions.plugins_failing_until_reload.contains(plugin.library_name());
+            if !in_transaction && !plugin.is_broken && !self.conditions.failing_plugins.contains(plugin.library_name())
+            {
                 continue;
             }
             plugin.set = plugin.current_set(now_us);
@@ -292,8 +210,8 @@ impl Daemon {
     /// their own share.
     pub(super) fn block_hanging_plugins(&mut self, now_us: u64) {
         for plugin in self.plugins.values_mut() {
+            let hang = self.conditions.hanging_plugins.get(plugin.library_name());
             let Some(sampling) = &mut plugin.running else { continue };
-            let hang = self.conditions.hanging_plugins.get(plugin.library.name);
             sampling.hang = hang.map(|hang| sampling.hang.unwrap_or((sampling.next_us(now_us), *hang)));
         }
         let running = self.plugins.values_mut().filter_map(|plugin| plugin.running.as_mut());
@@ -315,34 +233,6 @@ impl Daemon {
         takes_lock && sampling().is_some_and(|sampling| sampling.hang_at(now_us).is_some())
     }
 
-    pub(super) fn term(&mut self, attributes: &Attributes) -> Outcome {
-        let name = attributes.require(Attribute::Name, "The attribute 'name' is required by term.")?;
-        let Some(plugin) = self.plugins.get(name) else {
-            return Err(Reply::error(errno::ENOENT, format!("plugin instance '{name}' not found.")));
-        };
-        let in_use = plugin.running.is_some()
-            || plugin.needs_stop
-            || self.policies.values().any(|policy| policy.plugin_instance == name);
-        if in_use {
-            let code = if self.imitation == LdmsVersion::V44 { errno::EINVAL } else { errno::EBUSY };
-            let text = if self.imitation == LdmsVersion::Main {
-                format!(
-                    "The plugin instance '{name}' is running. The instance needs to be stopped before being terminated."
-                )
-            } else {
-                format!("Failed to terminate the plugin instance '{name}'.")
-            };
-            return Err(Reply::error(code, text));
-        }
-        if plugin.is_store() {
-            self.unload_store(name, plugin.library.name);
-        }
-        if let Some(set) = self.plugins.remove(name).and_then(|plugin| plugin.set) {
-            self.actions.push(Action::Withdraw { instance: set.instance });
-        }
-        Ok(Reply::ok())
-    }
-
     /// Changes the permissions of the matching metric sets. This command always parses them as octal.
     pub(super) fn set_sec_mod(&mut self, attributes: &Attributes) -> Outcome {
         let regex = attributes.require(Attribute::Regex, "'regex' is required.")?;
@@ -359,35 +249,30 @@ impl Daemon {
     }
 
     pub(super) fn plugn_status(&self) -> Reply {
-        let libpath = |library: &Library| format!("/usr/lib64/ovis-ldms/lib{}.so", library.name);
+        let libpath = |plugin: &Plugin| format!("/usr/lib64/ovis-ldms/lib{}.so", plugin.library_name());
+        let mut plugins: Vec<(&String, &Plugin)> = self.plugins.iter().collect();
         if self.imitation == LdmsVersion::V44 {
-            let mut plugins: Vec<&Plugin> = self.plugins.values().collect();
-            plugins.sort_by_key(|plugin| std::cmp::Reverse(plugin.order));
-            return Reply::list(plugins.into_iter().map(|plugin| {
-                // The name of a store is the plugin's internal one: csv for store_csv.
-                let (name, kind) = match plugin.library.kind {
-                    PluginKind::Sampler => (plugin.library.name, "sampler"),
-                    PluginKind::Store => (plugin.library.name.trim_start_matches("store_"), "store"),
-                };
-                let (interval_us, offset_us) =
-                    plugin.running.map_or((SECOND_US, 0), |sampling| (sampling.interval_us, sampling.offset_us));
+            plugins.sort_by_key(|(_, plugin)| std::cmp::Reverse(plugin.order));
+            return Reply::list(plugins.into_iter().map(|(name, plugin)| {
+                let (interval_us, offset_us) = plugin.schedule_us;
                 format!(
-                    r#"{{"name":"{name}","type":"{kind}","sample_interval_us":{interval_us},"sample_offset_us":{offset_us},"libpath":"{}"}}"#,
-                    libpath(plugin.library)
+                    r#"{{"name":"{}","type":"{}","sample_interval_us":{interval_us},"sample_offset_us":{offset_us},"libpath":"{}"}}"#,
+                    plugin.facts.listed_as.as_ref().unwrap_or(name),
+                    plugin.facts.kind,
+                    libpath(plugin)
                 )
             }));
         }
-        let of_kind = |kind: PluginKind, word: &'static str| {
-            self.plugins.iter().filter(move |(_, plugin)| plugin.library.kind == kind).map(move |(name, plugin)| {
-                let how_many = if plugin.library.multiple { 'M' } else { 'S' };
-                format!(
-                    r#"{{"name":"{name}","plugin":"{}","type":"{word}[{how_many}]","libpath":"{}"}}"#,
-                    plugin.library.name,
-                    libpath(plugin.library)
-                )
-            })
-        };
-        Reply::list(of_kind(PluginKind::Sampler, "sampler").chain(of_kind(PluginKind::Store, "store")))
+        plugins.sort_by_key(|(_, plugin)| plugin.is_store());
+        Reply::list(plugins.into_iter().map(|(name, plugin)| {
+            let how_many = if plugin.facts.works(Trial::LoadTwice) { 'M' } else { 'S' };
+            format!(
+                r#"{{"name":"{name}","plugin":"{}","type":"{}[{how_many}]","libpath":"{}"}}"#,
+                plugin.library_name(),
+                plugin.facts.kind,
+                libpath(plugin)
+            )
+        }))
     }
 
     pub(crate) fn own_sets(&self) -> usize {
@@ -397,46 +282,14 @@ impl Daemon {
     pub(super) fn plugn_sets(&self) -> Reply {
         let samplers = self.plugins.iter().filter(|(_, plugin)| !plugin.is_store());
         let elements: Vec<String> = samplers
-            .map(|(name, plugin)| {
-                let set = plugin.set.as_ref().map_or_else(String::new, |set| format!(r#""{}""#, set.instance));
-                format!(r#"{{"plugin":"{name}","sets":[{set}]}}"#)
+            .filter_map(|(name, plugin)| {
+                let set =
+                    plugin.set.as_ref().filter(|_| plugin.facts.result(Trial::ListSets) != Some(TrialResult::NoEffect));
+                let set = set.map_or_else(String::new, |set| format!(r#""{}""#, set.instance));
+                let is_listed = !set.is_empty() || self.imitation != LdmsVersion::V44;
+                is_listed.then(|| format!(r#"{{"plugin":"{name}","sets":[{set}]}}"#))
             })
             .collect();
         Reply::json(format!("[{}]", elements.join(",")))
     }
-}
-
-/// Returns the set that the options specify, or `None` if the required `producer` or `instance` is missing.
-fn sampler_set(library: &Library, options: &str) -> Option<MetricSet> {
-    let option = |key: &str| {
-        options
-            .split_ascii_whitespace()
-            .filter_map(|word| word.split_once('='))
-            .find(|(k, _)| *k == key)
-            .map(|(_, v)| v)
-    };
-    option("producer")?;
-    Some(MetricSet {
-        instance: option("instance")?.to_owned(),
-        schema: option("schema").unwrap_or(library.name).to_owned(),
-        data_size_bytes: library.data_size_bytes,
-        meta_size_bytes: library.meta_size_bytes,
-        metrics: option("metrics").map_or(library.metrics, |names| 3 + names.split(',').count() as u32),
-        perm: option("perm").map_or(DEFAULT_SET_PERM, c_number),
-        hint: None,
-        sampled_us: 0,
-        in_transaction: false,
-        duration_us: 0,
-    })
-}
-
-/// Reads a number as C's `strtol` with base 0 does: a leading zero means octal, `600` is decimal.
-fn c_number(text: &str) -> u32 {
-    let (radix, digits) = match text.strip_prefix("0x") {
-        Some(digits) => (16, digits),
-        None if text.starts_with('0') => (8, text),
-        None => (10, text),
-    };
-    let end = digits.find(|c: char| !c.is_digit(radix)).unwrap_or(digits.len());
-    u32::from_str_radix(&digits[..end], radix).unwrap_or(0)
 }

@@ -6,7 +6,7 @@ use super::Action;
 use super::quantity::interval_us;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
-use super::stores::accepts_row;
+use super::stores::{Row, accepts_row};
 use super::{Daemon, LdmsVersion, SECOND_US};
 use crate::ldmsd::Attribute;
 
@@ -148,6 +148,11 @@ impl Daemon {
             return Err(Reply::error(errno::EBUSY, "The storage policy is not running."));
         }
         policy.running = false;
+        let (instance, container, schema) =
+            (policy.plugin_instance.clone(), policy.container.clone(), policy.schema.clone());
+        if let (Some(plugin), Some(container), Some(schema)) = (self.plugins.get(&instance), container, schema) {
+            self.store_residue.record_stop(plugin.library_name(), &container, &schema);
+        }
         Ok(Reply::ok())
     }
 
@@ -266,8 +271,13 @@ impl Daemon {
         let policies = self.policies.values_mut();
         for policy in policies.filter(|policy| policy.stores(producer, &set.schema)) {
             let Some(plugin) = plugins.get(&policy.plugin_instance) else { continue };
-            let flushes = policy.flush_us != 0 && policy.decomposition.is_none();
-            match accepts_row(&self.store_residue, plugin.library_name(), plugin.is_configured(), flushes) {
+            let row = Row {
+                container: policy.container.as_deref().unwrap_or_default(),
+                schema: &set.schema,
+                is_decomposed: policy.decomposition.is_some(),
+                is_flushed: policy.flush_us != 0,
+            };
+            match accepts_row(&self.store_residue, plugin.facts, plugin.is_configured(), &row) {
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(reason) => return self.actions.push(Action::Exit { reason }),

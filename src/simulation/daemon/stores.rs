@@ -1,11 +1,10 @@
 //! The ways in which store plugins differ, and in which they crash ldmsd ([`crate::ldmsd::operations::stores`]).
-//!
-//! The simulator does not read maestro's own table of stores, so that an error in that table fails a test.
 
 use std::collections::BTreeSet;
 
 use super::request::errno;
 use super::{Action, Daemon, LdmsVersion};
+use crate::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
 const KAFKA: &str = "store_kafka";
 
@@ -18,9 +17,26 @@ pub(super) struct StoreResidue {
     undestroyed: BTreeSet<String>,
     /// `store_kafka` has its settings, which all its plugin instances share. A failed `config` leaves the defaults.
     has_kafka_settings: bool,
+    /// The destinations of the policies that have been stopped.
+    closed: BTreeSet<Destination>,
+}
+
+/// A library, a container and a schema.
+type Destination = (&'static str, String, String);
+
+/// How a storage policy passes a sample to its plugin.
+pub(super) struct Row<'a> {
+    pub(super) container: &'a str,
+    pub(super) schema: &'a str,
+    pub(super) is_decomposed: bool,
+    pub(super) is_flushed: bool,
 }
 
 impl StoreResidue {
+    pub(super) fn record_stop(&mut self, library: &'static str, container: &str, schema: &str) {
+        self.closed.insert((library, container.to_owned(), schema.to_owned()));
+    }
+
     pub(super) fn record_use(&mut self, instance: &str) {
         self.used.insert(instance.to_owned());
     }
@@ -38,6 +54,9 @@ impl Daemon {
 
     pub(super) fn unload_store(&mut self, instance: &str, library: &str) {
         let residue = &mut self.store_residue;
+        if self.imitation == LdmsVersion::V44 {
+            residue.closed.retain(|(closed, ..)| *closed != library);
+        }
         if residue.used.remove(instance) && self.imitation != LdmsVersion::V44 {
             residue.undestroyed.insert(instance.to_owned());
         } else if residue.undestroyed.contains(instance) {
@@ -48,18 +67,35 @@ impl Daemon {
     }
 }
 
-/// Returns whether a store plugin takes a row, or why the row crashes ldmsd. `flushes` applies only to a policy without
-/// a decomposition.
+/// Returns whether a store plugin takes a row, or why the row crashes ldmsd.
 pub(super) fn accepts_row(
     residue: &StoreResidue,
-    library: &str,
+    facts: &'static PluginFacts,
     is_configured: bool,
-    flushes: bool,
+    row: &Row<'_>,
 ) -> Result<bool, &'static str> {
-    match library {
-        KAFKA if residue.has_kafka_settings => Ok(true),
-        KAFKA => Err("store_kafka got a row before any config"),
-        "store_influx" if flushes => Err("store_influx was flushed"),
-        _ => Ok(is_configured),
+    let is_fatal = |trial| facts.result(trial) == Some(TrialResult::Fatal);
+    let is_configured = is_configured || (facts.library == KAFKA && residue.has_kafka_settings);
+    if !is_configured {
+        return if is_fatal(Trial::StoreUnconfigured) { Err("a store got a row before any config") } else { Ok(false) };
     }
+    if row.is_decomposed {
+        if is_fatal(Trial::StoreDecomposed) {
+            return Err("a store got the rows of a decomposition, which it cannot take");
+        }
+        // The trials cannot see the rows that go to a server.
+        return Ok(facts.works(Trial::StoreDecomposed) || facts.reaches_out);
+    }
+    // The trials store meminfo.
+    if is_fatal(Trial::Store) {
+        return if row.schema == "meminfo" { Err("a store got a metric set that it cannot read") } else { Ok(true) };
+    }
+    if row.is_flushed && is_fatal(Trial::StoreWithFlush) {
+        return Err("a store without a flush function was flushed");
+    }
+    let destination = || (facts.library.as_str(), row.container.to_owned(), row.schema.to_owned());
+    if is_fatal(Trial::ReplacePolicy) && residue.closed.contains(&destination()) {
+        return Err("a store opened a destination again that it had closed");
+    }
+    Ok(true)
 }
