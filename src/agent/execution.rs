@@ -142,6 +142,12 @@ impl Execution {
     /// Updates the outcomes from the responses to the batch in flight.
     pub(super) fn record_responses(&mut self, responses: &[Response]) {
         for (&StepIndex { change, step }, response) in self.in_flight.iter().zip(responses) {
+            if response.is_daemon_busy() {
+                // The remaining changes count as not attempted, and the read-back shows why.
+                self.next = StepIndex::start_of(change);
+                self.phase = Phase::ReadingBack;
+                return;
+            }
             let steps = &self.changes[change].steps;
             if steps[step].command.verb == Verb::Load && response.is_ok() {
                 self.plugin_loading_changes.insert(change);

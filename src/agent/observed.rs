@@ -73,6 +73,9 @@ pub struct Observed {
     /// Whether the daemon is from the development branch after LDMS 4.5.
     pub is_development_branch: Option<bool>,
     pub version: Option<String>,
+    /// Whether the daemon refuses all changes and many queries. `Some(false)` only after a query of everything, because
+    /// a busy daemon has left much unanswered.
+    pub is_busy: Option<bool>,
     pub producers: Option<BTreeMap<Name, ObservedProducer>>,
     /// The producers that were queried by name; `None` for a producer that the daemon does not have.
     pub some_producers: BTreeMap<Name, Option<ObservedProducer>>,

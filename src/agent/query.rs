@@ -136,9 +136,13 @@ impl StatusQuery {
     /// Parses the responses to [`StatusQuery::commands`], in the same order. `directory` is empty if it is not needed.
     pub(crate) fn parse(&self, responses: &[Response], directory: Vec<SetInfo>) -> (Observed, Fingerprint) {
         let scope = &self.scope;
+        let is_busy = responses.iter().any(Response::is_daemon_busy);
         let mut responses = responses.iter();
-        let mut observed =
-            Observed { cfg_cntr: responses.next().and_then(Response::config_counter), ..Observed::default() };
+        let mut observed = Observed {
+            cfg_cntr: responses.next().and_then(Response::config_counter).filter(|_| !is_busy),
+            is_busy: (is_busy || self.is_full()).then_some(is_busy),
+            ..Observed::default()
+        };
         let mut fingerprint = Fingerprint { cfg_cntr: observed.cfg_cntr, producers: None };
         if scope.all_producers {
             fingerprint.producers = responses.next().and_then(|response| response.json().ok());
@@ -165,6 +169,10 @@ impl StatusQuery {
         }
         if scope.policies {
             observed.policies = responses.next().and_then(parse_json).map(Observation::policies_from);
+        }
+        // A busy daemon lists its plugins, but not their metric sets.
+        if is_busy {
+            return (observed, fingerprint);
         }
         if scope.plugins {
             let plugins = responses.next().and_then(parse_json);

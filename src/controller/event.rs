@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::checkpoint::{CheckpointEntries, CheckpointWrite};
 use super::daemons::Shard;
+use super::data_health::Decompositions;
 use super::view::SourceView;
 use crate::agent::{Message, Report, Target};
 use crate::config::model::{Cluster, Exemptions};
@@ -32,6 +33,8 @@ pub enum Event {
     Exempted(Exemptions),
     /// The complete list of aggregators whose disks are full.
     FullDisks(NameSet),
+    /// The decomposition files that maestro can read on its own host have changed.
+    DecompositionsRead(Decompositions),
     /// The deadline from [`super::Controller::next_wake`] has passed.
     Wake,
 }

@@ -15,8 +15,8 @@ use super::scheduler::DelayQueue;
 use super::state::ClusterState;
 use super::view::DaemonViews;
 use crate::config::model::Collision;
-use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedPlugin;
+use crate::ldmsd::{Observation, PluginLibrary};
 use crate::report::catalog::metric_sets::UpdaterOffsetConflict;
 use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::{MonoTime, Name};
@@ -26,8 +26,6 @@ use crate::util::{MonoTime, Name};
 const AUDIT_DELAY: Duration = Duration::from_secs(10);
 /// The time between audits of a group that has findings, or in which many producers deliver nothing.
 const RETRY_INTERVAL: Duration = Duration::from_secs(20);
-/// The name prefixes of plugins that create no metric sets.
-const PLUGINS_WITHOUT_SETS: [&str; 4] = ["store_", "blob_", "stream_", "hello_"];
 /// Policies and updaters are checked only if at most this percentage of the producers delivers no metric sets.
 const MAX_MISSING_PERCENT: usize = 10;
 
@@ -123,7 +121,7 @@ fn all_schemas(state: &ClusterState) -> Option<BTreeSet<&str>> {
     let may_create_sets = |plugin: &ObservedPlugin| {
         let library = plugin.plugin.as_deref().unwrap_or_default();
         plugin.sets.is_empty()
-            && !PLUGINS_WITHOUT_SETS.iter().any(|prefix| library.starts_with(prefix))
+            && !PluginLibrary::named(library).stores()
             && !state.plugin_stats.has_sampled(&plugin.name)
     };
     if state.daemons.iter().any(|(_, daemon)| daemon.observed().plugins.values().any(may_create_sets)) {

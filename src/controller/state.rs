@@ -12,7 +12,7 @@ use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
 use crate::config::model::{AggregatorGroup, StoragePolicy};
-use crate::controller::data_health::PluginStats;
+use crate::controller::data_health::{Decompositions, PluginStats};
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::report::status::Refusal;
 use crate::util::Name;
@@ -30,6 +30,7 @@ pub(super) struct ClusterState {
     /// The planners of the groups that this maestro instance manages, by group name.
     pub(super) planners: BTreeMap<Name, GroupPlanner>,
     pub(super) plugin_stats: PluginStats,
+    pub(super) decompositions: Decompositions,
 }
 
 /// The connection from an aggregator to one of its producers.

@@ -37,9 +37,8 @@ pub struct ManagedPlugin {
 
 impl ManagedPlugin {
     /// Returns whether a daemon has the plugin instance. On 4.4, all instances of a library are the same one.
-    pub(super) fn is_loaded(&self, observed: &Observation, numbering: Numbering) -> bool {
-        let name = instance_name(&self.instance, &self.library, numbering);
-        observed.plugins.contains_key(&observed_name(&name, self.is_store, numbering))
+    fn is_loaded(&self, observed: &Observation, numbering: Numbering) -> bool {
+        observed.plugins.contains_key(&instance_name(&self.instance, &self.library, numbering))
     }
 }
 
@@ -86,13 +85,5 @@ pub(super) fn instance_name(instance: &Name, library: &str, numbering: Numbering
     match numbering {
         Numbering::V45 => instance.clone(),
         Numbering::V44 => Name::from(library),
-    }
-}
-
-/// Returns the name under which a daemon lists a plugin. 4.4 reports `store_csv` as `csv`.
-pub(super) fn observed_name(name: &Name, is_store: bool, numbering: Numbering) -> Name {
-    match name.strip_prefix("store_") {
-        Some(rest) if numbering == Numbering::V44 && is_store => Name::from(rest),
-        _ => name.clone(),
     }
 }

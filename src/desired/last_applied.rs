@@ -101,6 +101,19 @@ impl LastApplied {
         self.sent.get(key).is_some_and(|sent| sent.state == ApplyState::Refused)
     }
 
+    /// Returns whether it is unknown what the entry's object was last sent.
+    pub(super) fn is_unknown(&self, entry: &AppliedEntry) -> bool {
+        let Entry::Sent { key, .. } = &entry.0 else { return false };
+        self.sent.get(key).is_some_and(|sent| sent.digest == UNKNOWN_DIGEST)
+    }
+
+    /// Makes the record of the entry's object contradict every configuration.
+    pub(super) fn mark_unknown(&mut self, entry: AppliedEntry) {
+        if let Entry::Sent { key, .. } = entry.0 {
+            self.sent.insert(key, Sent::unknown());
+        }
+    }
+
     /// Returns whether exactly this entry was last sent for its object, active or not.
     pub(super) fn remembers(&self, entry: &AppliedEntry) -> bool {
         let Entry::Sent { key, digest } = &entry.0 else { return false };

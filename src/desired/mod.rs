@@ -14,6 +14,7 @@ mod change;
 mod config;
 mod coverage;
 mod daemon_config;
+mod destinations;
 mod indexed_cluster;
 mod inventory;
 mod last_applied;
@@ -33,6 +34,7 @@ mod store_plugins;
 mod tests;
 mod unmanaged;
 mod updaters;
+mod withholding;
 mod write_only;
 
 pub use change::{AppliedEntry, Change, Step, Subject};
@@ -43,7 +45,7 @@ pub use config::{
 pub(crate) use coverage::Coverage;
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
-pub(crate) use plugins::restart_plugin;
+pub(crate) use plugins::DaemonPlugins;
 pub use plugins::{SamplerPlugin, samplers};
 pub(crate) use producers::invalidate_message_subscriptions;
 pub use producers::undeletable;
@@ -58,6 +60,7 @@ pub(crate) use store_plugins::{record_store_change, stores_needing_restart, with
 pub(crate) use unmanaged::UnmanagedObjects;
 pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 pub(crate) use updaters::{belongs_to, is_made_by_maestro};
+pub use withholding::Withheld;
 
 use crate::ldmsd::{Numbering, Observation};
 pub use last_applied::{DaemonRecord, LastApplied};
@@ -72,10 +75,11 @@ pub fn changes(
     numbering: Numbering,
 ) -> Vec<Change> {
     let mut changes = Vec::new();
+    let plugins = DaemonPlugins::new(config, observed, last_applied, numbering);
     services::changes(config, last_applied, numbering, &mut changes);
     // Old samplers are unloaded first, because new ones may publish sets of the same names.
-    plugins::prune(config, observed, last_applied, numbering, false, &mut changes);
-    plugins::changes(config, observed, last_applied, numbering, &mut changes);
+    plugins.prune(false, &mut changes);
+    plugins.changes(&mut changes);
     services::sampler_policy(config, last_applied, &mut changes);
     services::logs(config, last_applied, numbering, &mut changes);
     let to_delete = producers::to_delete(config, observed, last_applied);
@@ -83,7 +87,7 @@ pub fn changes(
     advertising::changes(config, observed, last_applied, &mut changes);
     policies::changes(config, observed, last_applied, numbering, &mut changes);
     // A store plugin can be unloaded only when no policy uses it.
-    plugins::prune(config, observed, last_applied, numbering, true, &mut changes);
+    plugins.prune(true, &mut changes);
     updaters::changes(config, observed, last_applied, &to_delete, &mut changes);
     producers::start_standbys(config, observed, &to_delete, &mut changes);
     changes

@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::config::{PluginWanted, Schedule};
-use crate::config::model::{Cluster, DEFAULT_COMPONENT_ID, Plugin, PluginConfig, StoreProperty};
+use crate::config::model::{Cluster, DEFAULT_COMPONENT_ID, Plugin, PluginConfig};
+use crate::ldmsd::PluginProperty;
 use crate::util::spread::{Spread, spread};
 use crate::util::{Name, hostlist};
 
@@ -43,7 +44,7 @@ pub(super) fn sampler_plugin(daemon: &Name, plugin: &Plugin, set_name: &str) -> 
 
 pub(super) fn store_plugin(plugin: &Plugin) -> PluginWanted {
     let mut configs = options_with_defaults(&plugin.config, &[], &[]);
-    if configs.is_empty() && plugin.store_library().has(StoreProperty::NeedsConfig) {
+    if configs.is_empty() && plugin.library().has(PluginProperty::NeedsConfig) {
         configs.push(PLACEHOLDER_OPTION.to_owned());
     }
     PluginWanted { plugin: plugin.plugin.clone(), legacy_configs: configs.clone(), configs, schedule: None }

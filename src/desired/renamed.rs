@@ -5,7 +5,7 @@
 
 use super::config::{DaemonConfig, PluginWanted};
 use super::indexed_cluster::IndexedCluster;
-use super::inventory::{instance_name, observed_name};
+use super::inventory::instance_name;
 use super::plugins::is_event_driven;
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
@@ -33,7 +33,7 @@ impl IndexedCluster {
         let mut plugins = periodic.filter(|(_, wanted)| wanted.schedule.is_some());
         plugins.find_map(|(instance, wanted)| {
             let name = instance_name(instance, &wanted.plugin, numbering);
-            let found = observed.plugins.get(&observed_name(&name, false, numbering))?;
+            let found = observed.plugins.get(&name)?;
             // Sets that a plugin creates after its start have arbitrary names, and no update hint.
             let sets = found.sets.iter().filter(|set| set.hint.is_some()).map(|set| set.instance.as_str());
             let sets: Vec<&str> = sets.collect();
@@ -45,26 +45,20 @@ impl IndexedCluster {
 
 /// Returns the current and the future name of a plugin's first set; `None` if the name is unchanged or unknown.
 fn current_and_future_name(wanted: &PluginWanted, sets: &[&str]) -> Option<(String, String)> {
-    let instances = option_values(wanted, "instance");
+    let instances: Vec<&str> = wanted.option_values("instance").collect();
     let then = instances.first()?;
     // Only the daemon knows the values of variables.
     if instances.iter().any(|instance| instance.contains('$')) {
         return None;
     }
     // Some plugins have several sets. They name these after the instance, or after the producer.
-    let producers = if sets.len() > 1 { option_values(wanted, "producer") } else { Vec::new() };
+    let producers = if sets.len() > 1 { wanted.option_values("producer").collect() } else { Vec::new() };
     let is_kept = |set: &&str| instances.iter().chain(&producers).any(|name| set.starts_with(name));
     if sets.iter().any(is_kept) {
         return None;
     }
     let now = sets.first()?;
     Some(((*now).to_owned(), (*then).to_owned()))
-}
-
-/// Returns the values of an option in all configurations of a plugin.
-fn option_values<'a>(wanted: &'a PluginWanted, key: &str) -> Vec<&'a str> {
-    let words = wanted.configs.iter().flat_map(|config| config.split_ascii_whitespace());
-    words.filter_map(|word| word.split_once('=')).filter(|(name, _)| *name == key).map(|(_, value)| value).collect()
 }
 
 #[cfg(test)]

@@ -8,14 +8,15 @@ use super::config::DaemonConfig;
 use super::last_applied::LastApplied;
 use super::updaters::belongs_to;
 use super::write_only::{LimitFlags, WriteOnlyAttributes};
-use super::{advertising, plugins, policies, producers, services};
+use super::{DaemonPlugins, advertising, destinations, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
 
 /// Updates `last_applied` from an observation and the desired state. An existing object without a record is assumed to
 /// be configured as desired, so that later configuration changes are detected.
 pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut LastApplied, numbering: Numbering) {
-    plugins::assume(config, observed, last_applied, numbering);
+    plugins::review(config, observed, last_applied, numbering);
+    destinations::review(observed, last_applied);
     // Log rotation counts from the current log file.
     services::log_file(config).into_iter().for_each(|entry| last_applied.assume(entry));
     producers::invalidate_subscriptions(config, observed, last_applied);
@@ -55,9 +56,10 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
 }
 
 /// Returns the items that were removed from a daemon's configuration but stay active until the daemon restarts:
-/// environment variables, listening addresses, settings and subscriptions.
+/// environment variables, listening addresses, settings, subscriptions, and the plugins that cannot be unloaded.
 pub(crate) fn removed_items_needing_restart(
     config: &DaemonConfig,
+    observed: &Observation,
     last_applied: &LastApplied,
     numbering: Numbering,
 ) -> BTreeSet<String> {
@@ -67,5 +69,7 @@ pub(crate) fn removed_items_needing_restart(
     let wanted: BTreeSet<String> = wanted.iter().map(|change| change.subject.to_string()).collect();
     let services = last_applied.keys().filter(|key| services::stays_until_restart(key) && !wanted.contains(*key));
     let subscriptions = producers::removed_subscriptions(config, last_applied);
-    services.map(str::to_owned).chain(subscriptions).collect()
+    let plugins = DaemonPlugins::new(config, observed, last_applied, numbering);
+    let plugins = plugins.removed_but_kept().map(|plugin| plugin.to_string());
+    services.map(str::to_owned).chain(subscriptions).chain(plugins).collect()
 }

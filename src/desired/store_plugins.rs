@@ -4,17 +4,16 @@
 //! two effects:
 //!
 //! - If a later instance of the same name has no policy, its `term` crashes ldmsd.
-//! - A plugin that is [`StoreProperty::ConfiguredOnce`] keeps its configuration until ldmsd restarts.
+//! - A plugin that is [`PluginProperty::ConfiguredOnce`] keeps its configuration until ldmsd restarts.
 //!
 //! No daemon reports this history, so it is kept in [`LastApplied`].
 
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted};
+use super::destinations;
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
-use super::policies::uses_store_library;
-use crate::config::model::{StoreLibrary, StoreProperty};
-use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
+use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb};
 use crate::util::Name;
 
 const EINVAL: i32 = 22;
@@ -46,7 +45,7 @@ fn reloadable_entry(instance: &str) -> AppliedEntry {
 }
 
 fn is_configured_once(library: &str) -> bool {
-    StoreLibrary::named(library).has(StoreProperty::ConfiguredOnce)
+    PluginLibrary::named(library).has(PluginProperty::ConfiguredOnce)
 }
 
 fn has_permanent_config(library: &str, last_applied: &LastApplied) -> bool {
@@ -68,7 +67,7 @@ pub(super) fn review(
         let Some(plugin) = config.plugins.get(&wanted.instance) else { continue };
         let Some(found) = observed.policies.get(policy) else { continue };
         let name = instance_name(&wanted.instance, &wanted.library, numbering);
-        if !uses_store_library(found, &wanted.library, numbering) {
+        if found.plugin != wanted.library {
             continue;
         }
         last_applied.enter(used_entry(&name));
@@ -82,9 +81,14 @@ pub(super) fn review(
     }
 }
 
-/// Records what the responses to a change reveal about a store plugin: that a used instance was unloaded, or that a
-/// reload allows another `config`. `refusal` is the rejected step with its result code.
-pub(crate) fn record_store_change(change: &Change, refusal: Option<(&Step, i32)>, last_applied: &mut LastApplied) {
+/// Records what the responses to a change reveal about a store plugin: that a used instance was unloaded, that a new
+/// one has opened nothing yet, or that a reload allows another `config`. `refusal` is the rejected step with its result code.
+pub(crate) fn record_store_change(
+    change: &Change,
+    refusal: Option<(&Step, i32)>,
+    last_applied: &mut LastApplied,
+    version: LdmsVersion,
+) {
     let Subject::Plugin(name) = &change.subject else { return };
     if change.is_withheld() {
         return;
@@ -93,6 +97,13 @@ pub(crate) fn record_store_change(change: &Change, refusal: Option<(&Step, i32)>
         last_applied.enter(used_earlier_entry(name));
     }
     let loaded = change.steps.iter().find_map(|step| step.command.get(Attribute::Plugin));
+    let was_loaded = refusal.is_none_or(|(step, _)| step.command.verb == Verb::Config);
+    if let Some(library) = loaded
+        && was_loaded
+        && PluginLibrary::named(library).can(PluginProperty::Reload, version)
+    {
+        destinations::forget(library, last_applied);
+    }
     // EINVAL is also the response if an earlier instance holds the configuration.
     let has_read_config = refusal.is_some_and(|(step, code)| step.command.verb == Verb::Config && code != EINVAL);
     if has_read_config && loaded.is_some_and(is_configured_once) {
@@ -109,7 +120,7 @@ pub(super) fn must_stay_loaded(instance: &Name, library: &str, last_applied: &La
     would_term_crash(instance, last_applied) || has_permanent_config(library, last_applied)
 }
 
-/// What can be done for a plugin that is [`StoreProperty::ConfiguredOnce`], if the usual steps do not apply.
+/// What can be done for a plugin that is [`PluginProperty::ConfiguredOnce`], if the usual steps do not apply.
 pub(super) enum Restriction {
     /// The library has its configuration. An instance may be loaded, but not configured.
     LoadOnly,
@@ -124,9 +135,8 @@ pub(super) fn restriction(
     instance: &Name,
     library: &str,
     entry: &AppliedEntry,
-    observed: &Observation,
     last_applied: &LastApplied,
-    numbering: Numbering,
+    version: LdmsVersion,
 ) -> Option<Restriction> {
     if !is_configured_once(library) {
         return None;
@@ -137,15 +147,12 @@ pub(super) fn restriction(
     if !last_applied.was_refused(entry) {
         return None;
     }
-    // Unloading one instance would delete the configuration of all.
-    let instances = observed.plugins.values().filter(|found| found.plugin.as_deref() == Some(library)).count();
-    let can_reload =
-        instances <= 1 && (numbering == Numbering::V44 || last_applied.remembers(&reloadable_entry(instance)));
+    let can_reload = version == LdmsVersion::V44 || last_applied.remembers(&reloadable_entry(instance));
     Some(if can_reload { Restriction::Reload } else { Restriction::Withhold(CONFIG_IS_FINAL) })
 }
 
-/// Removes the changes that would add a policy before its plugin has accepted its only configuration. Such a policy
-/// would send rows with default settings, for example without TLS, until ldmsd restarts.
+/// Removes the changes that would add a policy before its plugin has accepted a configuration that it needs. Such a
+/// policy would crash ldmsd, or send rows with default settings, for example without TLS, until ldmsd restarts.
 pub(crate) fn withhold_premature_policies(
     changes: &mut Vec<Change>,
     config: &DaemonConfig,
@@ -154,9 +161,10 @@ pub(crate) fn withhold_premature_policies(
 ) {
     changes.retain(|change| {
         let Subject::StoragePolicy(policy) = &change.subject else { return true };
-        let Some(wanted) = config.policies.get(policy).filter(|wanted| is_configured_once(&wanted.library)) else {
+        let Some(wanted) = config.policies.get(policy) else { return true };
+        if !PluginLibrary::named(&wanted.library).has(PluginProperty::NeedsConfig) {
             return true;
-        };
+        }
         let plugin = Subject::Plugin(instance_name(&wanted.instance, &wanted.library, numbering));
         has_permanent_config(&wanted.library, last_applied) || last_applied.is_active(&plugin)
     });

@@ -90,6 +90,7 @@ fn reconcile_updater(
             .iter()
             .map(|(name, found)| (*name, *found))
             .filter(|(name, found)| was_given(name) && matches_desired(wanted, &is_for, found, to_delete))
+            .filter(|(_, found)| has_match_list(config, wanted, found))
             .collect();
         let missing_producers = |pieces: &[(&Name, &ObservedUpdater)]| {
             missing_producers(wanted, &is_for, pieces, (config, observed), to_delete)
@@ -218,7 +219,7 @@ fn missing_producers<'a>(
     missing
 }
 
-/// Returns whether an updater has the desired schedule, mode and match list, and no producer that it must not have.
+/// Returns whether an updater has the desired schedule and mode, and no producer that it must not have.
 fn matches_desired(
     wanted: &UpdaterWanted,
     is_for: ProducerMatcher<'_>,
@@ -239,10 +240,16 @@ fn matches_desired(
         && found.producers.iter().all(may_have)
         && !to_delete.iter().any(|name| found.producers.contains(*name))
         && found.mode == wanted.mode
-        && normalize_matches(found.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
-            == normalize_matches(
-                set_matches(wanted).iter().map(|SetMatch { regex, field }| (field.word(), regex.as_str())),
-            )
+}
+
+/// Returns whether an updater has the desired match list. If `environment` does not define one of its variables,
+/// [`WriteOnlyAttributes`] detects a change instead.
+fn has_match_list(config: &DaemonConfig, wanted: &UpdaterWanted, found: &ObservedUpdater) -> bool {
+    let wanted: Vec<(&str, String)> =
+        set_matches(wanted).iter().map(|SetMatch { regex, field }| (field.word(), config.expand(regex))).collect();
+    wanted.iter().any(|(_, regex)| regex.contains("${"))
+        || normalize_matches(found.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
+            == normalize_matches(wanted.iter().map(|(field, regex)| (*field, regex.as_str())))
 }
 
 /// Returns the match list of an updater.

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use super::config::ProducerWanted;
 use crate::config::model::{Producer, Updater};
@@ -23,6 +24,9 @@ pub(super) struct WriteOnlyAttributes {
     /// Which limits were set. A daemon reports their values, but not whether they are its own defaults.
     #[serde(skip_serializing_if = "LimitFlags::is_none")]
     pub(super) limits: LimitFlags,
+    /// A digest of an updater's set expressions, if they contain variables. A daemon reports only the expanded text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) variable_sets: Option<u32>,
 }
 
 /// Which of a producer's limits were set explicitly. For the others, a daemon can have defaults of its own.
@@ -58,11 +62,22 @@ impl WriteOnlyAttributes {
     pub(super) fn of_producer(wanted: &ProducerWanted) -> WriteOnlyAttributes {
         let producer = &wanted.producer;
         let perm = producer.perm.map(|Permission(bits)| bits);
-        WriteOnlyAttributes { perm, cache_ip: producer.cache_ip, limits: LimitFlags::of(producer) }
+        WriteOnlyAttributes { perm, cache_ip: producer.cache_ip, limits: LimitFlags::of(producer), variable_sets: None }
     }
 
     pub(super) fn of_updater(updater: &Updater) -> WriteOnlyAttributes {
-        WriteOnlyAttributes { perm: updater.perm.map(|Permission(bits)| bits), ..WriteOnlyAttributes::default() }
+        let variable_sets = updater.sets.iter().any(|set| set.regex.contains("${")).then(|| {
+            let text: String = updater.sets.iter().flat_map(|set| [set.field.word(), "=", &set.regex, " "]).collect();
+            Sha256::digest(text)
+                .into_iter()
+                .take(size_of::<u32>())
+                .fold(0, |digest, byte| digest << 8 | u32::from(byte))
+        });
+        WriteOnlyAttributes {
+            perm: updater.perm.map(|Permission(bits)| bits),
+            variable_sets,
+            ..WriteOnlyAttributes::default()
+        }
     }
 
     /// Returns whether an object with these attributes must be re-created to get the `wanted` ones. A `cache_ip` that

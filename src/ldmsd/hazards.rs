@@ -28,8 +28,8 @@
 //! Some hazards are left to the caller. On 4.5 and the development branch, a producer that was started by `prdcr_start`
 //! can never be deleted; `prdcr_start_regex` avoids that. Stopping a producer during the tick of a downstream
 //! aggregator can crash that aggregator. The caller also avoids commands that would wait for a hung plugin
-//! ([`crate::ldmsd::operations::blocking`]), and those that crash only with certain store plugins, because a command
-//! does not show its plugin's library ([`crate::config::model::StoreProperty`]).
+//! ([`crate::ldmsd::operations::blocking`]), and the objects of a configuration that would crash a daemon
+//! ([`super::ConfigHazard`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 

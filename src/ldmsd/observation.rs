@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer};
 use super::status::field::{flag, is_running, number, number_or_zero, optional_text};
 pub use super::status::{SetAccess, SetState, UpdateHint};
 use super::status::{SetInfo, SetOrigin};
+use super::{LdmsVersion, Numbering};
 use crate::util::shared::ShrinkToFit;
 use crate::util::{Name, UpdaterMode};
 
@@ -278,15 +279,46 @@ fn seconds_as_micros<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Optio
 
 /// A loaded plugin: an entry of `plugn_status`. The daemon does not report whether a sampler is running.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(from = "PluginEntry")]
 pub struct ObservedPlugin {
-    /// The name of the instance; on 4.4 the plugin's own name (`csv` for `store_csv`).
+    /// The name by which commands address the instance. On 4.4, that is the name of the library.
     pub name: Name,
-    /// The library; 4.4 does not report it.
-    #[serde(default, deserialize_with = "optional_text")]
+    /// The library.
     pub plugin: Option<String>,
+    /// Whether the plugin has another type than `sampler`, so that it is never started.
+    pub is_store: bool,
     /// The metric sets that the plugin publishes, according to `plugn_sets` and the directory.
-    #[serde(skip)]
     pub sets: Vec<ObservedSet>,
+}
+
+/// A plugin in the JSON format of `plugn_status`.
+#[derive(Deserialize)]
+struct PluginEntry {
+    /// On 4.4, the name that the plugin gives itself, such as `csv` for `store_csv` and `sos` for `store_none`.
+    name: Name,
+    /// Absent on 4.4.
+    #[serde(default, deserialize_with = "optional_text")]
+    plugin: Option<String>,
+    #[serde(rename = "type", default, deserialize_with = "optional_text")]
+    kind: Option<String>,
+    #[serde(default)]
+    libpath: String,
+}
+
+impl From<PluginEntry> for ObservedPlugin {
+    fn from(PluginEntry { name, plugin, kind, libpath }: PluginEntry) -> ObservedPlugin {
+        let file = libpath.rsplit('/').next().and_then(|file| file.strip_prefix("lib")?.strip_suffix(".so"));
+        let (name, plugin) = match (plugin, file) {
+            (None, Some(library)) => (Name::from(library), Some(library.to_owned())),
+            (plugin, _) => (name, plugin),
+        };
+        ObservedPlugin {
+            name,
+            plugin,
+            is_store: kind.is_some_and(|kind| !kind.starts_with("sampler")),
+            sets: Vec::new(),
+        }
+    }
 }
 
 /// The metric sets of a sampler: an entry of `plugn_sets`.
@@ -334,6 +366,11 @@ pub struct PublishedSet {
 }
 
 impl Observation {
+    /// Returns the LDMS version of a daemon that uses this numbering.
+    pub fn ldms_version(&self, numbering: Numbering) -> LdmsVersion {
+        if self.is_development_branch { LdmsVersion::Main } else { numbering.into() }
+    }
+
     /// Returns whether `start` never waits for a hung plugin, and restarts a failed plugin without a preceding `stop`
     /// ([`crate::ldmsd::operations::blocking`]). That is true of the 4.5 releases.
     pub(crate) fn start_is_safe(&self) -> bool {

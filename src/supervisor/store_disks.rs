@@ -17,7 +17,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::full_disk::{DiskFault, DiskReading, DiskState};
 use super::{ThisHost, local_hosts};
-use crate::config::model::{Cluster, StoreProperty};
+use crate::config::model::Cluster;
+use crate::ldmsd::PluginProperty;
 use crate::report::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
 use crate::report::{Code, Condition, EventRecorder};
 use crate::util::{Name, NameSet};
@@ -102,8 +103,8 @@ fn store_directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<Pa
                 let Some(path) = path.filter(|path| path.starts_with('/') && !path.contains("${")) else { continue };
                 let store = directories.entry(PathBuf::from(&path)).or_default();
                 store.aggregators.insert(aggregator.name.clone());
-                store.must_exist |= plugin.store_library().has(StoreProperty::NeedsExistingPath);
-                store.may_lock |= plugin.store_library().has(StoreProperty::LocksContainer);
+                store.must_exist |= plugin.library().has(PluginProperty::NeedsExistingPath);
+                store.may_lock |= plugin.library().has(PluginProperty::LocksContainer);
                 let container = policy.container.as_ref().filter(|container| !container.contains("${"));
                 store.containers.extend(container.map(|container| format!("{path}/{container}").into()));
             }

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use maestro::config::model::{Cluster, Removal};
+use maestro::ldmsd::ConfigHazard;
 use maestro::report::catalog::collection::*;
 use maestro::report::catalog::configuration::*;
 use maestro::report::catalog::daemon_settings::*;
@@ -165,6 +166,7 @@ impl Examples {
                 command: command(),
                 reply: "2 (does not exist)".into(),
                 is_plugin_missing: false,
+                lacks_set_memory: false,
                 is_losing_rows: false,
                 since_ms: 1_000,
                 now_ms: 2_000,
@@ -175,6 +177,18 @@ impl Examples {
             CommandIneffective { daemons: nodes(), subject: subject(), command: command() },
             "found commands for plugin vmstat are accepted and have no effect on n[1-2]",
         );
+        self.add(DaemonBusy { daemons: nodes() }, "found DAEMON_BUSY");
+        self.add(
+            ConfigWithheld {
+                daemons: nodes(),
+                subject: "plugin hfclock".into(),
+                names: NameSet::default(),
+                hazard: ConfigHazard::CrashesOnConfig { library: "hfclock".into() },
+                idle_policy: None,
+            },
+            "found CONFIG_WITHHELD plugin hfclock",
+        );
+        self.add(PluginNeedsRestart { daemons: nodes(), plugin: "vmstat".into() }, "found PLUGIN_NEEDS_RESTART vmstat");
         self.add(
             ConflictingWriter { daemons: nodes() },
             "found somebody else undoes again and again what maestro does to n[1-2]",

@@ -150,6 +150,10 @@ impl Session {
             }
         }
         self.fingerprint.merge(fingerprint);
+        if observed.is_busy == Some(true) {
+            // The first probe that gets a counter again then leads to a full query.
+            self.fingerprint.cfg_cntr = None;
+        }
         execution.record_read_back(observed);
     }
 

@@ -16,7 +16,7 @@ use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::config::model::Cluster;
 use crate::config::yaml::diagnostic::nearest;
-use crate::desired::startup::{MARK, StartupError, StartupFiles};
+use crate::desired::startup::{MARK, Omission, StartupError, StartupFiles};
 use crate::ldmsd::Numbering;
 use crate::supervisor::{LdmsdProgram, replace_private_file};
 use crate::util::words::pluralize;
@@ -99,15 +99,14 @@ async fn prepare(selection: &Selection, options: FileOptions) -> anyhow::Result<
     Ok((cluster, files))
 }
 
-/// Warns once about each command that the files of some daemons omit.
-pub(super) fn warn_about_omissions(omitted_by_daemon: &[(&Name, Vec<String>)]) {
-    let mut daemons_by_command: BTreeMap<&str, Vec<&Name>> = BTreeMap::new();
-    for (daemon, commands) in omitted_by_daemon {
-        commands.iter().for_each(|command| daemons_by_command.entry(command).or_default().push(daemon));
+/// Warns once about each command or object that the files of some daemons omit.
+pub(super) fn warn_about_omissions(omitted_by_daemon: &[(&Name, Vec<Omission>)]) {
+    let mut daemons_by_omission: BTreeMap<&Omission, Vec<&Name>> = BTreeMap::new();
+    for (daemon, omissions) in omitted_by_daemon {
+        omissions.iter().for_each(|omission| daemons_by_omission.entry(omission).or_default().push(daemon));
     }
-    for (command, daemons) in daemons_by_command {
-        let daemons = hostlist::fold(&daemons);
-        errln!("warning: `{command}` requires LDMS 4.5, so it is omitted from the configuration of {daemons}");
+    for (Omission { what, reason }, daemons) in daemons_by_omission {
+        errln!("warning: {what} is omitted from the configuration of {}, because {reason}", hostlist::fold(&daemons));
     }
 }
 

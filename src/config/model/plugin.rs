@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::AuthDomain;
+use super::{AuthDomain, MessagingService};
 use crate::config::yaml::kinds::{External, Flag, Transport};
 use crate::config::yaml::record::record;
+use crate::ldmsd::{PluginLibrary, PluginProperty};
 use crate::util::{Interval, Name, Permission};
 
 record! {
@@ -35,28 +36,14 @@ record! {
     }
 }
 
-/// Plugins with a single schema, which has the plugin's name unless the configuration overrides it. The schemas of all
-/// other plugins are unknown.
-const NAMED_LIKE_THEIR_SCHEMA: [&str; 13] = [
-    "clock",
-    "coretemp",
-    "lnet_stats",
-    "loadavg",
-    "meminfo",
-    "procdiskstats",
-    "procinterrupts",
-    "procnet",
-    "procnetdev",
-    "procnetdev2",
-    "procnfs",
-    "procstat",
-    "vmstat",
-];
-
-/// Samplers that are driven by messages and need no interval.
-const SAMPLERS_OF_MESSAGES: [&str; 4] = ["file_importer", "json_stream_sampler", "slurm_sampler", "slurm_sampler2"];
+/// The options by which a plugin names the streams or messages that it subscribes to.
+const SOURCE_OPTIONS: [&str; 3] = ["stream", "message_tag", "message_channel"];
 
 impl Plugin {
+    pub(crate) fn library(&self) -> PluginLibrary {
+        PluginLibrary::named(&self.plugin)
+    }
+
     /// Returns the first value of an option in the plugin's `config`.
     pub fn option(&self, key: &str) -> Option<&str> {
         self.config.iter().flat_map(PluginConfig::words).find(|(other, _)| *other == key).map(|(_, value)| value)
@@ -75,7 +62,7 @@ impl Plugin {
 
     /// Returns whether the plugin has a single schema, whose default name is that of the plugin.
     pub(crate) fn has_known_schema(&self) -> bool {
-        NAMED_LIKE_THEIR_SCHEMA.contains(&self.plugin.as_str())
+        self.library().has(PluginProperty::NamedLikeItsSchema)
     }
 
     /// Returns the schema of the sampler's metric sets, or `None` if the configuration does not determine it.
@@ -86,12 +73,33 @@ impl Plugin {
 
     /// Returns whether the plugin samples when a message arrives.
     pub(crate) fn samples_messages(&self) -> bool {
-        SAMPLERS_OF_MESSAGES.contains(&self.plugin.as_str())
+        self.library().has(PluginProperty::SamplesMessages)
     }
 
-    /// Returns whether the plugin's name indicates that it stores metric sets or messages.
+    /// Returns whether the plugin stores metric sets, streams or messages.
     pub fn stores(&self) -> bool {
-        self.plugin.contains("store") || self.plugin.ends_with("_writer") || self.plugin.ends_with("_dump")
+        self.library().stores()
+    }
+
+    /// Returns the messaging services from which the plugin receives its data on LDMS 4.5. It receives nothing until they
+    /// are enabled.
+    pub fn services(&self) -> &'static [MessagingService] {
+        let library = self.library();
+        match (library.has(PluginProperty::ReadsStreams), library.has(PluginProperty::ReadsMessages)) {
+            (true, true) => &MessagingService::ALL,
+            (true, false) => &[MessagingService::Streams],
+            (false, true) => &[MessagingService::Messages],
+            (false, false) => &[],
+        }
+    }
+
+    /// Returns the streams or message tags that the plugin's `config` names.
+    pub fn sources(&self) -> impl Iterator<Item = &str> {
+        let configs = if self.services().is_empty() { &[] } else { self.config.as_slice() };
+        let values =
+            configs.iter().flat_map(|config| SOURCE_OPTIONS.iter().flat_map(|option| config.values_of(option)));
+        // stream_csv_store takes a comma-separated list.
+        values.flat_map(|value| value.split(','))
     }
 }
 
@@ -134,7 +142,7 @@ impl PluginConfig {
     }
 
     /// Returns an (attribute, value) pair for each value of each attribute.
-    fn words(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn words(&self) -> impl Iterator<Item = (&str, &str)> {
         let (line, attributes) = match self {
             PluginConfig::Line(line) => (Some(line), None),
             PluginConfig::Attributes(attributes) => (None, Some(attributes)),

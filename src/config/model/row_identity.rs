@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Cluster, Plugin, Relations, StoragePolicy, StoreProperty};
+use super::{Cluster, Plugin, Relations, StoragePolicy};
+use crate::ldmsd::PluginProperty;
 use crate::util::regex::matches_any;
 use crate::util::spread::{Spread, spread};
 use crate::util::{Name, NameSet};
@@ -21,7 +22,7 @@ impl Cluster {
         policy: &StoragePolicy,
     ) -> NameSet {
         let omits_name =
-            policy.decomposition.is_some() || self.store_library_of(policy).has(StoreProperty::OmitsProducerName);
+            policy.decomposition.is_some() || self.store_library_of(policy).has(PluginProperty::OmitsProducerName);
         if !omits_name || !policy.producers.is_empty() {
             return NameSet::default();
         }

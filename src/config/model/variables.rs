@@ -8,22 +8,27 @@ use std::collections::BTreeMap;
 use super::{Cluster, Daemon};
 use crate::util::{Interval, Name};
 
+/// Returns `text` with the variables that `environment` defines replaced. Others remain.
+pub(crate) fn expand_variables(text: &str, environment: &BTreeMap<String, String>) -> String {
+    let mut expanded = String::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once("${")
+        && let Some((variable, after)) = after.split_once('}')
+    {
+        expanded.push_str(before);
+        match environment.get(variable) {
+            Some(value) => expanded.push_str(value),
+            None => expanded.extend(["${", variable, "}"]),
+        }
+        rest = after;
+    }
+    expanded + rest
+}
+
 impl Daemon {
     /// Returns `text` with the variables that the daemon's `environment` defines replaced. Others remain.
     pub fn expand(&self, text: &str) -> String {
-        let mut expanded = String::new();
-        let mut rest = text;
-        while let Some((before, after)) = rest.split_once("${")
-            && let Some((variable, after)) = after.split_once('}')
-        {
-            expanded.push_str(before);
-            match self.environment.get(variable) {
-                Some(value) => expanded.push_str(value),
-                None => expanded.extend(["${", variable, "}"]),
-            }
-            rest = after;
-        }
-        expanded + rest
+        expand_variables(text, &self.environment)
     }
 
     /// Returns the value that an interval or offset has on this daemon. Returns `time` unchanged if the daemon's

@@ -7,13 +7,14 @@ use serde_yaml::Value as YamlValue;
 use super::environment::report_uneven_values;
 use super::schedule;
 use crate::config::model::{Plugin, PluginConfig};
-use crate::config::yaml::diagnostic::{Position, Report};
+use crate::config::yaml::diagnostic::{Position, Report, nearest};
 use crate::config::yaml::fields::Field;
 use crate::config::yaml::fields::{Fields, named_entries, suggestion, text_of};
 use crate::config::yaml::kinds::Plain;
 use crate::config::yaml::record::{As, Form, Record};
 use crate::config::yaml::text::{mapping, scalar};
 use crate::config::yaml::tree::{Node, Value};
+use crate::ldmsd::PluginLibrary;
 use crate::util::spread::{Spread, spread};
 use crate::util::{Interval, Name, Permission, Shared};
 
@@ -263,7 +264,29 @@ fn read_plugin(node: &Node, instance: Option<&str>, report: &Report) -> Option<P
     };
     fields.report_unknown_keys();
     let plugin = library.or(name).unwrap_or(instance).to_owned();
+    if let Some(standard) = near_standard_name(&plugin) {
+        let key = if library.is_some() { "plugin" } else { "name" };
+        let position = fields.get(key).map_or(fields.position, |node| node.position);
+        let help = format!("did you mean `{standard}`? If `{plugin}` is your own plugin, ignore this warning");
+        report.warning(position, format!("LDMS has no plugin `{plugin}`"), help);
+    }
     Some(Plugin { instance: instance.into(), plugin, ..rest })
+}
+
+/// Returns the plugin of LDMS that an unknown library name probably means. The rule is strict, because sites name their
+/// own plugins after the standard ones.
+fn near_standard_name(library: &str) -> Option<&'static str> {
+    /// A name of this length may have two typos instead of one.
+    const LONG_NAME: usize = 12;
+    if PluginLibrary::named(library).is_standard() {
+        return None;
+    }
+    let is_short_for = |name: &&str| name.strip_prefix("store_").or(name.strip_suffix("_sampler")) == Some(library);
+    let max_typos = if library.len() < LONG_NAME { 1 } else { 2 };
+    let near = nearest(library, PluginLibrary::standard_names());
+    PluginLibrary::standard_names()
+        .find(is_short_for)
+        .or(near.filter(|name| strsim::osa_distance(&library.to_lowercase(), name) <= max_typos))
 }
 
 impl As<Plain> for PluginConfig {

@@ -53,6 +53,7 @@ pub(super) fn compare_with_upstream(
         starved_policy_for_schema: &|schema| starved_policy(state, name, schema),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         metrics_digest: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
+        decompositions: &state.decompositions,
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
     };
     let (mut missing, arrived) = find_missing_sets(&level);

@@ -123,6 +123,10 @@ impl Reconciler {
             if has_never_sampled && (refused.contains(plugin) || self.sampling.is_event_driven(plugin)) {
                 continue;
             }
+            // The refusal is the cause, and must not be taken for a device that the node lacks.
+            if fault == SamplingFault::Absent && self.lacks_set_memory(plugin) {
+                continue;
+            }
             let sets = self.observed.plugins.get(plugin).into_iter().flat_map(|observed| &observed.sets);
             let sets = sets.map(|set| set.instance.clone()).collect();
             faults.push(PluginFault { plugin: plugin.clone(), fault, sets, schedule, since });
@@ -133,6 +137,11 @@ impl Reconciler {
     /// Returns whether a plugin has stopped sampling, so that the daemon needs reconciling to restart it.
     pub(in crate::controller) fn has_interrupted_plugin(&self, plugin_stats: &PluginStats) -> bool {
         self.faults(plugin_stats).iter().any(|plugin| plugin.fault.is_interruption())
+    }
+
+    fn lacks_set_memory(&self, plugin: &Name) -> bool {
+        let subject = Subject::Plugin(plugin.clone());
+        self.retries.refusals().any(|(refused, refusal)| *refused == subject && refusal.lacks_set_memory())
     }
 
     fn refused_plugins(&self) -> BTreeSet<Name> {

@@ -8,14 +8,14 @@ use crate::controller::data_health::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule, SetNaming,
-    has_per_log_levels, is_shared, removed_items_needing_restart, review,
+    Withheld, has_per_log_levels, is_shared, removed_items_needing_restart, review,
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
 use crate::util::{Name, Now};
 
 impl Reconciler {
-    /// Returns the configuration that the daemon should have now. Adds warnings and deadlines to `outcome`.
+    /// Returns the configuration that the daemon should have now, and the objects that are left out of it. Adds warnings and deadlines to `outcome`.
     pub(super) fn desired_state(
         &mut self,
         site: &IndexedCluster,
@@ -23,7 +23,7 @@ impl Reconciler {
         plugin_stats: &PluginStats,
         outcome: &mut ReconcileOutcome,
         now: Now,
-    ) -> DaemonConfig {
+    ) -> (DaemonConfig, Vec<Withheld>) {
         let roles = self.roles(site, assignment, now);
         outcome.requeue_by(self.boosts.next_deadline());
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
@@ -32,15 +32,17 @@ impl Reconciler {
         }
         self.schedule_log_rotation(site, &mut config, outcome, now);
         self.adapt_to_version(&mut config, outcome);
+        let version = self.observed.ldms_version(self.numbering);
+        let withheld = config.withhold_hazards(version, &self.observed, &self.last_applied);
         self.remove_quarantined_policies(&mut config, plugin_stats, now);
         outcome.requeue_by(self.quarantine.next_deadline());
 
         review(&config, &self.observed, &mut self.last_applied, self.numbering);
         config.stale_addresses = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());
-        let kept = removed_items_needing_restart(&config, &self.last_applied, self.numbering);
+        let kept = removed_items_needing_restart(&config, &self.observed, &self.last_applied, self.numbering);
         outcome.events.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));
-        config
+        (config, withheld)
     }
 
     /// Returns what the daemon should do in addition to what the configuration specifies.

@@ -5,17 +5,26 @@ use std::collections::BTreeMap;
 use super::Reconciler;
 use crate::controller::finding::Finding;
 use crate::desired::startup::{InactiveOption, inactive_options};
-use crate::desired::{DaemonConfig, IndexedCluster, Renamed, UnmanagedObjects, stores_needing_restart};
-use crate::ldmsd::Numbering;
+use crate::desired::{
+    DaemonConfig, DaemonPlugins, IndexedCluster, Renamed, Subject, UnmanagedObjects, Withheld, stores_needing_restart,
+};
+use crate::ldmsd::{ConfigHazard, Numbering};
 use crate::report::catalog::daemon_settings::{
-    ClustersMixed, CommandIneffective, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
+    ClustersMixed, CommandIneffective, ConfigWithheld, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart,
+    PluginNeedsRestart, SetNamesWillChange,
 };
 use crate::report::catalog::storage::StoreNeedsRestart;
+use crate::util::{Name, NameSet};
 
 impl Reconciler {
     /// Returns all current findings of the daemon.
-    pub(super) fn findings(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
-        let mut findings = Vec::new();
+    pub(super) fn findings(
+        &self,
+        site: &IndexedCluster,
+        config: &DaemonConfig,
+        withheld: Vec<Withheld>,
+    ) -> Vec<Finding> {
+        let mut findings = withheld_objects(withheld);
         findings.extend(self.conflicts.finding());
         findings.extend(self.unmanaged_objects(site, config));
         findings.extend(self.sets_renamed_on_restart(site, config));
@@ -24,6 +33,7 @@ impl Reconciler {
         findings.extend(self.hung_plugins.findings());
         findings.extend(self.options_needing_restart(site));
         findings.extend(self.stores_needing_restart(config));
+        findings.extend(self.plugins_needing_restart(config));
         findings.extend(self.slow_plugins(site));
         findings.extend(self.clock.finding(self.name()));
         findings
@@ -78,6 +88,13 @@ impl Reconciler {
         })
     }
 
+    fn plugins_needing_restart(&self, config: &DaemonConfig) -> Vec<Finding> {
+        let finding =
+            |plugin: Name| Finding::new(move |all| PluginNeedsRestart { daemons: all.places, plugin: plugin.clone() });
+        let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
+        plugins.needing_restart().cloned().map(finding).collect()
+    }
+
     /// Finds the configured options that ldmsd accepts only when it starts, and that the daemon does not have.
     fn options_needing_restart(&self, site: &IndexedCluster) -> impl Iterator<Item = Finding> {
         let producers = site.group_of(self.name()).map_or(const { &BTreeMap::new() }, |group| &group.producers);
@@ -94,4 +111,33 @@ impl Reconciler {
             })
         })
     }
+}
+
+/// Returns a finding for each withheld plugin and storage policy, and one for all withheld producers.
+fn withheld_objects(withheld: Vec<Withheld>) -> Vec<Finding> {
+    let mut producers: BTreeMap<ConfigHazard, NameSet> = BTreeMap::new();
+    let mut findings = Vec::new();
+    for Withheld { subject, hazard, loses_rows } in withheld {
+        match &subject {
+            Subject::Producer(name) => producers.entry(hazard).or_default().extend([name.clone()]),
+            Subject::StoragePolicy(name) if loses_rows => {
+                findings.push(withheld_finding(subject.to_string(), hazard, Some(name.clone())));
+            }
+            _ => findings.push(withheld_finding(subject.to_string(), hazard, None)),
+        }
+    }
+    for (hazard, names) in producers {
+        findings.push(withheld_finding("producers".to_owned(), hazard, None).with_objects(names));
+    }
+    findings
+}
+
+fn withheld_finding(subject: String, hazard: ConfigHazard, idle_policy: Option<Name>) -> Finding {
+    Finding::new(move |all| ConfigWithheld {
+        daemons: all.places,
+        subject: subject.clone(),
+        names: all.objects,
+        hazard: hazard.clone(),
+        idle_policy: idle_policy.clone(),
+    })
 }

@@ -24,7 +24,10 @@ impl Reconciler {
         let reported_producers = self.reported_producers(&observed);
         let includes_updaters = observed.updaters.is_some();
 
-        let mut has_changed = self.identity.record_command_count(observed.cfg_cntr);
+        let was_busy_since = self.busy_since;
+        self.record_busy(&observed, now);
+        let mut has_changed = self.busy_since != was_busy_since;
+        has_changed |= self.identity.record_command_count(observed.cfg_cntr);
         if let Some(samples) = &observed.newest {
             let durations = self.sampling.sample_durations();
             outcome.samples = Some(self.sampling.record_poll(samples, now.mono));

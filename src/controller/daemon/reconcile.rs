@@ -10,8 +10,8 @@ use crate::agent::ApplyRequest;
 use crate::controller::data_health::{PluginStats, Restart};
 use crate::controller::update_schedule::DELETION_WINDOW;
 use crate::desired::{
-    Assignment, Change, DaemonConfig, IndexedCluster, Subject, changes, invalidate_message_subscriptions,
-    restart_plugin, samplers, withhold_premature_policies,
+    Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Subject, changes,
+    invalidate_message_subscriptions, samplers, withhold_premature_policies,
 };
 use crate::report::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
 use crate::util::Now;
@@ -31,6 +31,15 @@ impl Reconciler {
         if !self.is_up() || self.in_flight.is_some() {
             return outcome;
         }
+        self.report_busy(&mut outcome);
+        if let Some(deadline) = self.busy_deadline() {
+            if now.mono < deadline {
+                outcome.requeue_by(deadline);
+            } else {
+                self.mark_configured(site, is_weighed, &mut outcome);
+            }
+            return outcome;
+        }
 
         if !is_paused {
             self.resync_after_drift(site, &mut outcome, now);
@@ -41,7 +50,7 @@ impl Reconciler {
         self.advance_reconnections(&assignment);
         self.boost_returned_sets(site, schedule, &assignment, &mut outcome, now);
 
-        let config = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
+        let (config, withheld) = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
         let needed = if is_paused { Vec::new() } else { self.needed_changes(&config, plugin_stats, now) };
         let deletion_delay = self.deletion_delay(site, schedule, now);
@@ -60,7 +69,7 @@ impl Reconciler {
                 self.mark_in_sync(&mut outcome);
             }
             if config.is_settled {
-                outcome.findings = Some(self.findings(site, &config));
+                outcome.findings = Some(self.findings(site, &config, withheld));
             }
             self.poll(site, &assignment, &mut outcome, now);
         }
@@ -124,13 +133,8 @@ impl Reconciler {
             let Some(restart) = self.sampling.decide_restart(&plugin, fault, start_is_safe, now.mono) else { continue };
             let subject = Subject::Plugin(plugin.clone());
             if needed.iter().all(|change| change.subject != subject) {
-                needed.extend(restart_plugin(
-                    config,
-                    &self.observed,
-                    &plugin,
-                    restart == Restart::Reload,
-                    self.numbering,
-                ));
+                let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
+                needed.extend(plugins.restart(&plugin, restart == Restart::Reload));
             }
         }
         needed

@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::config::model::{StoreLibrary, StoreProperty};
 use crate::controller::data_health::Columns;
 use crate::controller::finding::Finding;
 use crate::desired::{Change, DaemonConfig, Subject};
 use crate::ldmsd::observation::ObservedPolicy;
-use crate::ldmsd::{Attribute, Verb};
+use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
 use crate::report::catalog::storage::{StoreChangeBlocked, StoreLocked};
 use crate::util::{MonoTime, Name};
 
@@ -40,7 +39,7 @@ impl Reconciler {
         if !self.observed.is_development_branch {
             return Vec::new();
         }
-        let policies = self.running_policies_with_property(StoreProperty::ReportsSentRows);
+        let policies = self.running_policies_with_property(PluginProperty::ReportsSentRows);
         let prefix = self.identity.name_prefix().unwrap_or_default();
         policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
     }
@@ -49,8 +48,8 @@ impl Reconciler {
     pub(super) fn record_store_starts(&mut self, changes: &[Change], config: &DaemonConfig, now: MonoTime) {
         let opens_lockable = |change: &Change| {
             let Subject::StoragePolicy(policy) = &change.subject else { return false };
-            let library = config.policies.get(policy).map(|wanted| StoreLibrary::named(&wanted.library));
-            change.sends(Verb::StrgpStart) && library.is_some_and(|library| library.has(StoreProperty::LocksContainer))
+            let library = config.policies.get(policy).map(|wanted| PluginLibrary::named(&wanted.library));
+            change.sends(Verb::StrgpStart) && library.is_some_and(|library| library.has(PluginProperty::LocksContainer))
         };
         if changes.iter().any(opens_lockable) {
             let interval = config.updaters.iter().filter_map(|wanted| wanted.interval.duration()).max();
@@ -102,15 +101,14 @@ impl Reconciler {
         let steps = self.stores.unanswered.iter().flat_map(|changes| changes.iter()).flat_map(|change| &change.steps);
         let stops = steps.filter(|step| step.command.verb == Verb::StrgpStop);
         let stopped: Vec<&str> = stops.filter_map(|step| step.command.get(Attribute::Name)).collect();
-        self.running_policies_with_property(StoreProperty::StopWaitsForQueue)
+        self.running_policies_with_property(PluginProperty::StopWaitsForQueue)
             .any(|policy| stopped.contains(&policy.name.as_str()))
     }
 
-    fn running_policies_with_property(&self, property: StoreProperty) -> impl Iterator<Item = &ObservedPolicy> {
-        self.observed.policies.values().filter(move |policy| {
-            // LDMS 4.4 reports `store_sos` as `sos`.
-            let library = format!("store_{}", policy.plugin.trim_start_matches("store_"));
-            policy.running && StoreLibrary::named(&library).has(property)
-        })
+    fn running_policies_with_property(&self, property: PluginProperty) -> impl Iterator<Item = &ObservedPolicy> {
+        self.observed
+            .policies
+            .values()
+            .filter(move |policy| policy.running && PluginLibrary::named(&policy.plugin).has(property))
     }
 }

@@ -11,7 +11,8 @@ use sha2::{Digest, Sha256};
 
 use super::policy_filter::PolicyFilter;
 use super::{Arrived, Columns, Level, SetCopies, SetCopy};
-use crate::config::model::{StoragePolicy, StoreProperty};
+use crate::config::model::StoragePolicy;
+use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
 /// The most tables to remember besides the configured ones. A rollback can bring such a table back.
@@ -59,7 +60,7 @@ pub(super) fn mismatched_sets<'c>(
 /// Names the table of a policy, if that table keeps its columns. A decomposition creates a table for each kind of row.
 fn fixed_column_table(level: &Level<'_>, aggregator: &Name, policy: &StoragePolicy) -> Option<String> {
     let plugin = level.cluster.plugins.get(&policy.plugin)?;
-    if !plugin.store_library().has(StoreProperty::KeepsColumns) || policy.decomposition.is_some() {
+    if !plugin.library().has(PluginProperty::KeepsColumns) || policy.decomposition.is_some() {
         return None;
     }
     let table = [plugin.data_path()?, policy.container.as_deref()?, policy.schema.as_deref()?].join("/");

@@ -12,6 +12,10 @@ use crate::util::time::{MonoTime, WallTime};
 /// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
 pub(crate) type Columns = BTreeMap<String, u64>;
 
+/// The digests for which a decomposition file has rules, by the path of the file. Only files that select metric sets by
+/// nothing but their digests are listed. A digest is shortened as in [`crate::ldmsd::status::SetInfo::metrics`].
+pub type Decompositions = BTreeMap<String, BTreeSet<u64>>;
+
 /// A group of aggregators, with the context that is needed to check its metric sets.
 pub(crate) struct Level<'a> {
     pub cluster: &'a Cluster,
@@ -36,6 +40,7 @@ pub(crate) struct Level<'a> {
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
     pub metrics_digest: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    pub decompositions: &'a Decompositions,
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,
 }

@@ -33,6 +33,7 @@ pub(crate) use collection::is_late;
 pub(crate) use columns::current_columns;
 pub(crate) use conditions::{MissingSets, group_by_cause};
 pub(crate) use copies::{ProducerProgress, SetCopies, SetCopy};
+pub use level::Decompositions;
 pub(crate) use level::Level;
 pub(crate) use level::{Arrived, Columns, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};

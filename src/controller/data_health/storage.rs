@@ -8,7 +8,8 @@ use super::policy_filter::PolicyFilter;
 use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy, StoreFault};
-use crate::config::model::{StoragePolicy, StoreProperty};
+use crate::config::model::StoragePolicy;
+use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
 /// Returns the metric sets that a storage policy of the group matches but does not store, although new samples arrive.
@@ -36,7 +37,7 @@ impl PolicyCheck<'_> {
     /// not report the stored samples of each set.
     fn unstored_sets(&self) -> Vec<Missing> {
         let policy = self.policy;
-        let lacking = self.level.cluster.store_library_of(policy).missing_keys(policy).next();
+        let lacking = policy.missing_keys(self.level.cluster.store_library_of(policy)).next();
         let is_stalled = self.copies.senders.get(&policy.name).is_some_and(SenderProgress::is_stalled);
         if let Some(fault) = lacking.map(StoreFault::LacksKey).or(is_stalled.then_some(StoreFault::NotSent)) {
             let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
@@ -54,7 +55,24 @@ impl PolicyCheck<'_> {
                 return missing;
             }
         }
-        self.predicted_faults()
+        match &policy.decomposition {
+            Some(path) => self.sets_without_rules(path),
+            None => self.predicted_faults(),
+        }
+    }
+
+    /// Returns the sets whose digests a decomposition lacks, if maestro could read its file.
+    fn sets_without_rules(&self, path: &str) -> Vec<Missing> {
+        let path = self.level.cluster.daemons.get(self.aggregator).map(|daemon| daemon.expand(path));
+        let Some(digests) = path.and_then(|path| self.level.decompositions.get(&path)) else { return Vec::new() };
+        let policy = self.policy;
+        let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
+        let digest_of = |set: &Arc<str>| (self.level.metrics_digest)(&self.arrived.get(set)?.sampler, set);
+        self.copies
+            .ready_matching(&filter)
+            .filter(|(set, _)| digest_of(set).is_some_and(|digest| !digests.contains(&digest)))
+            .filter_map(|(set, copy)| self.missing(set, copy, StoreFault::NoRows))
+            .collect()
     }
 
     /// Diagnoses the sets of which the policy stores no new samples. The result is sorted by set name.
@@ -63,7 +81,7 @@ impl PolicyCheck<'_> {
             self.schemas_where(progress_by_set, |progress| !progress.is_stalled() && progress.stored_samples() > 0);
         let dropped_schemas =
             self.schemas_where(progress_by_set, |progress| progress.stored.is_some_and(|stored| stored.is_dropped));
-        let (hang, refusal) = if self.level.cluster.store_library_of(self.policy).has(StoreProperty::LocksContainer) {
+        let (hang, refusal) = if self.level.cluster.store_library_of(self.policy).has(PluginProperty::LocksContainer) {
             (StoreFault::Locked, StoreFault::Locked)
         } else if self.group_stores_undecomposed_lists() {
             (StoreFault::HangsOnList, StoreFault::Refuses)
@@ -120,9 +138,6 @@ impl PolicyCheck<'_> {
     /// list of metrics.
     fn predicted_faults(&self) -> Vec<Missing> {
         let policy = self.policy;
-        if policy.decomposition.is_some() {
-            return Vec::new();
-        }
         let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
         let mut sets_by_metrics: BTreeMap<u64, Vec<(&Arc<str>, &SetCopy)>> = BTreeMap::new();
         for (set, copy) in self.copies.ready_matching(&filter) {

@@ -88,6 +88,7 @@ impl Fixture {
                 cluster: &self.cluster,
                 group,
                 advertisers: &BTreeMap::new(),
+                decompositions: &BTreeMap::new(),
                 columns: BTreeMap::new(),
                 aggregators: aggregators.clone(),
                 collects: &|_, _| true,

@@ -7,11 +7,11 @@ use super::diagnosis::Diagnosis;
 use super::state::Moves;
 use super::{GroupPlanner, balancer, uncollected};
 use crate::config::model::Exemption;
-use crate::config::model::StoreProperty;
 use crate::controller::drains::DrainCause;
 use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
+use crate::ldmsd::PluginProperty;
 use crate::report::Moving;
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::status::{
@@ -36,7 +36,7 @@ impl GroupPlanner {
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
         let libraries = || context.group.stores.values().map(|policy| context.site.cluster.store_library_of(policy));
-        let can_verify_stores = libraries().all(|library| library.has(StoreProperty::CallProvesRow))
+        let can_verify_stores = libraries().all(|library| library.has(PluginProperty::CallProvesRow))
             && !context.up().any(|(name, _)| hides_stored_sets(name));
         let aggregators = context.group.aggregators.iter();
         let candidates = self.eligibility.candidates(&self.state, context, self.placed_at).into_iter();
@@ -55,7 +55,7 @@ impl GroupPlanner {
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && !can_verify_stores,
-            sends_rows: libraries().any(|library| library.has(StoreProperty::SendsRows)),
+            sends_rows: libraries().any(|library| library.has(PluginProperty::SendsRows)),
             advertised: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
         }
     }

@@ -33,12 +33,12 @@ fn sent(wanted: &PluginWanted, sets: usize, last_applied: &LastApplied) -> Vec<S
 fn sent_to(wanted: &PluginWanted, hints: Vec<Option<UpdateHint>>, last_applied: &mut LastApplied) -> Vec<String> {
     let set = |hint| ObservedSet { instance: "node-1/p".into(), data_size_bytes: 8, hint };
     let sets = hints.into_iter().map(set).collect();
-    let found = ObservedPlugin { name: "p".into(), plugin: Some(wanted.plugin.clone()), sets };
+    let found = ObservedPlugin { name: "p".into(), plugin: Some(wanted.plugin.clone()), is_store: false, sets };
     let observed = Observation { plugins: [("p".into(), found)].into_iter().collect(), ..Observation::default() };
     let config = DaemonConfig { plugins: [("p".into(), wanted.clone())].into(), ..DaemonConfig::default() };
     let mut all = Vec::new();
-    assume(&config, &observed, last_applied, Numbering::V45);
-    changes(&config, &observed, last_applied, Numbering::V45, &mut all);
+    review(&config, &observed, last_applied, Numbering::V45);
+    DaemonPlugins::new(&config, &observed, last_applied, Numbering::V45).changes(&mut all);
     let word =
         |step: &Step| format!("{}{}", step.command.verb, if step.withheld.is_empty() { "" } else { " withheld" });
     all.iter().flat_map(|change| &change.steps).map(word).collect()
@@ -58,7 +58,11 @@ fn plugin_that_works_with_legacy_options_is_not_reloaded() {
     assert_eq!(sent(&line, 0, &remembering(&line.legacy_configs)), ["stop", "term", "load", "config", "start"]);
     let (receiver, writer) = (wanted("stream_csv_store", None, path()), wanted("blob_msg_writer", None, path()));
     assert_eq!(sent(&receiver, 0, &remembering(&receiver.legacy_configs)), [""; 0]);
-    assert_eq!(sent(&writer, 0, &remembering(&writer.legacy_configs)), ["term", "load", "config"]);
+    assert_eq!(
+        sent(&writer, 0, &remembering(&writer.legacy_configs)),
+        ["config withheld"],
+        "the plugin has refused them"
+    );
 }
 
 #[test]
@@ -71,7 +75,7 @@ fn new_interval_is_applied_to_plugin_without_update_hints() {
 
 #[test]
 fn refused_configuration_is_retried_without_unloading() {
-    let plugin = wanted("blob_msg_writer", None, path());
+    let plugin = wanted("stream_csv_store", None, path());
     let mut last_applied = LastApplied::default();
     assert_eq!(sent(&plugin, 0, &last_applied), [""; 0], "somebody has loaded it, and nothing is known against it");
     let refused = Change {
@@ -81,10 +85,10 @@ fn refused_configuration_is_retried_without_unloading() {
     };
     last_applied.refuse(&refused, 1);
     assert_eq!(sent(&plugin, 0, &last_applied), ["config"]);
-    let silent = PluginWanted { plugin: HANGS_AFTER_REFUSAL.into(), ..plugin };
+    let silent = PluginWanted { plugin: "blob_stream_writer".into(), ..plugin };
     assert_eq!(sent(&silent, 0, &last_applied), ["config withheld"], "the daemon would never answer again");
     assert_eq!(sent(&silent, 0, &remembering(&silent.legacy_configs)), ["config withheld"]);
-    assert_eq!(sent(&silent, 0, &remembering(&["path=/other".to_owned()])), ["term", "load", "config"]);
+    assert_eq!(sent(&silent, 0, &remembering(&["path=/other".to_owned()])), [""; 0], "it cannot be reloaded");
 }
 
 #[test]

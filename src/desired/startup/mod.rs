@@ -33,8 +33,8 @@ use self::placement::StaticPlacement;
 use self::writer::FileWriter;
 use super::config::ListenWanted;
 use super::{
-    Advertising, Change, DaemonConfig, IndexedCluster, LastApplied, Roles, SetNaming, advertising, plugins, policies,
-    producers, services, updaters,
+    Advertising, Change, DaemonConfig, DaemonPlugins, IndexedCluster, LastApplied, Roles, SetNaming, Withheld,
+    advertising, policies, producers, services, updaters,
 };
 use crate::config::model::{Cluster, Daemon, MessagingService, PluginConfig};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
@@ -76,8 +76,16 @@ pub struct StartupFiles {
 #[derive(Debug)]
 pub(crate) struct StartupFile {
     pub text: String,
-    /// The commands that the file omits, because its LDMS version lacks them.
-    pub omitted: Vec<String>,
+    pub omitted: Vec<Omission>,
+}
+
+/// A part of the configuration that a file leaves out, because its LDMS version lacks it or would crash.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Omission {
+    /// A command in backticks, or an object such as `plugin hfclock`.
+    pub what: String,
+    /// A clause that can follow "because".
+    pub reason: String,
 }
 
 impl StartupFiles {
@@ -130,8 +138,8 @@ impl StartupFiles {
             check_words(name, Verb::AuthAdd, &domain.options)?;
         }
         let mut file = FileWriter::new(name, version, header(daemon));
-        if version == Numbering::V44 {
-            file.omit_second_instances(&mut config);
+        for Withheld { subject, hazard, .. } in config.withhold_hazards(version.into(), &nothing, &nothing_sent) {
+            file.omit(Omission { what: subject.to_string(), reason: hazard.to_string() });
         }
         let services = commands(|all| services::changes(&config, &nothing_sent, version, all));
         let (environment, services): (Vec<Command>, Vec<Command>) = services.partition(|c| c.verb == Verb::Env);
@@ -143,12 +151,11 @@ impl StartupFiles {
                 "The level of log `{log}` is not set here, because that log exists only after its plugin is loaded"
             ));
         }
-        let plugins = commands(|all| plugins::changes(&config, &nothing, &nothing_sent, version, all));
+        let plugins = commands(|all| DaemonPlugins::new(&config, &nothing, &nothing_sent, version).changes(all));
         file.section("Plugins", plugins)?;
         let producers = commands(|all| producers::changes(&config, &nothing, &nothing_sent, &none, all));
         let (added, others): (Vec<Command>, Vec<Command>) = producers.partition(|c| c.verb == Verb::PrdcrAdd);
-        let is_written = |add: &&Command| version == Numbering::V45 || v44::translate(add).is_some();
-        let starts = added.iter().filter(is_written).filter_map(|add| add.get(Attribute::Name));
+        let starts = added.iter().filter_map(|add| add.get(Attribute::Name));
         let starts: Vec<Command> =
             starts.map(|producer| Command::new(Verb::PrdcrStart).with(Attribute::Name, producer)).collect();
         file.section("The producers that this daemon collects from", added)?;

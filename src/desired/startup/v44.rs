@@ -31,8 +31,6 @@ pub(super) fn translate(command: &Command) -> Option<Command> {
         }
         Verb::LogLevel => log_level(&Command::from_words(command.to_string().split_whitespace()).ok()?),
         Verb::Option if text.starts_with("--default_quota") => None,
-        // LDMS 4.4.6 has no bridges, and crashes when it starts a passive producer that has not connected.
-        Verb::PrdcrAdd if matches!(command.get(Attribute::Type), Some("bridge" | "passive")) => None,
         // A listener of 4.4 always collects over the advertiser's own connection.
         Verb::PrdcrListenAdd => {
             use Attribute::{AdvertiserAuth, AdvertiserPort, AdvertiserXprt};
@@ -88,8 +86,6 @@ mod tests {
             "log_level level=DEBUG name=store",
             "log_level level=error,critical",
             "option --default_quota 1024",
-            "prdcr_add name=p type=bridge",
-            "prdcr_add name=p type=passive",
             "prdcr_subscribe regex=.* message_tag=jobs",
             "smplrp_start name=jobs",
         ] {

@@ -1,9 +1,6 @@
 //! Writes commands as the lines of a configuration file, in the form that one LDMS version accepts.
 
-use std::collections::BTreeSet;
-
-use super::{StartupError, StartupFile, v44};
-use crate::desired::DaemonConfig;
+use super::{Omission, StartupError, StartupFile, v44};
 use crate::ldmsd::{Command, Numbering};
 use crate::util::{Name, printable};
 
@@ -38,19 +35,14 @@ impl<'d> FileWriter<'d> {
                 Numbering::V45 => self.append(&command)?,
                 Numbering::V44 => match v44::translate(&command) {
                     Some(translated) => self.append(&translated)?,
-                    None => self.omit(command.without_secrets()),
+                    None => self.omit(Omission {
+                        what: format!("`{}`", command.without_secrets()),
+                        reason: "it requires LDMS 4.5".to_owned(),
+                    }),
                 },
             }
         }
         Ok(())
-    }
-
-    /// Removes all but the first instance of each plugin library from `config`, because 4.4 loads a library only once.
-    pub(super) fn omit_second_instances(&mut self, config: &mut DaemonConfig) {
-        let mut libraries = BTreeSet::new();
-        for (instance, wanted) in config.plugins.extract_if(.., |_, wanted| !libraries.insert(wanted.plugin.clone())) {
-            self.omit(format!("load name={instance} plugin={}", wanted.plugin));
-        }
     }
 
     pub(super) fn finish(self) -> StartupFile {
@@ -62,8 +54,8 @@ impl<'d> FileWriter<'d> {
         appended.map_err(|error| StartupError::Line { of: self.of.clone(), verb: command.verb, error })
     }
 
-    fn omit(&mut self, line: String) {
-        self.comment(&format!("Omitted, because it requires LDMS 4.5: {line}"));
-        self.file.omitted.push(line);
+    pub(super) fn omit(&mut self, omission: Omission) {
+        self.comment(&format!("Omitted, because {}: {}", omission.reason, omission.what.trim_matches('`')));
+        self.file.omitted.push(omission);
     }
 }

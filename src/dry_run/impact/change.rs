@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::losses::Loss;
 use crate::desired::Subject;
+use crate::ldmsd::LdmsVersion;
 use crate::util::{Name, NameSet, serde_hostlist};
 
 /// A change that has the same effect on several daemons or producers.
@@ -101,6 +102,13 @@ pub enum Consequence {
     ColumnsKept,
     StopBlocks,
     ServiceDisabled,
+    #[serde(rename = "applied_on_4_4")]
+    AppliedOnLdms44,
+    #[serde(rename = "restart_required_on_4_4")]
+    RestartRequiredOnLdms44,
+    PluginStaysLoaded,
+    JobSetRecreated,
+    Withheld,
 }
 
 /// An object in the configuration of a daemon, such as a plugin.
@@ -157,6 +165,17 @@ impl Change {
             consequences: Vec::new(),
             text: format!("{summary}."),
         }
+    }
+
+    /// Returns whether the change takes effect only when a daemon of this version restarts.
+    pub fn needs_restart(&self, version: LdmsVersion) -> bool {
+        let has = |consequence| self.consequences.contains(&consequence);
+        if version == LdmsVersion::V44
+            && (has(Consequence::AppliedOnLdms44) || has(Consequence::RestartRequiredOnLdms44))
+        {
+            return has(Consequence::RestartRequiredOnLdms44);
+        }
+        has(Consequence::RestartRequired)
     }
 
     pub(super) fn in_group(mut self, group: &Name) -> Change {
@@ -222,6 +241,11 @@ impl Consequence {
                 "If the broker is unreachable, ldmsd stops responding until `message.timeout.ms` has passed."
             }
             Self::ServiceDisabled => "The daemon no longer accepts or forwards the data of this service.",
+            Self::AppliedOnLdms44 => "Only LDMS 4.4 applies the change without a restart, by reloading the plugin.",
+            Self::RestartRequiredOnLdms44 => "On LDMS 4.4, the change waits for a restart of ldmsd.",
+            Self::PluginStaysLoaded => "On LDMS versions that cannot unload it, the plugin stays until ldmsd restarts.",
+            Self::JobSetRecreated => "The plugin would otherwise keep reading the job set that is deleted.",
+            Self::Withheld => "On LDMS 4.5, maestro withholds this change. `--check` gives the reason.",
             Self::PathMustBeCreatable => {
                 "Make sure that the aggregator can create the new path. Otherwise ldmsd can crash and lose samples."
             }

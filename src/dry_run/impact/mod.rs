@@ -10,6 +10,7 @@ mod change;
 mod daemons;
 mod losses;
 mod objects;
+mod plugins;
 mod producers;
 mod stores;
 #[cfg(test)]

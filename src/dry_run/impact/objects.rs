@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::plugins::Configs;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
 };
 use crate::desired::{self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, changes};
-use crate::ldmsd::{Attribute, Numbering, Observation, Verb};
+use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
 use crate::util::secrets::{hide, is_secret};
 use crate::util::{Name, excerpt};
 
@@ -49,8 +50,11 @@ impl Comparison<'_> {
             for (was, is) in was.updaters.iter_mut().zip(&is.updaters) {
                 was.updater.name.clone_from(&is.name);
             }
-            let was = objects(&was);
-            let mut is = objects(&is);
+            let configs = Configs { was: &was, is: &is };
+            let withheld =
+                is.clone().withhold_hazards(LdmsVersion::V45, &Observation::default(), &LastApplied::default());
+            let was = objects(configs.was);
+            let mut is = objects(configs.is);
             let mut pairs = Vec::new();
             for (object, options) in &was {
                 // A removed plugin counts as renamed if a plugin with the same options is added.
@@ -67,7 +71,13 @@ impl Comparison<'_> {
             }
             pairs.extend(is.iter().map(|(object, options)| (object, None, Some((object.clone(), options.clone())))));
             for (object, was, now) in pairs {
-                if let Some(change) = object_change(after, daemons[0], object, was, now.as_ref()) {
+                let is_withheld = now.as_ref().is_some_and(|(now, _)| withheld.iter().any(|each| each.subject == *now));
+                let edit = Edit { object, was, now: now.as_ref(), is_withheld };
+                let mut changes = Vec::from_iter(object_change(after, daemons[0], configs, edit));
+                if let Some(plugin) = edit.unloaded_plugin(configs) {
+                    changes.extend(configs.reader_reloads(after, daemons[0], plugin));
+                }
+                for change in changes {
                     self.record(daemons.iter().copied(), change);
                 }
             }
@@ -75,14 +85,35 @@ impl Comparison<'_> {
     }
 }
 
-/// Returns the change when the options of an object go from `was` to `now`; `None` if it has no visible effect.
-fn object_change(
-    site: &IndexedCluster,
-    daemon: &Name,
-    object: &Subject,
-    was: Option<&Options>,
-    now: Option<&(Subject, Options)>,
-) -> Option<Change> {
+/// The options of one object before and after a change. `now` also has the object's new name.
+#[derive(Clone, Copy)]
+struct Edit<'a> {
+    object: &'a Subject,
+    was: Option<&'a Options>,
+    now: Option<&'a (Subject, Options)>,
+    is_withheld: bool,
+}
+
+impl<'a> Edit<'a> {
+    /// Returns the plugin that the edit reloads or removes. A store that is removed with its policies does not count.
+    fn unloaded_plugin(self, configs: Configs<'_>) -> Option<&'a Name> {
+        let (Subject::Plugin(name), Some(was)) = (self.object, self.was) else { return None };
+        let is_unloaded = match self.now {
+            None => !configs.was.has_policy_for(name),
+            Some((other, is)) => other != self.object || !applies_at_runtime(&differing(was, is)),
+        };
+        (is_unloaded && !self.is_withheld).then_some(name)
+    }
+}
+
+/// Returns whether a running sampler accepts a change of these options. Any other change reloads it.
+fn applies_at_runtime(changed: &[&str]) -> bool {
+    changed == ["perm"] || changed.iter().all(|option| ["interval", "offset"].contains(option))
+}
+
+/// Returns the change that an edit of an object makes; `None` if it has no visible effect.
+fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edit: Edit<'_>) -> Option<Change> {
+    let Edit { object, was, now, .. } = edit;
     let mut new_name = None;
     let mut options = Vec::new();
     let is_disabled = |options: &Options| options.contains_key(DISABLED);
@@ -115,7 +146,16 @@ fn object_change(
         }
     };
     let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
-    let (loss, consequences) = for_store.or_else(|| assess(site, daemon, object, was, now))?;
+    let (loss, consequences) = match edit.unloaded_plugin(configs) {
+        _ if edit.is_withheld => (Loss::Nothing, vec![Consequence::Withheld]),
+        Some(plugin) => {
+            // A removed plugin without an interval has written streams or messages, or sampled on events.
+            let effects =
+                for_store.or_else(|| assess(site, daemon, object, was, now)).unwrap_or((Loss::Data, Vec::new()));
+            configs.assess_unload(plugin, now.is_none(), effects)
+        }
+        None => for_store.or_else(|| assess(site, daemon, object, was, now))?,
+    };
     let mut change = Change {
         object: Some(Object::of(object)?),
         new_names: new_name.into_iter().collect(),
@@ -146,8 +186,6 @@ fn assess(
     let is = now.map(|(_, is)| is);
     let changed = was.zip(is).map(|(was, is)| differing(was, is)).unwrap_or_default();
     let interval_us = |options: Option<&Options>| options?.get("interval")?.parse::<u64>().ok();
-    let applies_at_runtime =
-        changed == ["perm"] || changed.iter().all(|option| ["interval", "offset"].contains(option));
     let samples = was.or(is)?.contains_key("interval");
     let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
     let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());
@@ -181,8 +219,8 @@ fn assess(
         (Updater(_), ..) if interval_us(is) > interval_us(was).max(Some(losses::buffered_us(site))) => {
             (Loss::Data, Some(Consequence::SamplesSkipped))
         }
-        // A running sampler accepts a new schedule or permission. Any other change reloads it and re-creates its sets.
-        (Plugin(_), ..) if samples && (is_renamed || !applies_at_runtime) => {
+        // A reload re-creates the sets.
+        (Plugin(_), ..) if samples && (is_renamed || !applies_at_runtime(&changed)) => {
             let loss = losses::of_new_set(site, daemon, interval_us(is));
             let effects = [
                 (changed.contains(&"instance"), Consequence::SetsRenamed),
@@ -273,7 +311,10 @@ fn options(steps: &[Step]) -> Options {
                     let public = hide(value, is_secret);
                     for word in public.split_whitespace() {
                         let (option, value) = word.split_once('=').unwrap_or((word, ""));
-                        add(option, value);
+                        // maestro's fallback for an unset `component_id` is not an option of the configuration.
+                        if !option.starts_with("component_id$") {
+                            add(option, value);
+                        }
                     }
                     // A changed secret is a change too. A quoted secret may consist of several words.
                     let mut secret = "";

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Consequence, Loss, differing};
-use crate::config::model::{StoreLibrary, StoreProperty};
 use crate::desired::{IndexedCluster, Subject};
+use crate::ldmsd::{PluginLibrary, PluginProperty};
 use crate::util::Name;
 
 /// Returns the loss and the consequences when the options of an object change from `was` to `is`. Returns `None` if the
@@ -19,31 +19,32 @@ pub(super) fn assess(
     let changed = differing(was, is);
     let has_changed = |options: &[&str]| options.iter().any(|option| changed.contains(option));
     let (library, is_plugin) = match object {
-        Subject::Plugin(_) => (StoreLibrary::named(was.get("plugin")?), true),
+        Subject::Plugin(_) => (PluginLibrary::named(was.get("plugin")?), true),
         Subject::StoragePolicy(name) => {
             (site.cluster.store_library_of(site.group_of(daemon)?.stores.get(name)?), false)
         }
         _ => return None,
     };
-    if is_plugin && library.has(StoreProperty::ConfiguredOnce) && !has_changed(&["plugin"]) {
-        return (!changed.is_empty()).then(|| (Loss::Nothing, vec![Consequence::RestartRequired]));
+    let keeps_destination = !has_changed(&["container", "schema", "plugin"]);
+    if !is_plugin && library.has(PluginProperty::CrashesOnReopen) && keeps_destination {
+        return Some((Loss::Nothing, vec![Consequence::RestartRequired]));
     }
-    if library.has(StoreProperty::QueuesRows) {
+    if library.has(PluginProperty::QueuesRows) {
         let ends_storage = has_changed(&["schema", "regex"]);
         let consequences = [
             ends_storage.then_some(Consequence::StorageEnds),
-            library.has(StoreProperty::StopWaitsForQueue).then_some(Consequence::StopBlocks),
+            library.has(PluginProperty::StopWaitsForQueue).then_some(Consequence::StopBlocks),
         ];
         return Some((
             if ends_storage { Loss::Data } else { Loss::QueuedRows },
             consequences.into_iter().flatten().collect(),
         ));
     }
-    if is_plugin && library.has(StoreProperty::NeedsExistingPath) && has_changed(&["path"]) {
+    if is_plugin && library.has(PluginProperty::NeedsExistingPath) && has_changed(&["path"]) {
         return Some((Loss::Nothing, vec![Consequence::PathMustExist]));
     }
-    let keeps_table = !has_changed(&["container", "schema", "plugin"]) && !is.contains_key("decomposition");
-    if library.has(StoreProperty::KeepsColumns) && keeps_table && has_changed(&["metric"]) {
+    let keeps_table = keeps_destination && !is.contains_key("decomposition");
+    if library.has(PluginProperty::KeepsColumns) && keeps_table && has_changed(&["metric"]) {
         return Some((Loss::Data, vec![Consequence::ColumnsKept]));
     }
     None

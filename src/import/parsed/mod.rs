@@ -225,6 +225,11 @@ impl DaemonParser<'_> {
             Verb::Option => self.read_options(command.get("string").unwrap_or_default()),
             Verb::AuthAdd | Verb::DefaultAuth | Verb::Listen => self.read_listening(command),
             Verb::Load | Verb::Config | Verb::Start => self.read_plugin(command),
+            Verb::FailoverStart => {
+                return self.note(
+                    "maestro replaces the failover of ldmsd, and cannot configure this daemon until it gets `failover_stop`",
+                );
+            }
             verb if verb.is_query() => return,
             _ if self.read_setting(command) || self.read_collecting(command) => {}
             verb => return self.note(format!("command `{verb}` has no YAML equivalent and is ignored")),

@@ -2,7 +2,7 @@
 
 use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
-use crate::ldmsd::Verb;
+use crate::ldmsd::{PluginLibrary, PluginRole, Verb};
 use crate::util::{Interval, Name};
 
 /// The name and value of a plugin option. A keyword has no value.
@@ -26,7 +26,9 @@ impl ParsedPlugin {
     /// Returns whether the plugin looks like a store for storage policies, as opposed to a sampler or a stream store.
     pub(in crate::import) fn is_store(&self) -> bool {
         let is_stream = |(option, _): &PluginOption| STREAM_OPTIONS.contains(&option.as_str());
-        self.interval.is_none() && self.library.starts_with("store_") && !self.configs.iter().flatten().any(is_stream)
+        self.interval.is_none()
+            && PluginLibrary::named(&self.library).role() == PluginRole::Store
+            && !self.configs.iter().flatten().any(is_stream)
     }
 }
 

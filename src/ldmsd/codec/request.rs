@@ -145,6 +145,13 @@ impl Response {
         self.code == 0 && !self.is_bad_request()
     }
 
+    /// Returns whether the daemon has not even looked at the command, because it is still reading its `-c` file or runs
+    /// its own failover.
+    pub fn is_daemon_busy(&self) -> bool {
+        const EBUSY: i32 = 16;
+        self.code == EBUSY && self.text().starts_with("Daemon busy")
+    }
+
     fn is_bad_request(&self) -> bool {
         const BAD_REQUEST_PREFIX: &[u8] = b"LDMSD received a bad request";
         self.text_bytes().is_some_and(|text| text.starts_with(BAD_REQUEST_PREFIX))

@@ -33,5 +33,6 @@ mod stored;
 pub use daemon::DaemonVersion;
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};
+pub(crate) use set::short_digest;
 pub use set::{SetAccess, SetInfo, SetOrigin, UpdateHint};
 pub use stored::{PolicyStats, SenderStats, StoredSet};

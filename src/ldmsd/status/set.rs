@@ -93,6 +93,11 @@ impl SetInfo {
     }
 }
 
+/// Returns the first 64 bits of the hexadecimal digest of a schema.
+pub(crate) fn short_digest(digest: &str) -> Option<u64> {
+    u64::from_str_radix(digest.get(..16)?, 16).ok()
+}
+
 #[derive(Deserialize)]
 struct Directory {
     #[serde(default)]
@@ -166,7 +171,7 @@ impl From<Entry> for SetInfo {
                 flags if flags.contains('R') => SetOrigin::Remote,
                 _ => SetOrigin::Unknown,
             },
-            metrics: entry.digest.get(..16).and_then(|prefix| u64::from_str_radix(prefix, 16).ok()),
+            metrics: short_digest(&entry.digest),
             name: entry.name,
             schema: entry.schema,
             meta_size_bytes: entry.meta_size,

@@ -2,6 +2,7 @@
 
 use super::declare::conditions;
 use super::wording::{list, plural};
+use crate::ldmsd::ConfigHazard;
 use crate::report::{Condition, MessageTemplate, Severity};
 use crate::util::{Name, NameSet};
 
@@ -24,6 +25,8 @@ conditions! {
         reply: String,
         /// Whether the command configures a plugin instance that the daemon does not have.
         is_plugin_missing: bool,
+        /// Whether a plugin could not allocate memory for its metric set.
+        lacks_set_memory: bool,
         is_losing_rows: bool,
         since_ms: u64,
         now_ms: u64,
@@ -32,6 +35,9 @@ conditions! {
         let action = if *is_plugin_missing {
             "ldmsd did not create the plugin instance. Most plugins allow only one instance per daemon, so give the \
              instance the name of its plugin."
+        } else if *lacks_set_memory {
+            "The ldmsd's memory for metric sets is full. Restart the ldmsd with a larger `-m`, or configure the plugin \
+             for a smaller set."
         } else if reply.contains("this ldmsd") {
             // maestro has withheld the command, and the reply says what to do.
             ""
@@ -61,6 +67,60 @@ conditions! {
             .affecting(daemons)
             .object(subject)
             .key(format!("found commands for {subject} are accepted and have no effect on {places}"))
+    }
+
+    /// Daemons refuse all changes, because they run their own failover or have not finished starting.
+    DAEMON_BUSY = DaemonBusy { daemons: NameSet } => {
+        let places = list(daemons);
+        Condition::warning(format!("{places} {} busy, and cannot be configured", plural(daemons.len(), "is", "are")))
+            .advice(
+                "ldmsd accepts no change while its own failover is active. Run `failover_stop` on both aggregators of \
+                 each pair, and remove the `failover_` commands from their files. If failover is not in use, the \
+                 ldmsd is still reading its `-c` file: check its log.",
+            )
+            .resolution("the daemons accept changes again")
+            .affecting(daemons)
+    }
+
+    /// maestro does not create or change an object, because that would crash the daemon or cannot work.
+    CONFIG_WITHHELD = ConfigWithheld {
+        daemons: NameSet,
+        /// The object, such as `plugin hfclock`, or `producers`.
+        subject: String,
+        /// The names of the objects, if the subject does not have one.
+        names: NameSet,
+        hazard: ConfigHazard,
+        /// The storage policy, if it stores nothing meanwhile.
+        idle_policy: Option<Name>,
+    } => {
+        let places = list(daemons);
+        let names = if names.is_empty() { String::new() } else { format!(" {}", list(names)) };
+        let what = format!("maestro withholds {subject}{names} from {places}, because {hazard}");
+        let (condition, effect) = match idle_policy {
+            Some(policy) => {
+                let policies = NameSet::from_iter([policy.clone()]);
+                (Condition { policies, ..Condition::critical(daemons.len(), what) }, "Its data is not being stored.")
+            }
+            None => (Condition::warning(what), "Any previous configuration keeps running."),
+        };
+        condition
+            .advice(format!("{effect} To apply the configuration, {}.", hazard.remedy()))
+            .resolution(format!("maestro no longer withholds {subject}"))
+            .affecting(daemons)
+            .object(subject)
+    }
+
+    /// A plugin cannot be reloaded, so it keeps a configuration that differs from the configured one.
+    PLUGIN_NEEDS_RESTART = PluginNeedsRestart { daemons: NameSet, plugin: Name } => {
+        let places = list(daemons);
+        Condition::advisory(format!("the new configuration of plugin {plugin} is not in effect on {places}"))
+            .advice(
+                "Reloading the plugin would crash the ldmsd or break a plugin, so it keeps running as it was \
+                 configured. Restart the ldmsd to apply the change.",
+            )
+            .resolution(format!("plugin {plugin} runs as configured"))
+            .affecting(daemons)
+            .object(plugin)
     }
 
     /// Another program keeps reverting maestro's changes.

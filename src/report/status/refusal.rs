@@ -53,6 +53,11 @@ impl Refusal {
         together.into_values().collect()
     }
 
+    /// Returns whether a plugin could not allocate its metric set, which is what ENOMEM means for `config`.
+    pub(crate) fn lacks_set_memory(&self) -> bool {
+        self.command.starts_with("config ") && self.answer.starts_with("12 ")
+    }
+
     /// Returns the event for the first rejection.
     pub(crate) fn first_event(&self) -> ClusterEvent {
         let what = format!("{} rejected {}", self.daemons.folded(), self.subject);
@@ -65,7 +70,19 @@ impl Refusal {
         // a file has the same code as a missing plugin.
         let is_plugin_missing =
             command.starts_with("config ") && reply.starts_with("2 ") && !reply.contains("configuring");
-        CommandRejected { daemons, subject, command, reply, is_plugin_missing, is_losing_rows, since_ms, now_ms }.into()
+        let lacks_set_memory = self.lacks_set_memory();
+        CommandRejected {
+            daemons,
+            subject,
+            command,
+            reply,
+            is_plugin_missing,
+            lacks_set_memory,
+            is_losing_rows,
+            since_ms,
+            now_ms,
+        }
+        .into()
     }
 }
 
@@ -77,7 +94,7 @@ fn describe_result_code(code: i32) -> &'static str {
         2 => "does not exist",
         7 => "message too long",
         8 => "cannot listen",
-        12 => "out of entries",
+        12 => "out of memory",
         13 => "permission denied",
         16 => "busy",
         17 => "exists already",

@@ -10,3 +10,4 @@ pub(crate) mod set_deletions;
 pub(crate) mod set_names;
 pub(crate) mod settings;
 pub(crate) mod subscriptions;
+mod variables;

@@ -65,7 +65,8 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
 
 #[test]
 fn plugin_that_subscribes_gets_its_service() {
-    let yaml = TREE.replace("plugins: [ meminfo, loadavg ]", "plugins: [ meminfo, { name: blob_msg_writer } ]");
+    let writer = "{ name: blob_msg_writer, config: { message_tag: io, path: /data, container: c } }";
+    let yaml = TREE.replace("plugins: [ meminfo, loadavg ]", &format!("plugins: [ meminfo, {writer} ]"));
     let mut world = running(LdmsVersion::V45, &yaml);
     assert!(is_enabled(&mut world, "node-1", Verb::MsgStats));
     assert!(!is_enabled(&mut world, "node-1", Verb::StreamStatus));

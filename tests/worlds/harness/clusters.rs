@@ -117,7 +117,7 @@ plugins :
     .to_owned();
     for number in 1..=6 {
         yaml.push_str(&format!(
-            "  heavy{number} : {{ name : slurm_sampler, interval : 1s, offset : 0s, config : [ {{ schema : heavy{number} }} ] }}\n"
+            "  heavy{number} : {{ name : filesingle, interval : 1s, offset : 0s, config : [ {{ schema : heavy{number}, conf : /files }} ] }}\n"
         ));
     }
     read(&yaml)

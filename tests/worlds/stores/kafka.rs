@@ -135,7 +135,10 @@ fn diff_states_what_a_change_of_a_kafka_store_costs() {
         changes.into_iter().map(|change| (change.loss, change.consequences)).collect::<Vec<_>>()
     };
     let (plain, avro) = (kafka("/a"), avro_kafka("/a"));
-    assert_eq!(cost(&plain, &kafka("/b")), [(Loss::Nothing, vec![Consequence::RestartRequired])]);
+    assert_eq!(
+        cost(&plain, &kafka("/b")),
+        [(Loss::Nothing, vec![Consequence::RestartRequired, Consequence::AppliedOnLdms44])]
+    );
     assert_eq!(cost(&plain, &plain.replace("/rows.json", "/other.json")), [(Loss::QueuedRows, vec![])]);
     assert_eq!(cost(&avro, &avro_kafka("/b")), [(Loss::QueuedRows, vec![Consequence::StopBlocks])]);
 }

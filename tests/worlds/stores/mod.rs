@@ -2,6 +2,7 @@
 //!
 //! A simulated daemon exits where a real one crashes, which fails the test.
 
+mod decompositions;
 mod examples;
 mod kafka;
 mod sos;
@@ -16,13 +17,13 @@ use crate::harness::world::{SECOND_US, World};
 use crate::plugins::stopped::problems;
 
 /// Returns [`TREE`] with another store plugin, and with more keys for its policy. Each node has a `component_id`.
-fn with_store(plugin: &str, policy_keys: &str) -> String {
+pub(crate) fn with_store(plugin: &str, policy_keys: &str) -> String {
     TREE.replace("csv: { name: store_csv, config: [ { path: /data } ] }", &format!("store: {{ {plugin} }}"))
         .replace("plugin: csv, container: all", &format!("plugin: store, container: all{policy_keys}"))
         .replace("{ schema: meminfo }", "{ schema: meminfo, component_id: '[1-6]' }")
 }
 
-fn running(version: LdmsVersion, yaml: &str) -> World {
+pub(crate) fn running(version: LdmsVersion, yaml: &str) -> World {
     let mut world = World::new(1, version, read(yaml));
     world.start_maestro();
     world.run_for(40 * SECOND_US);

@@ -65,7 +65,7 @@ fn warn_about_missing_bridges(cluster: &Cluster, relations: &Relations, report: 
                 ),
                 format!(
                     "remove `type: passive`, or add an aggregators entry for `{daemons}` with \
-                     `peers: [ {{ daemons: \"{name}\", type: bridge }} ]`"
+                     `peers: [ {{ daemons: \"{name}\", type: bridge }} ]`. Both types require LDMS 4.5"
                 ),
             );
         }

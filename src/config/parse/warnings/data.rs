@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::fields::suggestion;
+use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
-/// Plugins whose metric sets have lists. A list may be empty on some daemons.
-const PLUGINS_WITH_LISTS: [&str; 5] = ["coretemp", "curated_metrics", "cxi_sampler", "procnetdev2", "procstat2"];
 /// Options that select the metrics of a metric set.
 const METRIC_SELECTION_OPTIONS: [&str; 4] = ["device", "ifaces", "maxcpu", "metrics"];
 
@@ -15,6 +14,7 @@ pub(super) struct SampledData {
     pub(super) schemas: BTreeSet<String>,
     /// The schemas whose metric sets contain lists.
     pub(super) with_lists: BTreeSet<String>,
+    pub(super) with_about_200_metrics: BTreeSet<String>,
     /// For each schema, the distinct combinations of options that select its metrics.
     metrics: BTreeMap<String, BTreeSet<Vec<String>>>,
     /// The libraries of the plugins that produce each schema.
@@ -32,6 +32,7 @@ impl SampledData {
         let mut data = SampledData {
             schemas: BTreeSet::new(),
             with_lists: BTreeSet::new(),
+            with_about_200_metrics: BTreeSet::new(),
             metrics: BTreeMap::new(),
             libraries: BTreeMap::new(),
             is_complete: cluster.daemons.keys().all(is_described),
@@ -48,8 +49,11 @@ impl SampledData {
             [] => vec![plugin.plugin.clone(), plugin.instance.to_string()],
             configured => configured.iter().map(ToString::to_string).collect(),
         };
-        if PLUGINS_WITH_LISTS.contains(&plugin.plugin.as_str()) {
+        if plugin.library().has(PluginProperty::HasLists) {
             self.with_lists.extend(produced.iter().cloned());
+        }
+        if plugin.library().has(PluginProperty::HasAbout200Metrics) {
+            self.with_about_200_metrics.insert(produced[0].clone());
         }
         let chosen = plugin
             .config

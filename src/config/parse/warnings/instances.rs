@@ -1,52 +1,78 @@
-//! Warns about plugins that a daemon loads twice. For some plugins, ldmsd accepts a second instance but does not create
-//! it. For the others, all data is sampled and stored twice.
+//! Warns about plugin instances that ldmsd does not create, that would crash it, or that sample the same data twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::config::model::{Cluster, Relations};
+use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
 use crate::util::{Name, hostlist};
-
-/// The commonly used plugins of LDMS 4.5 that support only one instance.
-const SINGLE_INSTANCE_PLUGINS: [&str; 15] = [
-    "clock",
-    "coretemp",
-    "dstat",
-    "jobid",
-    "lnet_stats",
-    "loadavg",
-    "procdiskstats",
-    "procinterrupts",
-    "procnet",
-    "procnetdev",
-    "procnfs",
-    "procstat",
-    "slurm_sampler",
-    "syspapi_sampler",
-    "vmstat",
-];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     warn_about_overlapping_entries(cluster, relations, report);
-    for (name, group) in &cluster.samplers {
-        let mut instances: BTreeMap<&str, Vec<&Name>> = BTreeMap::new();
-        for plugin in group.plugins.iter().filter_map(|key| cluster.plugins.get(key)) {
-            instances.entry(&plugin.plugin).or_default().push(&plugin.instance);
-        }
-        for (library, instances) in instances {
-            let ([first, second, ..], true) = (instances.as_slice(), SINGLE_INSTANCE_PLUGINS.contains(&library)) else {
-                continue;
-            };
-            let message =
-                format!("a daemon can load `{library}` only once, so either `{first}` or `{second}` will not run");
+    for (name, entry) in &cluster.samplers {
+        let part = ClusterPart::Samplers(name.clone());
+        check_plugins(cluster, entry.plugins.iter().map(|key| (key, part.clone())), report);
+    }
+    for (name, group) in &cluster.groups {
+        let own = group.plugins.iter().map(|key| (key, ClusterPart::Peers(name.clone())));
+        let stores = group.stores.values();
+        let stores = stores.map(|policy| (&policy.plugin, ClusterPart::Selection(name.clone(), policy.name.clone())));
+        check_plugins(cluster, own.chain(stores), report);
+    }
+}
+
+/// Checks the plugins that the daemons of one entry load. Each key comes with the place that uses the plugin.
+fn check_plugins<'c>(cluster: &'c Cluster, uses: impl Iterator<Item = (&'c Name, ClusterPart)>, report: &Report) {
+    let mut instances: BTreeMap<&Name, (&Plugin, ClusterPart)> = BTreeMap::new();
+    for (plugin, part) in uses.filter_map(|(key, part)| Some((cluster.plugins.get(key)?, part))) {
+        instances.entry(&plugin.instance).or_insert((plugin, part));
+    }
+    let mut first_instances: BTreeMap<&str, &Name> = BTreeMap::new();
+    for (instance, (plugin, part)) in instances {
+        let library = &plugin.plugin;
+        let can = |ability| plugin.library().can(ability, LdmsVersion::V45);
+        let first = *first_instances.entry(library).or_insert(instance);
+        if first != instance && !can(PluginProperty::LoadTwice) {
+            let hazard = ConfigHazard::SecondInstance { library: library.clone(), instance: first.to_string() };
             report.warn_at(
-                &ClusterPart::Samplers(name.clone()),
-                message,
-                "keep only the plugin instance with the shorter interval",
+                &part,
+                format!("plugin `{instance}` will not be created, because {hazard}"),
+                hazard.remedy(),
+            );
+        } else if *instance != **library && !can(PluginProperty::Rename) {
+            report.warn_at(
+                &part,
+                format!(
+                    "LDMS 4.5.2 and later do not create plugin `{instance}`, because `{library}` cannot be renamed"
+                ),
+                format!("name the plugin instance `{library}`"),
+            );
+        } else if let Some(hazard) = config_hazard(plugin, LdmsVersion::V45) {
+            let is_everywhere = config_hazard(plugin, LdmsVersion::Main).is_some();
+            let versions = if is_everywhere { "" } else { " on LDMS 4.5" };
+            report.warn_at(
+                &part,
+                format!("maestro withholds plugin `{instance}`{versions}, because {hazard}"),
+                hazard.remedy(),
             );
         }
     }
+}
+
+fn config_hazard(plugin: &Plugin, version: LdmsVersion) -> Option<ConfigHazard> {
+    let identity = if plugin.gets_default_identity() { "producer= instance= component_id=" } else { "" };
+    let line = |config: &PluginConfig| match config {
+        PluginConfig::Line(line) => format!("{identity} {line}"),
+        PluginConfig::Attributes(_) => {
+            config.words().fold(identity.to_owned(), |line, (key, value)| format!("{line} {key}={value}"))
+        }
+    };
+    let mut lines: Vec<String> = plugin.config.iter().map(line).collect();
+    if lines.is_empty() {
+        lines.push(identity.to_owned());
+    }
+    lines.iter().find_map(|options| ConfigHazard::of_config(&plugin.plugin, options, version))
 }
 
 /// Warns about daemons on which two entries sample the same schema, usually because a hostlist is too wide.

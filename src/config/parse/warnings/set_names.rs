@@ -4,14 +4,13 @@
 use crate::config::model::{Cluster, Daemon, Plugin, Relations, may_be_same_set};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
 /// The longest producer name. ldmsd silently drops a longer one.
 const MAX_PRODUCER_BYTES: usize = 63;
 /// The longest name of a metric set or a schema. LDMS keeps the length, with the final null, in one byte.
 const MAX_NAME_BYTES: usize = 254;
-/// The plugins whose metric set describes the running jobs.
-const JOB_PLUGINS: [&str; 4] = ["jobid", "jobinfo", "slurm_sampler", "slurm_sampler2"];
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     let samplers = cluster
@@ -82,7 +81,7 @@ fn warn_about_unknown_job_set(
     if others().any(|other| may_be_same_set(&job_set, &set_name(daemon, other))) {
         return;
     }
-    let help = match others().find(|other| JOB_PLUGINS.contains(&other.plugin.as_str())) {
+    let help = match others().find(|other| other.library().has(PluginProperty::MakesJobSet)) {
         Some(job_plugin) => format!(
             "plugin `{}` creates `{}`. Use that name in `job_set`, or add `instance: {configured}` to that plugin's `config`",
             job_plugin.instance,

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::data::SampledData;
-use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy, StoreProperty};
+use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
 use crate::util::address::is_loopback;
 use crate::util::input::{SizeLimit, read_text};
 use crate::util::regex::matches_any;
@@ -45,6 +46,13 @@ impl PolicyCheck<'_> {
             );
             return;
         }
+        let policy = self.policy;
+        if let Some(hazard) =
+            ConfigHazard::of_policy(&self.plugin.plugin, policy.schema.as_deref(), policy.decomposition.is_some())
+        {
+            self.warn(format!("maestro withholds store `{}`, because {hazard}", policy.name), hazard.remedy());
+            return;
+        }
         self.check_producers();
         self.check_plugin_requirements();
         self.check_shared_files();
@@ -60,8 +68,8 @@ impl PolicyCheck<'_> {
         self.report.warn_at(&ClusterPart::Selection(self.group_name.clone(), self.policy.name.clone()), message, help);
     }
 
-    fn has(&self, property: StoreProperty) -> bool {
-        self.plugin.store_library().has(property)
+    fn has(&self, property: PluginProperty) -> bool {
+        self.plugin.library().has(property)
     }
 
     /// Warns if `producers` selects no producer of the group.
@@ -90,15 +98,21 @@ impl PolicyCheck<'_> {
     fn check_plugin_requirements(&self) {
         let name = &self.policy.name;
         let library = &self.plugin.plugin;
-        for key in self.plugin.store_library().missing_keys(self.policy) {
+        for key in self.policy.missing_keys(self.plugin.library()) {
             let help = match key {
-                "container" if self.has(StoreProperty::QueuesRows) => "add `container: BROKER:PORT` to the store",
+                "container" if self.has(PluginProperty::QueuesRows) => "add `container: BROKER:PORT` to the store",
                 "container" => "add `container: NAME` to the store",
                 _ => r#"add `decomposition: FILE` to the store. The simplest such file contains `{ "type": "as_is" }`"#,
             };
             self.warn(format!("store `{name}` has no `{key}`, so `{library}` will store nothing"), help);
         }
-        if self.plugin.store_library().cannot_flush(self.policy) {
+        if self.has(PluginProperty::FailsWithMetricList) && !self.policy.metrics.is_empty() {
+            self.warn(
+                format!("store `{name}` has `metrics`, with which `{library}` stores no rows"),
+                "remove `metrics`, or select the metrics in a `decomposition` of type `static`",
+            );
+        }
+        if self.policy.cannot_flush(self.plugin.library()) {
             self.warn(
                 format!("maestro ignores `flush` of store `{name}`, because `{library}` would crash the aggregator"),
                 "remove `flush` from the store",
@@ -108,7 +122,7 @@ impl PolicyCheck<'_> {
 
     /// Warns if several aggregators write to the same file, because they share a host or a file system.
     fn check_shared_files(&self) {
-        if !self.has(StoreProperty::NeedsOwnFiles) {
+        if !self.has(PluginProperty::NeedsOwnFiles) {
             return;
         }
         let Some(path) = self.plugin.data_path() else { return };
@@ -185,15 +199,15 @@ impl PolicyCheck<'_> {
 
     /// Warns of metric sets that cannot be stored without a decomposition.
     fn check_metrics(&self, schema: &str) {
-        if self.policy.decomposition.is_some() || self.has(StoreProperty::NeedsDecomposition) {
+        if self.policy.decomposition.is_some() || self.has(PluginProperty::NeedsDecomposition) {
             return;
         }
-        let new_container = if self.has(StoreProperty::KeepsColumns) {
+        let new_container = if self.has(PluginProperty::KeepsColumns) {
             ". If the store has already run, also give it a new `container`, because the old one keeps its columns"
         } else {
             ""
         };
-        if self.has(StoreProperty::CrashesOnEmptyList) && self.data.with_lists.contains(schema) {
+        if self.has(PluginProperty::CrashesOnEmptyList) && self.data.with_lists.contains(schema) {
             self.warn(
                 format!(
                     "metric sets of schema `{schema}` contain lists, and an empty list crashes the storing aggregator"
@@ -211,7 +225,21 @@ impl PolicyCheck<'_> {
                     "metric sets of schema `{schema}` have different metrics, so only those that match \
                      the first metric set are stored"
                 ),
-                "add a `decomposition`, or give each plugin configuration its own `schema`",
+                if self.plugin.library().can(PluginProperty::Decompose, LdmsVersion::V45) {
+                    "add a `decomposition`, or give each plugin configuration its own `schema`"
+                } else {
+                    "give each plugin configuration its own `schema`"
+                },
+            );
+        }
+        if self.has(PluginProperty::CrashesOn200Metrics) && self.data.with_about_200_metrics.contains(schema) {
+            self.warn(
+                format!(
+                    "the first row of schema `{schema}` in a new SOS container crashes the aggregator if the set has \
+                     192 to 205 metrics, as it does on many recent kernels"
+                ),
+                "add a `decomposition` of type `as_is` without an index of several columns. Otherwise restart the ldmsd \
+                 after the crash, which happens once for each container",
             );
         }
     }

@@ -1,0 +1,87 @@
+//! The plugins, storage policies and producers that must not be created, because they would crash ldmsd or cannot work.
+//!
+//! `--check` warns about these objects, and both a running maestro and generated files leave them out
+//! ([`crate::desired::DaemonConfig::withhold_hazards`]). [`super::hazards`] has the commands that are harmful whatever
+//! the configuration.
+
+use super::LdmsVersion;
+use super::plugin_library::{PluginLibrary, PluginProperty};
+
+/// Why an object of the configuration must not be created. The text is a clause that can follow "because".
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub enum ConfigHazard {
+    #[error("`{library}` crashes ldmsd when it is configured")]
+    CrashesOnConfig { library: String },
+    #[error("`{library}` crashes ldmsd if its `config` lacks `{option}`")]
+    MissingOption { library: String, option: &'static str },
+    /// `instance` is the instance that the daemon has instead.
+    #[error("a daemon can load `{library}` only once, and `{instance}` uses it")]
+    SecondInstance { library: String, instance: String },
+    /// The daemon has an instance that was removed from the configuration, or has unloaded one.
+    #[error("the ldmsd has had `{library}` before, and cannot load it again")]
+    LoadedBefore { library: String },
+    #[error("`{library}` cannot store the rows of a decomposition, which crash some versions of ldmsd")]
+    Decomposition { library: String },
+    #[error("`{library}` crashes ldmsd with any schema but `{schema}`")]
+    OtherSchema { library: String, schema: &'static str },
+    #[error("`{library}` crashes ldmsd if it opens the same container and schema again")]
+    Reopening { library: String },
+    #[error("LDMS 4.4 has no bridges, and crashes when it starts a passive producer")]
+    PassiveProducer,
+}
+
+impl ConfigHazard {
+    /// Returns the hazard of one `config` command with these options.
+    pub(crate) fn of_config(library: &str, options: &str, version: LdmsVersion) -> Option<ConfigHazard> {
+        let words = || options.split_whitespace();
+        // A variable may stand for any options.
+        let has = |key: &str| words().any(|word| word.starts_with("${") || word.split('=').next() == Some(key));
+        PluginLibrary::named(library).properties(version).find_map(|property| match property {
+            PluginProperty::CrashesOnConfig => Some(ConfigHazard::CrashesOnConfig { library: library.to_owned() }),
+            PluginProperty::CrashesWithout { option, given } => {
+                let applies = given.iter().all(|given| words().any(|word| word == *given));
+                (applies && !has(option)).then(|| ConfigHazard::MissingOption { library: library.to_owned(), option })
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the hazard of a storage policy, which is the same on all versions.
+    pub(crate) fn of_policy(library: &str, schema: Option<&str>, is_decomposed: bool) -> Option<ConfigHazard> {
+        let store = PluginLibrary::named(library);
+        if is_decomposed && !store.can(PluginProperty::Decompose, LdmsVersion::V45) {
+            return Some(ConfigHazard::Decomposition { library: library.to_owned() });
+        }
+        let schema = schema.filter(|schema| !schema.contains("${"))?;
+        store.properties(LdmsVersion::V45).find_map(|property| match property {
+            PluginProperty::NeedsSchema(needed) if needed != schema => {
+                Some(ConfigHazard::OtherSchema { library: library.to_owned(), schema: needed })
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the hazard of a producer, by the `type` of `prdcr_add`.
+    pub(crate) fn of_producer(kind: &str, version: LdmsVersion) -> Option<ConfigHazard> {
+        (version == LdmsVersion::V44 && matches!(kind, "bridge" | "passive")).then_some(ConfigHazard::PassiveProducer)
+    }
+
+    /// Returns what the operator must do, as an instruction without a capital or a period.
+    pub(crate) fn remedy(&self) -> String {
+        match self {
+            ConfigHazard::CrashesOnConfig { .. } => "remove the plugin, or run it on another LDMS version".to_owned(),
+            ConfigHazard::MissingOption { option, .. } => format!("add `{option}` to the plugin's `config`"),
+            ConfigHazard::SecondInstance { .. } => "keep only one instance of the plugin".to_owned(),
+            ConfigHazard::LoadedBefore { .. } | ConfigHazard::Reopening { .. } => "restart the ldmsd".to_owned(),
+            ConfigHazard::Decomposition { .. } => {
+                "remove `decomposition` and select the metric sets by `schema`, or use store_csv, store_sos or a Kafka \
+                 store"
+                    .to_owned()
+            }
+            ConfigHazard::OtherSchema { schema, .. } => {
+                format!("write `schema: {schema}`, or use another store plugin")
+            }
+            ConfigHazard::PassiveProducer => "use `type: active` or advertising, or upgrade to LDMS 4.5".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! The plugins of LDMS 4.4.6, 4.5.3 and the development branch.
+//!
+//! A test compares the entries with the measurements in `tests/fixtures/plugins`. The entries of the other plugins,
+//! which need special hardware or libraries, are from their source.
+
+use super::PluginProperty::{self, *};
+use super::PluginRole::{self, Consumer, EventDriven, Periodic, Store};
+use crate::ldmsd::LdmsVersion;
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) name: &'static str,
+    pub(super) role: PluginRole,
+    pub(super) always: &'static [PluginProperty],
+    /// The properties that the plugin has only on `versions`.
+    pub(super) sometimes: &'static [PluginProperty],
+    pub(super) versions: &'static [LdmsVersion],
+}
+
+const fn plugin(name: &'static str, role: PluginRole, always: &'static [PluginProperty]) -> Entry {
+    Entry { name, role, always, sometimes: &[], versions: &[] }
+}
+
+impl Entry {
+    const fn on(self, versions: &'static [LdmsVersion], sometimes: &'static [PluginProperty]) -> Entry {
+        Entry { sometimes, versions, ..self }
+    }
+}
+
+/// Only LDMS 4.4 removes a library from memory at `term`, which resets the static variables of its plugin.
+const V4_4: &[LdmsVersion] = &[LdmsVersion::V44];
+const V4_5: &[LdmsVersion] = &[LdmsVersion::V45];
+const SINCE_4_5: &[LdmsVersion] = &[LdmsVersion::V45, LdmsVersion::Main];
+
+/// Ordered by name.
+pub(super) static LIBRARIES: &[Entry] = &[
+    plugin("all_example", Periodic, &[Reload, Rename]),
+    plugin("app_sampler", EventDriven, &[Reload, Rename, LoadTwice, ReadsMessages]),
+    plugin("appinfo", EventDriven, &[Reload, Rename]),
+    plugin("aries_linkstatus", Periodic, &[Reload, Rename]),
+    plugin("aries_mmr", Periodic, &[Reload, Rename]),
+    plugin("aries_mmr_configurable", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("aries_nic_mmr", Periodic, &[Reload, Rename]),
+    plugin("aries_rtr_mmr", Periodic, &[Reload, Rename]),
+    plugin("array_example", Periodic, &[Reload, Rename]),
+    plugin("blob_msg_writer", Consumer, &[Rename, HangsAfterRefusal, ReadsMessages]).on(V4_4, &[Reload]),
+    plugin("blob_stream_writer", Consumer, &[Rename, HangsAfterRefusal, ReadsStreams]).on(V4_4, &[Reload]),
+    plugin("clock", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("coretemp", Periodic, &[Reload, Rename, NamedLikeItsSchema, HasLists]),
+    plugin("cray_aries_r_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("cray_dvs_sampler", EventDriven, &[Rename]).on(V4_4, &[Reload]),
+    plugin("cray_gemini_r_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("cray_power_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("curated_metrics", Periodic, &[Reload, Rename, LoadTwice, UnloadNeedsUse, HasLists]),
+    plugin("cxi_sampler", Periodic, &[Reload, Rename, LoadTwice, HasLists]),
+    plugin("daos_sampler", EventDriven, &[Reload, Rename, RejectsEmptyComponentId]),
+    plugin("darshan_stream_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("dcgm_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("dstat", Periodic, &[Reload, Rename]),
+    plugin("edac", Periodic, &[Reload, Rename]),
+    plugin("file_importer", EventDriven, &[Reload, Rename, LoadTwice, UnloadNeedsUse, SamplesMessages, ReadsMessages]),
+    plugin("filesingle", Periodic, &[Reload, Rename, LoadTwice]),
+    plugin("fptrans", Periodic, &[Reload, Rename]),
+    plugin("generic_sampler", Periodic, &[Reload, Rename, CrashesWithout { option: "producer", given: &[] }]),
+    plugin("gpumetrics", Periodic, &[Reload, Rename]),
+    plugin("grptest", Periodic, &[]),
+    plugin("hello_ldms_msg", Consumer, &[Reload, Rename, UnloadNeedsUse, ReadsMessages]),
+    plugin("hello_sampler", Consumer, &[Reload, Rename, ReadsStreams]),
+    plugin("hfclock", Periodic, &[Reload, Rename]).on(V4_5, &[CrashesOnConfig]),
+    plugin("hweventpapi", EventDriven, &[Reload, Rename]),
+    plugin("ibm_occ", Periodic, &[Reload, Rename]),
+    plugin("ibmad_records_sampler", Periodic, &[Reload, Rename]),
+    plugin("ibmad_sampler", Periodic, &[Reload]).on(SINCE_4_5, &[KeepsJobSet]),
+    plugin("ibnet", Periodic, &[Reload, Rename]),
+    plugin("ipmireader", Periodic, &[Reload, Rename]),
+    plugin("ipmisensors", Periodic, &[Reload, Rename]),
+    plugin("jobid", Periodic, &[Reload, RejectsEmptyComponentId, MakesJobSet]),
+    plugin("jobinfo", EventDriven, &[Reload, Rename, MakesJobSet]),
+    plugin("json_stream_sampler", EventDriven, &[Reload, Rename, LoadTwice, SamplesMessages, ReadsStreams]),
+    plugin("kgnilnd", Periodic, &[Reload, Rename]),
+    plugin("kokkos_appmon_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("kokkos_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("ldms_geopm_sampler", Periodic, &[Reload, Rename]),
+    plugin("linux_proc_sampler", EventDriven, &[ReadsMessages]).on(V4_4, &[Reload]),
+    plugin("linux_proc_sampler_argv_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("linux_proc_sampler_env_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("linux_proc_sampler_files_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("list_sampler", Periodic, &[Reload, Rename]),
+    plugin("lnet_stats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("loadavg", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("lustre2_client", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("lustre2_mds", Periodic, &[Reload, Rename]),
+    plugin("lustre2_oss", Periodic, &[Reload, Rename]),
+    plugin("lustre_client", EventDriven, &[Reload, Rename, RejectsEmptyComponentId]).on(SINCE_4_5, &[KeepsJobSet]),
+    plugin("lustre_mdc", EventDriven, &[Reload]).on(SINCE_4_5, &[KeepsJobSet]),
+    plugin("lustre_mdt", EventDriven, &[Reload, Rename]),
+    plugin("lustre_ost", EventDriven, &[Reload, Rename]),
+    plugin("meminfo", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema]),
+    plugin("msr_interlagos", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("opa2", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("papi_sampler", EventDriven, &[ReadsMessages]).on(SINCE_4_5, &[Reload]),
+    plugin("perfevent", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("perfevent2", Periodic, &[Reload, Rename, LoadTwice]),
+    plugin("procdiskstats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("procinterrupts", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("procnet", Periodic, &[Rename, NamedLikeItsSchema]).on(V4_4, &[Reload]),
+    plugin("procnetdev", Periodic, &[Rename, NamedLikeItsSchema]).on(V4_4, &[Reload]),
+    plugin("procnetdev2", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema, HasLists]),
+    plugin("procnfs", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("procstat", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("procstat2", Periodic, &[Reload, Rename, HasLists]),
+    plugin("rapl", Periodic, &[Reload, Rename, UnloadNeedsUse]),
+    plugin("rdc_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("record_sampler", Periodic, &[Reload, Rename]),
+    plugin("sampler_atasmart", Periodic, &[Reload, Rename]),
+    plugin("shm_sampler", EventDriven, &[Reload, Rename]),
+    plugin("slingshot_info", Periodic, &[Reload, Rename]),
+    plugin("slingshot_metrics", Periodic, &[Reload, Rename]),
+    plugin("slingshot_switch", Periodic, &[Reload, Rename]),
+    plugin("slingshot_switch_1", Periodic, &[Reload, Rename]),
+    plugin("slurm_sampler", EventDriven, &[Reload, SamplesMessages, ReadsMessages, MakesJobSet]),
+    plugin("slurm_sampler2", EventDriven, &[Reload, SamplesMessages, ReadsMessages, MakesJobSet]),
+    plugin("store_amqp", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin(
+        "store_app",
+        Store,
+        &[Reload, Rename, NeedsContainer, NeedsExistingPath, LocksContainer, OmitsProducerName, CrashesOnReopen],
+    )
+    .on(V4_4, &[UnloadNeedsUse]),
+    plugin(
+        "store_avro_kafka",
+        Store,
+        &[
+            Reload,
+            Rename,
+            LoadTwice,
+            Decompose,
+            SendsRows,
+            QueuesRows,
+            NeedsDecomposition,
+            NeedsConfig,
+            StopWaitsForQueue,
+            ReportsSentRows,
+        ],
+    ),
+    plugin(
+        "store_csv",
+        Store,
+        &[Reload, Rename, LoadTwice, Decompose, CallProvesRow, NeedsContainer, NeedsOwnFiles, CrashesOnEmptyList],
+    ),
+    plugin("store_flatfile", Store, &[Rename, NeedsContainer, NeedsOwnFiles, CrashesOnReopen]).on(V4_4, &[Reload]),
+    plugin("store_function_csv", Store, &[Reload, Rename, NeedsContainer, NeedsOwnFiles]),
+    plugin("store_influx", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin(
+        "store_kafka",
+        Store,
+        &[Rename, Decompose, SendsRows, QueuesRows, NeedsContainer, NeedsDecomposition, NeedsConfig, ConfiguredOnce],
+    )
+    .on(V4_4, &[Reload]),
+    plugin("store_none", Store, &[Reload, Rename]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin(
+        "store_papi",
+        Store,
+        &[Reload, Rename, NeedsContainer, NeedsExistingPath, LocksContainer, OmitsProducerName, KeepsColumns],
+    )
+    .on(V4_4, &[UnloadNeedsUse]),
+    plugin("store_rabbitkw", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin("store_rabbitv3", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin(
+        "store_slurm",
+        Store,
+        &[
+            Reload,
+            Rename,
+            NeedsContainer,
+            NeedsExistingPath,
+            LocksContainer,
+            OmitsProducerName,
+            NeedsSchema("mt-slurm"),
+        ],
+    )
+    .on(V4_4, &[UnloadNeedsUse]),
+    plugin(
+        "store_sos",
+        Store,
+        &[
+            Reload,
+            Rename,
+            LoadTwice,
+            Decompose,
+            NeedsContainer,
+            NeedsExistingPath,
+            LocksContainer,
+            OmitsProducerName,
+            KeepsColumns,
+            CrashesOn200Metrics,
+            FailsWithMetricList,
+        ],
+    )
+    .on(V4_4, &[UnloadNeedsUse]),
+    plugin("store_test", Store, &[Reload, Rename, LoadTwice, Decompose]),
+    plugin("store_timescale", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin("store_tutorial", Store, &[Reload, Rename, NeedsContainer, NeedsOwnFiles]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin("stream_csv_store", Consumer, &[Reload, Rename, ReadsStreams]),
+    plugin(
+        "stream_dump",
+        Consumer,
+        &[
+            Reload,
+            Rename,
+            LoadTwice,
+            CrashesWithout { option: "op", given: &[] },
+            CrashesWithout { option: "stream", given: &["op=stream_subscribe"] },
+            ReadsStreams,
+            ReadsMessages,
+        ],
+    ),
+    plugin("switchx", Periodic, &[Reload, Rename]),
+    plugin("synthetic", Periodic, &[Reload, Rename]),
+    plugin("sysclassib", Periodic, &[Reload, Rename]),
+    plugin("syspapi_sampler", Periodic, &[Reload, Rename, ReadsMessages]),
+    plugin("test_sampler", Periodic, &[Reload, Rename, LoadTwice]),
+    plugin("timer_base", Periodic, &[Reload, Rename, CrashesOnConfig, UnloadNeedsUse]),
+    plugin("tutorial_sampler", Periodic, &[Rename]),
+    plugin("tx2mon", Periodic, &[Reload, Rename]),
+    plugin("variable", Periodic, &[Reload]),
+    plugin("variorum_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("vmstat", Periodic, &[Reload, Rename, NamedLikeItsSchema, HasAbout200Metrics]),
+    plugin("zfs_leafvdevs", Periodic, &[Rename]).on(V4_4, &[Reload]),
+    plugin("zfs_topvdevs", Periodic, &[Reload, Rename]),
+    plugin("zfs_zpool", Periodic, &[Reload, Rename]),
+];

@@ -1,0 +1,69 @@
+//! A refusal is reported with its real cause.
+
+use maestro::report::catalog::daemon_settings::{CommandRejected, DaemonBusy};
+use maestro::report::status::Verdict;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
+
+use super::running;
+use super::stopped::{problem, problems};
+use crate::failover::single_faults::name;
+use crate::harness::clusters::{TREE, read};
+use crate::harness::world::{SECOND_US, World};
+
+fn busy() -> Conditions {
+    Conditions { is_busy: true, ..Conditions::default() }
+}
+
+#[test]
+fn daemon_that_is_busy_while_it_starts_raises_no_warning() {
+    for version in LdmsVersion::ALL {
+        let mut world = running(version, TREE);
+        let node = name("node-2");
+        world.kill(&node);
+        world.restart(&node);
+        world.set_conditions(&node, busy());
+        let begin_us = world.now_us();
+        world.run_for(8 * SECOND_US);
+        world.set_conditions(&node, Conditions::default());
+        world.run_for(5 * SECOND_US);
+        assert_eq!(world.plugins_on(&node).len(), 2, "{version:?}");
+
+        world.run_for(30 * SECOND_US);
+        let events = world.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
+        let codes: Vec<&str> = events.map(|(_, event)| event.code.as_str()).collect();
+        let is_false =
+            |code: &&str| ["COMMAND_", "PLUGIN_", "EXTERNAL_", "DAEMON_BUSY"].iter().any(|kind| code.starts_with(kind));
+        assert!(!codes.iter().any(is_false), "{version:?}: {codes:?}");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
+    let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+    let aggregator = name("agg-2");
+    world.set_conditions(&aggregator, busy());
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    assert_eq!(problems(&world), [problem(DaemonBusy::CODE, "", "agg-2")]);
+    assert_eq!(world.status().refusals, []);
+    assert_eq!(world.history.commands_since(0).filter(|sent| sent.daemon == aggregator).count(), 0);
+
+    world.set_conditions(&aggregator, Conditions::default());
+    world.run_for(10 * SECOND_US);
+    assert_eq!((problems(&world), world.collected_on(&aggregator).len()), (vec![], 2));
+    world.history.excuse_findings(&DaemonBusy::CODE);
+    world.assert_converges();
+}
+
+#[test]
+fn sampler_without_set_memory_is_not_taken_for_one_without_the_device() {
+    let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+    world.set_conditions(&name("node-2"), Conditions { set_memory_bytes: Some(2_000), ..Conditions::default() });
+    world.start_maestro();
+    world.run_for(90 * SECOND_US);
+    assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Warning));
+    let rejections = world.history.reported::<CommandRejected>();
+    assert!(matches!(rejections[..], [rejection] if rejection.lacks_set_memory), "{rejections:?}");
+    world.skip_convergence_check();
+}

@@ -1,0 +1,32 @@
+//! A `flex` decomposition that lacks the digest of a metric set is reported, even if ldmsd does not show it.
+
+use maestro::controller::{Decompositions, Event};
+use maestro::report::catalog::storage::DecompositionNoRows;
+use maestro::report::status::Verdict;
+use maestro::simulation::daemon::LdmsVersion;
+
+use super::{running, with_store};
+use crate::harness::world::SECOND_US;
+use crate::plugins::stopped::{problem, problems};
+
+/// The digest of a simulated set is its number of metrics.
+const MEMINFO_DIGEST: u64 = 57;
+
+fn listing(digest: u64) -> Event {
+    Event::DecompositionsRead(Decompositions::from([("/rows.json".to_owned(), [digest].into())]))
+}
+
+#[test]
+fn set_whose_digest_is_not_listed_is_critical() {
+    let yaml = with_store("name: store_csv, config: { path: /data }", ", decomposition: /rows.json");
+    let mut world = running(LdmsVersion::V45, &yaml);
+    world.deliver_event(listing(MEMINFO_DIGEST + 1));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(problems(&world), [problem(DecompositionNoRows::CODE, "memory on top", "node-[1-6]")]);
+    assert_eq!(world.verdict().0, Verdict::Critical);
+
+    world.deliver_event(listing(MEMINFO_DIGEST));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(problems(&world), []);
+    world.skip_convergence_check();
+}
