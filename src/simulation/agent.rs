@@ -12,8 +12,6 @@ use crate::agent::{
     AgentSettings, Batch, ConnectionInfo, DownReason, FailureKind, LeaseCheck, Message, ReconnectBackoff, Report,
     Session, Silence, Target,
 };
-use crate::ldmsd::Response;
-use crate::ldmsd::codec::WireAttribute;
 use crate::ldmsd::status::SetInfo;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Shared};
@@ -117,7 +115,7 @@ impl VirtualAgent {
         let mut report = None;
         if let Some(session) = &mut self.session {
             for reply in replies {
-                report = session.on_response(response(reply), now);
+                report = session.on_response(reply.to_response(0), now);
             }
             // Text that is not a valid directory is ignored.
             if let Some(sets) = directory.and_then(|text| SetInfo::from_directory(&[text.into()]).ok()) {
@@ -154,10 +152,4 @@ impl VirtualAgent {
         let has_ended = self.session.as_mut().is_some_and(Session::take_end_of_silence);
         [has_ended.then_some(Report::Silence(Silence::Recovered)), report].into_iter().flatten()
     }
-}
-
-/// Converts a reply to its wire representation.
-fn response(reply: &Reply) -> Response {
-    let attribute = if reply.json { WireAttribute::json } else { WireAttribute::text };
-    Response { msg_no: 0, code: reply.code, attributes: reply.text.clone().map(attribute).into_iter().collect() }
 }

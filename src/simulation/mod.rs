@@ -5,6 +5,7 @@
 //! - [`VirtualAgent`]: maestro's side of a connection to a daemon of a [`VirtualCluster`].
 //! - [`SimulatedCluster`]: simulated daemons on real sockets, with a journal of samples that reveals gaps. The example
 //!   `ldmsd_sim` runs such a cluster, and other processes send it requests through [`control`].
+//! - [`PosixRegex`]: regular expressions as ldmsd evaluates them.
 //! - [`site`]: test fixtures for the services around a cluster, such as etcd.
 
 mod agent;
@@ -13,6 +14,7 @@ pub mod control;
 pub mod daemon;
 mod journal;
 mod net;
+mod posix_regex;
 mod report;
 pub mod site;
 mod virtual_cluster;
@@ -20,4 +22,5 @@ mod virtual_cluster;
 pub use agent::{Reports, VirtualAgent};
 pub use cluster::{SimulatedCluster, config_from_argument, configs_from_file};
 pub use net::{Fault, FaultKind, NodeConfig, now_us};
+pub use posix_regex::{PosixRegex, RegcompError};
 pub use virtual_cluster::{Sample, VirtualCluster};

@@ -19,9 +19,6 @@ use links::Link;
 use packets::Packet;
 use silence::Outages;
 
-/// The result code of a `listen` that cannot open its address.
-const LISTEN_FAILED: i32 = 8;
-
 /// How long a fetch can be outstanding on a connection that carries several sets
 /// ([`crate::ldmsd::operations::deadly`]).
 const FETCH_DURATION_US: u64 = 45_000;
@@ -143,8 +140,7 @@ impl VirtualCluster {
         let port = command.get(Attribute::Port).and_then(|port| port.parse().ok());
         if command.verb == Verb::Listen && reply.code == 0 && port.is_some_and(|port| self.taken_ports.contains(&port))
         {
-            daemon.listen_failed();
-            reply = Reply::error(LISTEN_FAILED, "Failed to listen");
+            reply = daemon.listen_failed(&attributes);
         }
         if reply.code == 0 {
             self.record_tags(name, command);

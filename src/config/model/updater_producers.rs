@@ -28,7 +28,7 @@ pub(super) fn narrow_updaters_to_own_producers(group: &mut AggregatorGroup) {
     };
     let listens = !group.listeners.is_empty();
     let producers_of = |updater: &Updater| {
-        // An aggregator only connects to a bridge, and no updater lists it.
+        // An aggregator only connects to a bridge, which has no metric sets to update.
         let collected = group.producers.values().filter(|producer| producer.kind != ProducerKind::Bridge);
         let (own, others): (Vec<&Producer>, Vec<&Producer>) = collected.partition(|producer| uses(producer, updater));
         let is_for_advertised = listens && (!referenced.contains(&updater.name) || referenced.len() == known.len());

@@ -121,6 +121,7 @@ impl Daemon {
                 // A lookup fetches the set's metadata, not its values.
                 set.copy = MetricSet { sampled_us: 0, in_transaction: false, ..listed };
                 set.state = SetState::Ready { since_us: now_us };
+                self.policies.values_mut().for_each(|policy| policy.attach(producer_name, &set.copy));
                 self.actions.push(Action::Announce { kind: 2, set: set.copy.to_json('R') });
             }
             SetState::Updating { ticket, since_us, hint, .. } if *ticket <= answered => {

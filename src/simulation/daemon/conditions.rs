@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::sets::MetricSet;
-use super::{Daemon, LdmsVersion};
+use super::{AuthPlugin, Daemon, LdmsVersion};
 
 /// The options and injected faults of a daemon. The default is a healthy daemon.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,14 +27,31 @@ pub struct Conditions {
     pub sample_durations_us: BTreeMap<String, u64>,
     /// The daemon runs as a different user than its producers, so it sees only their world-readable metric sets.
     pub is_other_user: bool,
-    /// Files that a store plugin cannot open.
+    /// Files that the daemon cannot open: the `path` of a store plugin, a decomposition or a secret.
     pub missing_files: BTreeSet<String>,
+    /// Transports that are not installed, such as `rdma`.
+    pub missing_transports: BTreeSet<String>,
     /// No Kafka broker is reachable.
     pub lacks_broker: bool,
     /// The daemon accepts `prdcr_start_regex` but starts no producer.
     pub ignores_producer_starts: bool,
     /// munged is down on the daemon's host: existing connections work, but no producer can make a new one.
     pub lacks_munged: bool,
+    /// The daemon is still reading its `-c` file, or runs its own failover. It responds to most commands with "Daemon
+    /// busy", including `cfg_cntr`. On 4.4 and 4.5, `failover_start` and `failover_stop` change this field.
+    pub is_busy: bool,
+}
+
+impl Conditions {
+    /// Returns whether the daemon has the transport, the authentication plugin and the secret for an endpoint.
+    pub(super) fn can_open_endpoint(&self, xprt: &str, auth: Option<&AuthPlugin>) -> bool {
+        let is_usable = |auth: &AuthPlugin| {
+            let mut secrets = auth.options.split_whitespace().filter_map(|word| word.strip_prefix("conf="));
+            ["none", "naive", "ovis", "munge"].contains(&auth.plugin.as_str())
+                && !secrets.any(|path| self.missing_files.contains(path))
+        };
+        !self.missing_transports.contains(xprt) && auth.is_none_or(is_usable)
+    }
 }
 
 /// Where a plugin hangs in its sample function.

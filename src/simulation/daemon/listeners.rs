@@ -4,20 +4,19 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use regex::Regex;
-
 use super::producers::{Producer, ProducerKind, ProducerState};
 use super::quantity::size_bytes;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::{Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
+use crate::simulation::posix_regex::PosixRegex;
 
 /// A producer listener, which accepts daemons that advertise themselves.
 #[derive(Debug)]
 pub(super) struct Listener {
     running: bool,
     /// The pattern for the advertisers' host names, as given and compiled.
-    regex: Option<(String, Arc<Regex>)>,
+    regex: Option<(String, Arc<PosixRegex>)>,
     /// The CIDR block for the advertisers' addresses, as given and parsed.
     ip: Option<(String, Network)>,
     disable_start: bool,
@@ -71,7 +70,7 @@ impl Daemon {
             self.prdcr_add(attributes)?;
         }
         let producer = self.producers.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, NO_ADVERTISER))?;
-        producer.started_by_name = true;
+        producer.has_leaked_reference = true;
         if producer.state != ProducerState::Stopped {
             return Err(Reply::error(errno::EBUSY, "The advertiser is already running."));
         }
@@ -100,7 +99,7 @@ impl Daemon {
             None => None,
             Some(text) => {
                 let regex = regular_expression(text)
-                    .ok_or_else(|| invalid(format!("The regular expression string '{text}' is invalid.")))?;
+                    .map_err(|_| invalid(format!("The regular expression string '{text}' is invalid.")))?;
                 Some((text.to_owned(), regex))
             }
         };
@@ -206,6 +205,9 @@ impl Daemon {
     /// Returns the code of the refusal. After EBUSY, the advertiser keeps its connection and never advertises on it
     /// again. After any other code, it reconnects.
     pub fn advertised(&mut self, host: &str, port: u16, address: Ipv4Addr) -> Result<String, i32> {
+        if self.conditions.is_busy {
+            return Err(errno::EBUSY);
+        }
         let mut listeners = self.listeners.values_mut();
         let listener = listeners.find(|listener| listener.accepts(host, address)).ok_or(errno::ENOENT)?;
         let name = format!("{host}:{port}");

@@ -44,8 +44,17 @@ impl Policy {
         Ok(())
     }
 
+    /// Handles a set that has been looked up. Without a decomposition, the first matching set fills an empty metric
+    /// list, even if no sample is ever stored.
+    pub(super) fn attach(&mut self, producer: &str, set: &MetricSet) {
+        if self.metrics.is_empty() && self.decomposition.is_none() && self.stores(producer, &set.schema) {
+            self.metrics = ["component_id", "job_id", "app_id"].map(str::to_owned).to_vec();
+            self.metrics.extend((3..set.metrics).map(|number| format!("metric_{number}")));
+        }
+    }
+
     fn stores(&self, producer: &str, schema: &str) -> bool {
-        let matches = |text: &String, value: &str| regular_expression(text).is_some_and(|regex| regex.is_match(value));
+        let matches = |text: &String, value: &str| regular_expression(text).is_ok_and(|regex| regex.is_match(value));
         self.running
             && (self.schema.as_deref() == Some(schema) || self.regex.as_ref().is_some_and(|text| matches(text, schema)))
             && (self.producers.is_empty() || self.producers.iter().any(|text| matches(text, producer)))
@@ -54,6 +63,18 @@ impl Policy {
 
 fn invalid(text: impl Into<String>) -> Reply {
     Reply::error(errno::EINVAL, text)
+}
+
+/// Returns the refusal of `strgp_prdcr_add` for an invalid expression. ldmsd takes the code of `regcomp` for an errno.
+fn misread_as_errno(code: i32) -> Reply {
+    const NAMES: [&str; 12] =
+        ["", "EPERM", "ENOENT", "ESRCH", "EINTR", "EIO", "ENXIO", "E2BIG", "ENOEXEC", "EBADF", "ECHILD", "EAGAIN"];
+    let name = usize::try_from(code).ok().and_then(|code| NAMES.get(code)).unwrap_or(&"");
+    match code {
+        errno::ENOENT => Reply::error(code, MISSING),
+        errno::EACCES => Reply::error(code, "Permission denied."),
+        _ => Reply::error(code, format!("Error {code} {name}")),
+    }
 }
 
 const SENDER_STATS_INTERVAL_S: u64 = 10;
@@ -70,9 +91,20 @@ impl Daemon {
         self.policies.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))
     }
 
+    /// Adds a policy. Every refusal deletes a stopped policy of that name (measured on all versions).
     pub(super) fn strgp_add(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by strgp_add.")?;
+        self.add_policy(name, attributes).inspect_err(|_| {
+            self.policies.retain(|existing, policy| existing != name || policy.running);
+        })
+    }
+
+    fn add_policy(&mut self, name: &str, attributes: &Attributes) -> Outcome {
+        let v44 = self.imitation == LdmsVersion::V44;
         let plugin = attributes.require(Attribute::Plugin, "The attribute 'plugin' is required by strgp_add.")?;
+        if v44 {
+            attributes.require(Attribute::Container, "The attribute 'container' is required by strgp_add.")?;
+        }
         let schema = attributes.get(Attribute::Schema);
         let regex = attributes.get(Attribute::Regex);
         let decomposition = attributes.get(Attribute::Decomposition);
@@ -84,7 +116,7 @@ impl Daemon {
             }
             _ => {}
         }
-        if !self.plugins.get(plugin).is_some_and(|plugin| plugin.is_store()) {
+        if !self.plugins.get(plugin).is_some_and(|plugin| plugin.is_store() || v44) {
             return Err(Reply::error(errno::ENOENT, format!("The plugin {plugin} does not exist. Forgot load?\n")));
         }
         let flush = attributes.get(Attribute::Flush);
@@ -92,12 +124,15 @@ impl Daemon {
             let text = format!("The specified flush interval, \"{}\", is invalid.", flush.unwrap_or_default());
             Reply::error(errno::ENOENT, text)
         })?;
-        if let Some(existing) = self.policies.get(name) {
-            // Adding a stopped policy again deletes it (measured on all versions).
-            if !existing.running {
-                self.policies.remove(name);
-            }
+        if self.policies.contains_key(name) {
             return Err(Reply::error(errno::EEXIST, format!("The strgp {name} already exists.")));
+        }
+        if let Some(Err(error)) = regex.map(regular_expression) {
+            return Err(Reply::error(error.code, format!("Regular expression error: 22{}\n", error.text)));
+        }
+        if let Some(path) = decomposition.filter(|path| self.conditions.missing_files.contains(*path)) {
+            let cause = format!("cannot open file: unable to open {path}: No such file or directory");
+            return Err(invalid(format!("decomposer: json parser error: line -1 column: -1 {cause}")));
         }
         let own = |text: Option<&str>| text.map(str::to_owned);
         let policy = Policy {
@@ -138,6 +173,12 @@ impl Daemon {
             return Err(Reply::error(errno::EBUSY, "The storage policy is already running."));
         }
         policy.running = true;
+        for (instance, producer) in &self.looked_up {
+            let set = self.producers.get(producer).and_then(|producer| producer.sets.get(instance));
+            if let Some(set) = set.filter(|set| set.state.is_exported()) {
+                self.policies.values_mut().for_each(|policy| policy.attach(producer, &set.copy));
+            }
+        }
         Ok(Reply::ok())
     }
 
@@ -151,26 +192,31 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Reports how many samples each running policy has stored: as a total on 4.4, and otherwise per metric set.
-    pub(super) fn store_time_stats(&mut self, attributes: &Attributes) -> Reply {
-        if let Some(policy) = attributes.get(Attribute::Name).and_then(|name| self.policies.get_mut(name)) {
-            policy.has_leaked_reference = true;
+    /// Reports how many samples each policy has stored: as a total on 4.4, and otherwise per metric set.
+    pub(super) fn store_time_stats(&mut self, attributes: &Attributes) -> Outcome {
+        let wanted = attributes.get(Attribute::Name);
+        if let Some(name) = wanted {
+            let missing = || Reply::error(errno::ENOENT, format!("strgp '{name}' doesn't exist."));
+            self.policies.get_mut(name).ok_or_else(missing)?.has_leaked_reference = true;
         }
-        let entries = self.policies.iter().filter(|(_, policy)| policy.running && !policy.rows.is_empty());
-        let entries = entries.map(|(name, policy)| {
+        let entries = self.policies.iter().filter(|(name, _)| wanted.is_none_or(|wanted| wanted == *name));
+        // The development branch omits a policy without sets.
+        let is_listed =
+            |policy: &Policy| self.imitation != LdmsVersion::Main || (policy.running && !policy.rows.is_empty());
+        let entries = entries.filter(|(_, policy)| is_listed(policy)).map(|(name, policy)| {
             if self.imitation == LdmsVersion::V44 {
                 return format!(
                     r#""{name}":{{"min":1.0,"max":9.5,"avg":3.5,"cnt":{}}}"#,
                     policy.rows.values().sum::<u64>()
                 );
             }
-            let sets = policy.rows.iter().map(|(set, rows)| {
+            let sets = policy.rows.iter().filter(|_| policy.running).map(|(set, rows)| {
                 let stages = format!(r#""commit":{{"min":3.5,"count":{rows}}}"#);
                 format!(r#""{set}":{{"stage_stats":{{{stages}}}}}"#)
             });
             format!(r#""{name}":{{"sets":{{{}}}}}"#, sets.collect::<Vec<_>>().join(","))
         });
-        Reply::text(format!("{{{}}}", entries.collect::<Vec<_>>().join(",")))
+        Ok(Reply::text(format!("{{{}}}", entries.collect::<Vec<_>>().join(","))))
     }
 
     /// Reports librdkafka's statistics, which only `store_avro_kafka` provides.
@@ -180,7 +226,8 @@ impl Daemon {
             return Err(Reply::error(errno::ENOENT, format!("strgp '{name}' doesn't exist.")));
         };
         if self.plugins.get(&policy.plugin_instance).is_none_or(|plugin| plugin.library_name() != "store_avro_kafka") {
-            return Err(Reply::error(errno::EOPNOTSUPP, "The plugin has no statistics."));
+            let text = format!("strgp's plugin '{}' doesn't provide statistics.", policy.plugin_instance);
+            return Err(Reply::error(errno::EOPNOTSUPP, text));
         }
         let fields = policy.sender_stats.map(|(time, sent)| format!(r#""time":{time},"txmsgs":{sent}"#));
         Ok(Reply::text(format!("{{{}}}", fields.unwrap_or_default())))
@@ -190,9 +237,7 @@ impl Daemon {
         let regex = attributes.require(Attribute::Regex, "The attribute 'regex' is required by strgp_prdcr_add.")?;
         let policy = self.policy_mut(attributes, "strgp_prdcr_add", MISSING)?;
         policy.check_stopped()?;
-        if regular_expression(regex).is_none() {
-            return Err(Reply::error(errno::ENOENT, MISSING));
-        }
+        regular_expression(regex).map_err(|error| misread_as_errno(error.code))?;
         policy.producers.push(regex.to_owned());
         Ok(Reply::ok())
     }
@@ -259,8 +304,7 @@ impl Daemon {
         )
     }
 
-    /// Stores a sample. The first sample fills the metric list of a policy that has none. Without a decomposition, only
-    /// sets with the same metrics are stored from then on.
+    /// Stores a sample. Without a decomposition, only sets with the same metrics as the first one are stored.
     pub(super) fn store_sample(&mut self, producer: &str, set: &MetricSet, now_us: u64) {
         let plugins = &self.plugins;
         let policies = self.policies.values_mut();
@@ -276,10 +320,6 @@ impl Daemon {
             let now_s = now_us / SECOND_US;
             if policy.sender_stats.is_none_or(|(time_s, _)| now_s >= time_s + SENDER_STATS_INTERVAL_S) {
                 policy.sender_stats = Some((now_s, policy.sent_rows));
-            }
-            if policy.metrics.is_empty() {
-                policy.metrics = ["component_id", "job_id", "app_id"].map(str::to_owned).to_vec();
-                policy.metrics.extend((3..set.metrics).map(|number| format!("metric_{number}")));
             }
             let first = *policy.first_metric_count.get_or_insert(set.metrics);
             if policy.decomposition.is_some() || first == set.metrics {

@@ -3,20 +3,20 @@
 //! Advertisers are producers of a type of their own and share the name space; their verbs are in `listeners`.
 //!
 //! - `status`: the answers to `prdcr_status`, `prdcr_set_status` and `prdcr_stats`.
+//! - `subscriptions`: `prdcr_subscribe` and `prdcr_unsubscribe`.
 
 mod status;
+mod subscriptions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use regex::Regex;
-
 use super::quantity::{interval_us, size_bytes};
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
-use super::services::SubscriptionKind;
 use super::sets::MetricSet;
 use super::{Action, Daemon, LdmsVersion, SECOND_US};
-use crate::ldmsd::{Attribute, Verb};
+use crate::ldmsd::Attribute;
+use crate::simulation::posix_regex::PosixRegex;
 
 /// How long a connected producer takes from `prdcr_stop` to STOPPED (measured: 0.6 to 1.4 ms).
 const STOPPING_US: u64 = 1_000;
@@ -77,10 +77,9 @@ pub(super) struct Producer {
     rx_rate_bytes: i64,
     pub(super) reconnect_us: u64,
     pub(super) state: ProducerState,
-    /// Whether `prdcr_start` was ever attempted. Each attempt leaks a reference (measured).
-    pub(super) started_by_name: bool,
-    /// Whether `prdcr_set_status` was queried for this producer by name, which leaks a reference (measured).
-    queried_by_name: bool,
+    /// The producer can no longer be deleted, after `advertiser_start`, `prdcr_set_status producer=` or, from 4.5 on,
+    /// `prdcr_start` (measured).
+    pub(super) has_leaked_reference: bool,
     started_us: u64,
     /// The next connection attempt. Attempts recur at the reconnect interval from the first, regardless of what happens
     /// in between.
@@ -164,8 +163,7 @@ impl Producer {
             rx_rate_bytes: -1,
             reconnect_us,
             state: ProducerState::Stopped,
-            started_by_name: false,
-            queried_by_name: false,
+            has_leaked_reference: false,
             started_us: 0,
             next_attempt_us: None,
             stopped_at_us: None,
@@ -188,13 +186,18 @@ impl Producer {
     pub(super) fn start(&mut self, name: &str, now_us: u64) {
         self.state = ProducerState::Disconnected;
         self.started_us = now_us;
-        let connects = matches!(self.kind, ProducerKind::Active | ProducerKind::Bridge | ProducerKind::Advertiser);
+        let connects = self.kind != ProducerKind::AdvertisedPassive;
         self.next_attempt_us = connects.then_some(now_us + pseudo_random(name, now_us) % SECOND_US);
     }
 
     /// Returns whether the producer was stopped while connecting and is still waiting for the host to respond.
     pub(super) fn awaits_host(&self) -> bool {
         self.state == ProducerState::Stopping && self.stopped_at_us.is_none()
+    }
+
+    /// Returns the port in status replies. An advertised producer has the ephemeral port of its connection there.
+    pub(super) fn reported_port(&self) -> u16 {
+        if self.kind == ProducerKind::AdvertisedPassive { 49_152 } else { self.port }
     }
 
     fn type_text(&self, imitation: LdmsVersion) -> &'static str {
@@ -269,8 +272,8 @@ impl Daemon {
         let xprt = attributes.require(Attribute::Xprt, required("xprt"))?;
         let host = attributes.require(Attribute::Host, required("host"))?;
         let needs_port = kind != ProducerKind::Passive || self.imitation == LdmsVersion::V44;
-        let port = attributes.get(Attribute::Port).and_then(|port| port.parse().ok()).filter(|port| *port != 0);
-        let port = match port {
+        let given_port = attributes.get(Attribute::Port).and_then(|port| port.parse().ok()).filter(|port| *port != 0);
+        let port = match given_port {
             Some(port) if needs_port => port,
             None if needs_port => return Err(Reply::error(errno::EINVAL, required("port"))),
             _ => u16::MAX,
@@ -302,7 +305,9 @@ impl Daemon {
             .map_or_else(|| self.conditions.default_quota_bytes.unwrap_or(-1), size_bytes);
         producer.rx_rate_bytes = attributes.get(Attribute::RxRate).map_or(-1, size_bytes);
         self.producers.insert(name.to_owned(), producer);
-        Ok(Reply::ok())
+        Ok(given_port.filter(|_| !needs_port).map_or_else(Reply::ok, |port| {
+            Reply::text(format!("Ignore the given port {port} because the type of producer {name} is passive."))
+        }))
     }
 
     pub(super) fn prdcr_del(&mut self, attributes: &Attributes) -> Outcome {
@@ -313,9 +318,8 @@ impl Daemon {
     /// Deletes a producer that nothing refers to.
     pub(super) fn delete_producer(&mut self, name: &str, missing: &str, in_use: &str) -> Outcome {
         let producer = self.producers.get(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))?;
-        let has_leaked_reference = producer.started_by_name && self.imitation != LdmsVersion::V44;
         let listed = self.updaters.values().any(|updater| updater.producers.contains(name));
-        if producer.state != ProducerState::Stopped || has_leaked_reference || producer.queried_by_name || listed {
+        if producer.state != ProducerState::Stopped || producer.has_leaked_reference || listed {
             return Err(Reply::error(errno::EBUSY, in_use));
         }
         self.producers.remove(name);
@@ -326,7 +330,7 @@ impl Daemon {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by prdcr_start.")?;
         let producer = self.producers.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, MISSING))?;
         // Even a start that is refused takes a reference.
-        producer.started_by_name = true;
+        producer.has_leaked_reference |= self.imitation != LdmsVersion::V44;
         let reconnect_us = read_reconnect_us(attributes)?;
         if producer.state == ProducerState::Standby {
             return Ok(self.leave_standby(name));
@@ -433,45 +437,6 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    /// Validates and records a subscription. No stream or message data is simulated, and a real aggregator cannot be
-    /// queried for its subscriptions either.
-    pub(super) fn prdcr_subscribe(&mut self, verb: Verb, attributes: &Attributes) -> Outcome {
-        // A real daemon also names the wrong verb in this message.
-        let text = attributes.require(Attribute::Regex, "The attribute 'regex' is required by prdcr_stop_regex.")?;
-        producer_regex(text)?;
-        match (attributes.get(Attribute::Stream), attributes.get(Attribute::MessageTag)) {
-            (Some(stream), Some(tag)) if verb == Verb::PrdcrSubscribe => {
-                let text = format!(
-                    "Only one of the 'stream' or `msg` attributes can be specified. Got: stream={stream} and message={tag}"
-                );
-                Err(Reply::error(errno::EINVAL, text))
-            }
-            (None, None) => Err(Reply::error(errno::EINVAL, "One of the 'stream' or `msg` attributes is required.")),
-            (stream, _) => {
-                let kind = if stream.is_some() { SubscriptionKind::Stream } else { SubscriptionKind::Messages };
-                if verb == Verb::PrdcrSubscribe {
-                    self.services.subscriptions.push(kind);
-                    self.services.subscribed_streams.extend(stream.map(str::to_owned));
-                } else {
-                    self.unsubscribe(kind);
-                }
-                Ok(Reply::ok())
-            }
-        }
-    }
-
-    /// Removes subscriptions. From 4.5 on, ldmsd crashes if a message subscription follows the stream subscription that
-    /// is removed.
-    fn unsubscribe(&mut self, kind: SubscriptionKind) {
-        let mut later = self.services.subscriptions.iter().skip_while(|subscribed| **subscribed != kind);
-        let mixed = kind == SubscriptionKind::Stream && later.any(|subscribed| *subscribed != kind);
-        if mixed && self.imitation != LdmsVersion::V44 {
-            self.actions
-                .push(Action::Exit { reason: "4.5 and later die of prdcr_unsubscribe of a stream before messages" });
-        }
-        self.services.subscriptions.retain(|subscribed| *subscribed != kind);
-    }
-
     /// Runs the connection attempts and stop completions that are due.
     pub(super) fn tick_producers(&mut self, now_us: u64) {
         while let Some(name) = self.running.take_due(now_us) {
@@ -489,9 +454,17 @@ impl Daemon {
             let missed = (now_us - due_us) / producer.reconnect_us;
             producer.next_attempt_us = Some(due_us + (missed + 1) * producer.reconnect_us);
             self.running.wake(&name, producer.next_attempt_us);
-            if producer.state == ProducerState::Disconnected {
+            if producer.state != ProducerState::Disconnected {
+                continue;
+            }
+            let auth = producer.auth.as_ref().and_then(|domain| self.services.auth_domains.get(domain)).cloned();
+            if producer.kind == ProducerKind::Passive {
+                // A passive producer looks for a connection from its host. The simulation never has one.
+                if self.imitation == LdmsVersion::V44 {
+                    self.actions.push(Action::Exit { reason: "4.4 dies of a passive producer without a connection" });
+                }
+            } else if self.conditions.can_open_endpoint(&producer.xprt, auth.as_ref()) {
                 producer.state = ProducerState::Connecting;
-                let auth = producer.auth.as_ref().and_then(|domain| self.services.auth_domains.get(domain)).cloned();
                 self.actions.push(Action::Connect {
                     producer: name,
                     host: producer.host.clone(),
@@ -515,9 +488,9 @@ fn read_reconnect_us(attributes: &Attributes) -> Result<Option<u64>, Reply> {
     }
 }
 
-/// Compiles a pattern for producer names. An invalid one gets code 2 and a message that begins with 22 (measured).
-fn producer_regex(text: &str) -> Result<Arc<Regex>, Reply> {
-    regular_expression(text).ok_or_else(|| Reply::error(errno::ENOENT, "22Invalid regular expression\n"))
+/// Compiles a pattern for producer names. An invalid one gets the code of `regcomp` (measured).
+fn producer_regex(text: &str) -> Result<Arc<PosixRegex>, Reply> {
+    regular_expression(text).map_err(|error| Reply::error(error.code, format!("22{}\n", error.text)))
 }
 
 /// Returns the names in an expression that is only an anchored list of literal names.

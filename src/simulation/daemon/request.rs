@@ -4,14 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use regex::{Regex, RegexBuilder};
-
-use crate::ldmsd::{Attribute, Numbering};
+use crate::ldmsd::codec::WireAttribute;
+use crate::ldmsd::{Attribute, Numbering, Response};
+use crate::simulation::posix_regex::{PosixRegex, RegcompError};
 
 pub(crate) mod errno {
+    pub(crate) const EPERM: i32 = 1;
     pub(crate) const ENOENT: i32 = 2;
     pub(crate) const EAGAIN: i32 = 11;
     pub(crate) const ENOMEM: i32 = 12;
+    pub(crate) const EACCES: i32 = 13;
     pub(crate) const EBUSY: i32 = 16;
     pub(crate) const EEXIST: i32 = 17;
     pub(crate) const EINVAL: i32 = 22;
@@ -56,6 +58,12 @@ impl Reply {
 
     pub(crate) fn unknown_command() -> Reply {
         Reply::error(errno::ENOSYS, "The request is not implemented")
+    }
+
+    /// Returns the reply as it is sent to the request with the number `msg_no`.
+    pub fn to_response(&self, msg_no: u32) -> Response {
+        let attribute = if self.json { WireAttribute::json } else { WireAttribute::text };
+        Response { msg_no, code: self.code, attributes: self.text.clone().map(attribute).into_iter().collect() }
     }
 }
 
@@ -106,23 +114,22 @@ fn expand(text: &str, environment: &BTreeMap<String, String>) -> String {
     out
 }
 
-/// Compiles a regular expression from a request, or returns `None` if it is invalid. ldmsd uses unanchored POSIX
-/// extended expressions. The `regex` crate behaves the same for the patterns that clusters use.
-pub(crate) fn regular_expression(text: &str) -> Option<Arc<Regex>> {
+/// Compiles a regular expression from a request.
+pub(crate) fn regular_expression(text: &str) -> Result<Arc<PosixRegex>, RegcompError> {
     thread_local! {
         /// A cache, because the simulated daemons of a thread repeatedly receive the same few expressions.
-        static COMPILED: RefCell<BTreeMap<String, Option<Arc<Regex>>>> = const { RefCell::new(BTreeMap::new()) };
+        static COMPILED: RefCell<BTreeMap<String, Arc<PosixRegex>>> = const { RefCell::new(BTreeMap::new()) };
     }
     COMPILED.with_borrow_mut(|compiled| {
         if let Some(known) = compiled.get(text) {
-            return known.clone();
+            return Ok(Arc::clone(known));
         }
         if compiled.len() >= REGEX_CACHE_CAPACITY {
             compiled.clear();
         }
-        let new = RegexBuilder::new(text).size_limit(64 << 20).build().ok().map(Arc::new);
-        compiled.insert(text.to_owned(), new.clone());
-        new
+        let new = Arc::new(PosixRegex::new(text)?);
+        compiled.insert(text.to_owned(), Arc::clone(&new));
+        Ok(new)
     })
 }
 

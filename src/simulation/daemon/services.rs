@@ -7,6 +7,9 @@ use super::request::{Attributes, Outcome, Reply, errno};
 use super::{Action, AuthPlugin, Daemon, LdmsVersion};
 use crate::ldmsd::{Attribute, Verb};
 
+/// The result code of a `listen` that cannot open its address. It is a code of the transport, not an errno.
+const ADDRESS_IN_USE: i32 = 8;
+
 /// The settings of the daemon as a whole.
 #[derive(Debug)]
 pub(super) struct Services {
@@ -14,6 +17,8 @@ pub(super) struct Services {
     pub(super) auth_domains: BTreeMap<String, AuthPlugin>,
     /// Endpoints of `listen`, as `xprt:port:host`.
     endpoints: BTreeSet<String>,
+    /// The permission bits of a metric set whose configuration specifies none.
+    pub(super) default_set_perm: u32,
     streams: bool,
     messages: bool,
     /// Whether the daemon has ever failed to listen on an endpoint.
@@ -35,6 +40,7 @@ impl Services {
             environment: BTreeMap::new(),
             auth_domains: BTreeMap::new(),
             endpoints: BTreeSet::new(),
+            default_set_perm: 0o440,
             streams: imitation == LdmsVersion::V44,
             messages: false,
             listen_failed: false,
@@ -90,10 +96,19 @@ impl Daemon {
             }
             Verb::SmplrpAdd | Verb::SmplrpStart if self.imitation == LdmsVersion::Main => Ok(Reply::ok()),
             Verb::Logrotate => Err(Reply::error(errno::EINVAL, "There is no log file.")),
+            Verb::LogLevel => self.log_level(attributes),
+            Verb::MetricSetsDefaultAuthz => Ok(self.default_authz(attributes)),
+            Verb::ThreadStats => Ok(self.thread_stats()),
+            Verb::FailoverStart | Verb::FailoverStop if self.imitation == LdmsVersion::Main => {
+                Err(Reply::error(errno::EOPNOTSUPP, "Pairwise failover is deplicated."))
+            }
+            // Of ldmsd's own failover, only the effect on other commands is simulated.
+            Verb::FailoverStart | Verb::FailoverStop => {
+                self.conditions.is_busy = verb == Verb::FailoverStart;
+                Ok(if verb == Verb::FailoverStart { Reply::ok() } else { Reply::text("failover_stop_ok") })
+            }
             // Accepted with any value, without an effect that a client could see.
             Verb::Option
-            | Verb::LogLevel
-            | Verb::MetricSetsDefaultAuthz
             | Verb::LogFile
             | Verb::DefaultAuth
             | Verb::Memory
@@ -149,6 +164,9 @@ impl Daemon {
         if !self.services.endpoints.insert(format!("{xprt}:{port}:{host}")) {
             return Err(Reply::error(errno::EEXIST, format!("The listening endpoint {xprt}:{port} is already exists")));
         }
+        if !self.conditions.can_open_endpoint(xprt, auth.as_ref()) {
+            return Err(listen_failure(errno::ENOENT, xprt, port_text));
+        }
         self.actions.push(Action::Listen { host: attributes.get(Attribute::Host).map(str::to_owned), port, auth });
         Ok(Reply::ok())
     }
@@ -183,9 +201,35 @@ impl Daemon {
         self.configuration_counter += streams;
     }
 
-    /// Records that the endpoint of the latest `listen` could not be opened.
-    pub fn listen_failed(&mut self) {
+    /// Records an endpoint of the command line, `-x sock:PORT:HOST`.
+    pub(crate) fn record_endpoint(&mut self, host: &str, port: u16) {
+        self.services.endpoints.insert(format!("sock:{port}:{host}"));
+    }
+
+    /// Records that the address of the latest `listen` could not be opened. Returns the reply to send instead.
+    pub fn listen_failed(&mut self, attributes: &[(Attribute, &str)]) -> Reply {
         self.services.listen_failed = true;
+        self.configuration_counter -= 1;
+        let attributes = Attributes::new(attributes, &self.services.environment);
+        let [xprt, port] = [Attribute::Xprt, Attribute::Port].map(|key| attributes.get(key).unwrap_or_default());
+        listen_failure(ADDRESS_IN_USE, xprt, port)
+    }
+
+    fn default_authz(&mut self, attributes: &Attributes) -> Reply {
+        let perm = attributes.get(Attribute::Perm).and_then(|perm| u32::from_str_radix(perm, 8).ok());
+        self.services.default_set_perm = perm.unwrap_or(self.services.default_set_perm);
+        Reply::text(format!("defaults: uid=0, gid=0, perm={:o}", self.services.default_set_perm))
+    }
+
+    /// Lists the threads of a daemon that was started without options for them. Their utilization is not simulated.
+    fn thread_stats(&self) -> Reply {
+        let pools: &[&str] = match self.imitation {
+            LdmsVersion::V44 => &["entries"],
+            LdmsVersion::V45 => &["io_threads", "worker_threads"],
+            LdmsVersion::Main => &["io_threads", "worker_threads", "storage threads"],
+        };
+        let pools: String = pools.iter().map(|pool| format!(r#" "{pool}": [{{ "name": "{pool}_0" }}],"#)).collect();
+        Reply::json(format!(r#"{{ "count": 1,{pools} "compute_time": 1 }}"#))
     }
 
     /// Handles `xprt_stats`. The simulated statistics are always empty.
@@ -209,6 +253,10 @@ impl Daemon {
             "{{ \"active_count\": {count},\n \"deleting_count\": 0,\n \"mem_total_kb\": {total_kb},\n \"mem_free_kb\": {free_kb},\n \"mem_used_kb\": {used_kb},\n \"set_load\": 0,\n \"compute_time\": 1\n}}"
         ))
     }
+}
+
+fn listen_failure(code: i32, xprt: &str, port: &str) -> Reply {
+    Reply::error(code, format!("Failed to listen on the endpoint {xprt}:{port}."))
 }
 
 fn greeting(attributes: &Attributes) -> Reply {

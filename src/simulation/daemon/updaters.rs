@@ -5,14 +5,13 @@ mod ticks;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use regex::Regex;
-
 use super::producers::{Producer, ProducerSet};
 use super::quantity::{interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::hint_us;
 use super::{Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
+use crate::simulation::posix_regex::PosixRegex;
 use crate::util::UpdaterMode;
 
 /// How long after the offset in a set's update hint an updater with `auto_interval` ticks (measured).
@@ -21,7 +20,7 @@ const AUTO_DELAY_US: i64 = 100_000;
 #[derive(Debug, Clone)]
 struct SetMatch {
     text: String,
-    regex: Arc<Regex>,
+    regex: Arc<PosixRegex>,
     by_schema: bool,
 }
 
@@ -40,7 +39,7 @@ pub(super) struct Updater {
     ticked_us: u64,
     pub(super) producers: BTreeSet<String>,
     /// The expressions of `updtr_prdcr_add`, for producers that will advertise themselves.
-    pub(super) producer_regexes: Vec<Arc<Regex>>,
+    pub(super) producer_regexes: Vec<Arc<PosixRegex>>,
     /// The match conditions, most recently added first.
     matches: Vec<SetMatch>,
 }
@@ -263,14 +262,9 @@ impl Daemon {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by updtr_prdcr_add.")?;
         let text = attributes.require(Attribute::Regex, "The attribute 'regex' is required by updtr_prdcr_add.")?;
         self.updater_mut(name)?.check_stopped()?;
-        let regex = regular_expression(text).ok_or_else(|| invalid("Error 22 EINVAL"))?;
-        // Resolved at once: a producer that is added later does not belong to the updater.
-        let found: Vec<String> = self
-            .producers
-            .iter()
-            .filter(|(name, producer)| producer.is_collected() && regex.is_match(name))
-            .map(|(name, _)| name.clone())
-            .collect();
+        let regex = regular_expression(text).map_err(|_| invalid("Error 22 EINVAL"))?;
+        // Resolved at once: a producer that is added later does not belong to the updater. Bridges and advertisers do.
+        let found: Vec<String> = self.producers.keys().filter(|name| regex.is_match(name)).cloned().collect();
         let updater = self.updater_mut(name)?;
         updater.producers.extend(found);
         updater.producer_regexes.push(regex);
@@ -281,8 +275,10 @@ impl Daemon {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by updtr_prdcr_del.")?;
         let text = attributes.require(Attribute::Regex, "The attribute 'regex' is required by updtr_prdcr_del.")?;
         let updater = self.updater_mut(name)?;
-        updater.check_stopped()?;
-        let regex = regular_expression(text).ok_or_else(|| invalid("Error 22 EINVAL"))?;
+        // Only this command ends the message with a comma.
+        let refusal = "Configuration changes cannot be made while the updater is running,";
+        updater.check_stopped().map_err(|reply| Reply::error(reply.code, refusal))?;
+        let regex = regular_expression(text).map_err(|_| invalid("Error 22 EINVAL"))?;
         updater.producers.retain(|producer| !regex.is_match(producer));
         updater.producer_regexes.retain(|kept| kept.as_str() != text);
         Ok(Reply::ok())
@@ -294,7 +290,7 @@ impl Daemon {
         let by_schema = read_match(attributes)?;
         let updater = self.updater_mut(name)?;
         updater.check_stopped()?;
-        let regex = regular_expression(text).ok_or_else(|| invalid(format!("The regex value '{text}' is invalid.")))?;
+        let regex = regular_expression(text).map_err(|_| invalid(format!("The regex value '{text}' is invalid.")))?;
         // Duplicate entries are kept (measured).
         updater.matches.insert(0, SetMatch { text: text.to_owned(), regex, by_schema });
         Ok(Reply::ok())
@@ -353,7 +349,7 @@ impl Daemon {
                     format!(
                         r#"{{"name":"{name}","host":"{}","port":{},"transport":"{}","state":"{}"}}"#,
                         producer.host,
-                        producer.port,
+                        producer.reported_port(),
                         producer.xprt,
                         producer.state.word()
                     )

@@ -54,9 +54,14 @@ pub(super) async fn connect(
 }
 
 /// Advertises this daemon to an aggregator. The request format is specific to the simulation.
-pub(super) async fn advertise(connected: &mut Connected, host_name: &str, port: u16) -> io::Result<()> {
+pub(super) async fn advertise(
+    connected: &mut Connected,
+    numbering: Numbering,
+    host_name: &str,
+    port: u16,
+) -> io::Result<()> {
     let command = Command::new(Verb::Advertise).with(Attribute::Host, host_name).with(Attribute::Port, port);
-    let request = Request::from_command(&command, Numbering::V45, 1).map_err(io_error)?;
+    let request = Request::from_command(&command, numbering, 1).map_err(io_error)?;
     for record in request.encode().records(MAX_RECORD_BYTES) {
         connected.wire.send(&LdmsMessage::Send(record)).await?;
     }

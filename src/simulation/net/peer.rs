@@ -199,10 +199,7 @@ impl Peer {
             (None, None) => Reply { code: 38, text: Some("The request is not implemented".into()), json: false },
             (None, Some(command)) => self.forward_request(command.verb, command.attributes).await?,
         };
-        let mut response = Response { msg_no: request.msg_no, code: reply.code, attributes: Vec::new() };
-        response.attributes.extend(
-            reply.text.map(|text| if reply.json { WireAttribute::json(text) } else { WireAttribute::text(text) }),
-        );
+        let mut response = reply.to_response(request.msg_no);
         let record_bytes = record_bytes(&faults);
         let mut hold_back = false;
         for fault in faults {

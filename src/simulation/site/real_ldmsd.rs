@@ -37,6 +37,13 @@ impl RealDaemon {
         RealDaemon { port, process, dir }
     }
 
+    /// Returns the release of an ldmsd, such as `4.5.3`. LDMS 4.4 reports its release only on the command line.
+    pub fn release(program: &Path) -> String {
+        let output = Command::new(program).arg("-V").envs(environment(program)).output().expect("an ldmsd");
+        let text = String::from_utf8_lossy(&output.stdout);
+        text.lines().find_map(|line| line.strip_prefix("LDMSD Version: ")).expect("the output of -V").to_owned()
+    }
+
     pub fn port(&self) -> u16 {
         self.port.number()
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::VirtualCluster;
 use super::silence::End;
 use crate::ldmsd::{Attribute, Command, Verb};
+use crate::simulation::posix_regex::PosixRegex;
 
 #[derive(Debug, Clone)]
 pub(super) struct Link {
@@ -55,7 +56,7 @@ impl VirtualCluster {
                 self.tags.remove(&(collector.to_owned(), producer.to_owned()));
             }
             (Verb::PrdcrSubscribe, _, Some(tag)) => {
-                let Some(regex) = command.get(Attribute::Regex).and_then(|text| regex::Regex::new(text).ok()) else {
+                let Some(regex) = command.get(Attribute::Regex).and_then(|text| PosixRegex::new(text).ok()) else {
                     return;
                 };
                 let names: Vec<String> = self.daemons[collector].producer_names().map(str::to_owned).collect();

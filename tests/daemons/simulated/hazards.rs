@@ -80,7 +80,8 @@ fn fatal_commands_are_withheld() {
         assert_fatal(version, &before, "prdcr_unsubscribe regex=.* stream=s");
 
         let mut conversation = Conversation::new(version);
-        conversation.daemon.listen_failed();
+        conversation.send("listen xprt=sock port=411");
+        conversation.daemon.listen_failed(&[]);
         assert_eq!(conversation.withholds("xprt_stats"), Some(Hazard::TransportStatistics));
         conversation.send("xprt_stats");
         assert!(conversation.has_died());

@@ -5,4 +5,5 @@ mod hazards;
 mod recorded_clients;
 mod replay;
 pub(crate) mod site;
+mod sockets;
 mod timing;

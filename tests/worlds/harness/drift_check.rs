@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maestro::config::model::{MatchField, MessagingService, UpdaterMode};
 use maestro::desired::{DaemonConfig, Run};
 use maestro::ldmsd::{Attribute, Command, Numbering, Verb};
+use maestro::simulation::PosixRegex;
 use maestro::simulation::daemon::MetricSet;
 use maestro::util::{Interval, Name};
 use regex::Regex;
@@ -174,7 +175,7 @@ fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Inspected
             wrong(format!("takes {list:?} instead of {sets:?}"));
         }
         let covers = producers_of(entry);
-        let regexes: Vec<Regex> = wanted.producers.iter().map(|text| Regex::new(text).unwrap()).collect();
+        let regexes: Vec<PosixRegex> = wanted.producers.iter().map(|text| PosixRegex::new(text).unwrap()).collect();
         for name in config.producers.keys().filter(|name| producers.contains_key(name.as_str())) {
             let is_selected = wanted.only_producers.as_ref().is_none_or(|only| only.contains(name));
             let is_wanted = is_selected && regexes.iter().any(|regex| regex.is_match(name));
@@ -221,7 +222,8 @@ fn check_policies(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &
                 wrong(format!("{key} is {} instead of {value}", entry[key]));
             }
         }
-        if !entry["producers"].as_array().unwrap().iter().any(|regex| regex == ".*") {
+        let has = |wanted: &str| entry["producers"].as_array().unwrap().iter().any(|regex| regex == wanted);
+        if !policy.producers.iter().all(|regex| has(regex)) || (policy.producers.is_empty() && !has(".*")) {
             wrong(format!("stores what comes from {}", entry["producers"]));
         }
         // Attribute this deviation to the plugin, because the policy cannot be fixed until the plugin is.

@@ -63,7 +63,7 @@ impl Daemon {
             r#"{{ "name":"{name}","type":"{}","host":"{}","port":{},"transport":"{}",{rail}"reconnect_us":"{}","state":"{}","sets": [{}]}}"#,
             producer.type_text(self.imitation),
             producer.host,
-            producer.port,
+            producer.reported_port(),
             producer.xprt,
             producer.reconnect_us,
             producer.state.word(),
@@ -73,7 +73,7 @@ impl Daemon {
 
     pub(in crate::simulation::daemon) fn prdcr_set_status(&mut self, attributes: &Attributes) -> Reply {
         if let Some(producer) = attributes.get(Attribute::Producer).and_then(|name| self.producers.get_mut(name)) {
-            producer.queried_by_name = true;
+            producer.has_leaked_reference = true;
         }
         let (name, instance) = (attributes.get(Attribute::Producer), attributes.get(Attribute::Instance));
         let names: Vec<&str> = match (name, instance) {
@@ -94,7 +94,7 @@ impl Daemon {
             let sets = producer.sets.iter().filter(is_wanted);
             sets.map(move |(instance, set)| {
                 // Samplers are usually configured so that the producer's name is the first part of the set's.
-                let origin = instance.split('/').next().unwrap_or_default();
+                let origin = instance.split('/').next().filter(|_| set.state.is_exported()).unwrap_or_default();
                 let sampled_us = if set.state == SetState::Start { 0 } else { set.copy.sampled_us };
                 format!(
                     r#"{{ "inst_name":"{instance}","schema_name":"{}","state":"{}","origin":"{origin}","producer":"{name}","timestamp.sec":"{}","timestamp.usec":"{}","duration.sec":"0","duration.usec":"0"}}"#,

@@ -128,6 +128,8 @@ impl InitialState {
         world.begin(&self.first);
         for step in &self.steps {
             match step {
+                // The other client would crash the daemon by starting this producer.
+                Step::Foreign(_, line) if version == LdmsVersion::V44 && line.contains("type=passive") => {}
                 Step::Foreign(daemon, line) => {
                     world.meddle(&Name::from(*daemon), &Command::from_words(line.split(' ')).unwrap());
                 }
