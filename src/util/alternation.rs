@@ -88,6 +88,7 @@ pub(crate) fn names_in(expression: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::simulation::PosixRegex;
     use proptest::prelude::*;
 
     #[test]
@@ -127,8 +128,8 @@ mod tests {
             let of = |selected| all.iter().filter(move |(_, is)| **is == selected).map(|(name, _)| name.clone());
             let (names, others): (Vec<String>, Vec<String>) = (of(true).collect(), of(false).collect());
             let expressions = distinguishing_patterns(&names, &others);
-            let set = regex::RegexSet::new(expressions).unwrap();
-            prop_assert!(names.iter().all(|name| set.is_match(name)) && !others.iter().any(|name| set.is_match(name)));
+            let matches = |name: &String| expressions.iter().any(|e| PosixRegex::new(e).unwrap().is_match(name));
+            prop_assert!(names.iter().all(matches) && !others.iter().any(matches));
         }
 
         #[test]
@@ -137,7 +138,7 @@ mod tests {
             other in "[a-c.*+|]{1,5}",
         ) {
             let expressions = alternations(names.iter().map(String::as_str));
-            let matches = |text: &str| expressions.iter().any(|e| regex::Regex::new(e).unwrap().is_match(text));
+            let matches = |text: &str| expressions.iter().any(|e| PosixRegex::new(e).unwrap().is_match(text));
             for name in &names {
                 prop_assert!(matches(name));
             }

@@ -1,14 +1,30 @@
 //! The regular expressions of LDMS: matching, escaping, and syntax checks.
 //!
-//! ldmsd compiles them with `regcomp`, as POSIX extended expressions. maestro uses the `regex` crate, which agrees on
-//! the expressions that sites write, but not on all.
+//! ldmsd compiles them with `regcomp` of the GNU C library, as POSIX extended expressions in the C locale. maestro
+//! translates them for the `regex` crate, which matches thousands of alternatives in one pass, in linear time.
+//!
+//! - `tokens`: splits an expression as `regcomp` does.
+//! - `bracket`: the bytes that a bracket expression matches.
+//! - `translation`: the same expression in the syntax of the `regex` crate.
+//! - `perl`: syntax that has another meaning in Perl and Python.
 
-use ::regex::RegexSet;
+mod bracket;
+mod perl;
+#[cfg(test)]
+mod tests;
+mod tokens;
+mod translation;
+
+use ::regex::bytes::{RegexSet, RegexSetBuilder};
 
 use super::ParseError;
+use translation::{Untranslatable, translate};
 
 /// The characters that have a special meaning in an expression.
 pub(crate) const METACHARACTERS: &str = "\\.[]()*+?{}^$|";
+
+/// The memory limit of a [`Pattern`]. The default of the `regex` crate is too small for a list of 30,000 names.
+const MAX_COMPILED_BYTES: usize = 64 << 20;
 
 /// Returns an expression that matches `text` literally.
 pub fn escape(text: &str) -> String {
@@ -24,7 +40,8 @@ pub fn escape(text: &str) -> String {
 
 /// One or more compiled expressions. A name matches if any of them matches any part of it.
 ///
-/// ldmsd may accept an expression that does not compile here, so each caller decides what that case means.
+/// An expression does not compile if ldmsd rejects it, if it has a back-reference, or if it is huge. ldmsd may accept
+/// the last two kinds, so each caller decides what that case means.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern(RegexSet);
 
@@ -36,7 +53,10 @@ impl Pattern {
 
     /// Returns `None` if one of the expressions does not compile. Without expressions, nothing matches.
     pub(crate) fn any_of<S: AsRef<str>>(expressions: impl IntoIterator<Item = S>) -> Option<Pattern> {
-        RegexSet::new(expressions).ok().map(Pattern)
+        let translated: Option<Vec<String>> =
+            expressions.into_iter().map(|expression| translate(expression.as_ref()).ok()).collect();
+        let mut builder = RegexSetBuilder::new(translated?);
+        builder.unicode(false).dot_matches_new_line(true).size_limit(MAX_COMPILED_BYTES).build().ok().map(Pattern)
     }
 
     /// Returns whether there are no expressions.
@@ -45,7 +65,7 @@ impl Pattern {
     }
 
     pub(crate) fn is_match(&self, name: &str) -> bool {
-        self.0.is_match(name)
+        self.0.is_match(name.as_bytes())
     }
 }
 
@@ -58,8 +78,7 @@ pub(crate) fn matches_any<S: AsRef<str>>(expression: &str, names: impl IntoItera
     }
 }
 
-/// Checks for syntax errors that every compiler of POSIX extended expressions rejects. ldmsd may still reject an
-/// expression that passes.
+/// Checks for the syntax errors that keep a file from loading. [`warnings`] finds the other ones.
 ///
 /// A text with `${VAR}` is not checked, since only the daemon knows the value of the variable.
 ///
@@ -67,98 +86,30 @@ pub(crate) fn matches_any<S: AsRef<str>>(expression: &str, names: impl IntoItera
 ///
 /// The first [`ParseError`].
 pub fn check(text: &str) -> Result<(), ParseError> {
-    if text.contains("${") {
-        return Ok(());
-    }
-    let bytes = text.as_bytes();
-    let mut groups: Vec<usize> = Vec::new();
-    // A repetition operator would have nothing to repeat here.
-    let mut at_start = true;
-    let mut at = 0;
-    while let Some(&byte) = bytes.get(at) {
-        let begin = at;
-        at += 1;
-        match byte {
-            b'\\' if at == bytes.len() => {
-                let help = "remove the backslash, or write `\\\\` to match a literal backslash";
-                return Err(ParseError::at(begin, "trailing backslash", help));
-            }
-            b'\\' => at += 1,
-            b'[' => match bracket_end(bytes, at) {
-                Some(end) => at = end,
-                None => {
-                    let help = "write `]` after the last character, or `\\[` to match a literal bracket";
-                    return Err(ParseError::at(begin, "unclosed `[`", help));
-                }
-            },
-            b'(' => groups.push(begin),
-            b')' => drop(groups.pop()),
-            b'*' | b'+' | b'?' if at_start => {
-                let message = format!("nothing to repeat before `{}`", char::from(byte));
-                return Err(ParseError::at(
-                    begin,
-                    message,
-                    "write `.*` to match any text; shell wildcards do not work here",
-                ));
-            }
-            _ => {}
-        }
-        at_start = matches!(byte, b'(' | b'|') || (at_start && byte == b'^');
-    }
-    match groups.first() {
-        Some(&begin) => {
-            let help = "write `)` at the end of the group, or `\\(` to match a literal parenthesis";
-            Err(ParseError::at(begin, "unclosed `(`", help))
-        }
-        None => Ok(()),
+    match translate(text) {
+        Err(Untranslatable::Error(error)) if !text.contains("${") => Err(error),
+        _ => Ok(()),
     }
 }
 
-/// Returns the index after the `]` that closes a bracket expression, whose content begins at `at`.
-fn bracket_end(bytes: &[u8], at: usize) -> Option<usize> {
-    let mut at = at + usize::from(bytes.get(at) == Some(&b'^'));
-    // A leading `]` is a literal.
-    at += usize::from(bytes.get(at) == Some(&b']'));
-    loop {
-        match (bytes.get(at)?, bytes.get(at + 1)) {
-            (b']', _) => return Some(at + 1),
-            // `[:alpha:]`, `[=a=]`, `[.hyphen.]`
-            (b'[', Some(kind @ (b':' | b'=' | b'.'))) => {
-                let inside = bytes.get(at + 2..)?;
-                at += 2 + inside.windows(2).position(|pair| pair == [*kind, b']'])? + 2;
-            }
-            _ => at += 1,
-        }
+/// Returns the syntax that ldmsd reads differently from Perl, and the first syntax that ldmsd rejects or that maestro
+/// cannot evaluate. The help of each warning has the POSIX form.
+pub fn warnings(text: &str) -> Vec<ParseError> {
+    let text = without_variables(text);
+    let mut warnings = perl::differences(&text);
+    if let Err(Untranslatable::Error(problem) | Untranslatable::Warning(problem)) = translate(&text) {
+        warnings.push(problem);
     }
+    warnings
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    #[test]
-    fn expressions_that_regcomp_accepts_pass() {
-        let all = " .* a) []a] [^]a] [[:alpha:]] a** a| |a () (a|b)+ [a\\] \\( a+*? [(*] [[a] node-[0-9]+ ^node-(1|2)$ a\\\\ (${X )*";
-        for text in all.split(' ') {
-            assert_eq!(check(text), Ok(()), "{text}");
-        }
+/// Overwrites each `${VAR}` with zeros, which are valid in most places and keep the offsets.
+fn without_variables(text: &str) -> String {
+    let mut text = text.to_owned();
+    let mut from = 0;
+    while let Some(start) = text[from..].find("${").map(|offset| from + offset) {
+        from = text[start..].find('}').map_or(text.len(), |offset| start + offset + 1);
+        text.replace_range(start..from, &"0".repeat(from - start));
     }
-
-    proptest! {
-        /// The `regex` crate has another dialect, but within these characters it takes no more than `regcomp` does.
-        #[test]
-        fn finds_no_fault_in_what_another_compiler_takes(text in "[ab*+|()\\[\\]-]{0,12}") {
-            // Only the `regex` crate knows brackets within brackets.
-            let other = text.matches('[').count() < 2 && regex::Regex::new(&text).is_ok();
-            prop_assert!(!other || check(&text).is_ok(), "{text}");
-        }
-
-        #[test]
-        fn never_panics(text in "\\PC{0,24}") {
-            if let Err(error) = check(&text) {
-                prop_assert!(text.is_char_boundary(error.offset));
-            }
-        }
-    }
+    text
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::config::yaml::kinds::{
-    Bytes, Expression, External, Plain, Producers, ProducersOrAll, Shorthand, Size, WordList, words,
+    Bytes, Expression, External, Plain, Producers, ProducersOrAll, Shorthand, Size, Tag, WordList, words,
 };
 use crate::config::yaml::record::record;
 use crate::util::{Interval, Name, Permission, Shared, UpdaterMode};
@@ -299,12 +299,12 @@ record! {
         /// Name of the stream to subscribe to.
         /// Type: string. Required unless `message_tag` is set.
         stream: Option<String> = "stream", "prdcr_subscribe stream=";
-        /// Tag of the messages to subscribe to. Cannot be combined with `stream`.
+        /// Tag of the messages to subscribe to, or a regular expression for tags. Cannot be combined with `stream`.
         /// Type: string. Required unless `stream` is set. Requires LDMS 4.5.
-        message_tag: Option<String> = "message_tag" | "msg_tag", "prdcr_subscribe message_tag=";
+        message_tag: Option<String> as Tag = "message_tag" | "msg_tag", "prdcr_subscribe message_tag=";
         /// Alias of `message_tag`.
         /// Type: string. Requires LDMS 4.5.
-        message_channel: Option<String> = "message_channel", "prdcr_subscribe message_tag=";
+        message_channel: Option<String> as Tag = "message_channel", "prdcr_subscribe message_tag=";
         /// Subscribes only to the producers whose name matches.
         /// Type: regex. Default: `.*`.
         regex: String as Expression(".*".into()) = "regex", "prdcr_subscribe regex=";

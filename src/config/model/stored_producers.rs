@@ -43,6 +43,7 @@ mod tests {
 
     use super::*;
     use crate::config::parse;
+    use crate::simulation::PosixRegex;
 
     #[test]
     fn policy_matches_only_the_named_producers() {
@@ -57,9 +58,9 @@ stores: {{ s: {{ daemons: a, plugin: {{ name: store_csv }}, schema: meminfo, pro
             );
             let cluster = Arc::new(parse::parse_valid(&yaml)).resolved_for_daemons();
             let expressions = cluster.groups[&Name::from("a")].stores[&Name::from("s")].producers.clone();
-            let compiled = regex::RegexSet::new(&expressions).unwrap();
+            let compiled: Vec<PosixRegex> = expressions.iter().map(|text| PosixRegex::new(text).unwrap()).collect();
             let names = ["n-1-7", "n-2-7", "n-11-7", "n-1-7~2", "n-11-7~2"];
-            names.into_iter().filter(|name| compiled.is_match(name)).collect::<Vec<_>>()
+            names.into_iter().filter(|name| compiled.iter().any(|regex| regex.is_match(name))).collect::<Vec<_>>()
         };
         assert_eq!(stored_from("n-1-7"), ["n-1-7", "n-1-7~2"]);
         assert_eq!(stored_from("n-1"), ["n-1-7", "n-1-7~2"], "the name of the daemon");

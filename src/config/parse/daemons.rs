@@ -10,7 +10,7 @@ use super::environment::Environment;
 use super::workload::WorkloadEntry;
 use crate::config::model::{AggregatorGroup, AuthDomain, Daemon, Endpoint};
 use crate::config::yaml::diagnostic::{DiagnosticLevel, Position, Report};
-use crate::config::yaml::fields::{Fields, Names, abbreviated, list_of, suggestion, text_of};
+use crate::config::yaml::fields::{Fields, Names, abbreviated, list_of, suggestion, text_of, warn_about_regex};
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::record::Record;
 use crate::config::yaml::tree::{Node, Value};
@@ -292,7 +292,11 @@ fn read_parameters(node: &Node, report: &Report) -> Option<String> {
     let permission = fields.permission("perm").map(|perm: Permission| ("perm".to_owned(), perm.to_string()));
     let mut parameters: BTreeMap<String, String> = permission.into_iter().collect();
     for entry in fields.others() {
-        parameters.insert(entry.key.to_string(), text_of(&entry.value, &entry.key, report)?.to_owned());
+        let value = text_of(&entry.value, &entry.key, report)?;
+        if &*entry.key == "regex" {
+            warn_about_regex(&entry.value, value, report);
+        }
+        parameters.insert(entry.key.to_string(), value.to_owned());
     }
     Some(parameters.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
 }

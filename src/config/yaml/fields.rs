@@ -388,6 +388,7 @@ impl<'d> Field<'d> {
             let report_error =
                 |m| report_within(self.node, text, m, &format!("regular expression `{text}`"), self.report);
             regex::check(text).map_err(report_error).ok()?;
+            warn_about_regex(self.node, text, self.report);
         }
         Some(text.to_owned())
     }
@@ -473,6 +474,14 @@ fn is_bare_range(text: &str) -> bool {
 fn report_within(node: &Node, text: &str, error: ParseError, whole: &str, report: &Report) {
     let position = report.within(node.origin(), text, error.offset);
     report.error(position, format!("{error} in {whole}"), error.help);
+}
+
+/// Warns about the syntax in a regular expression that does not mean to ldmsd what it seems to mean.
+pub(crate) fn warn_about_regex(node: &Node, text: &str, report: &Report) {
+    for warning in regex::warnings(text) {
+        let position = report.within(node.origin(), text, warning.offset);
+        report.warning(position, format!("regular expression `{text}`: {warning}"), warning.help);
+    }
 }
 
 /// The fix for ClusterShell's `!`, `&` and `^` in a hostlist.

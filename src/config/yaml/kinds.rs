@@ -3,7 +3,7 @@
 
 use serde_yaml::Value;
 
-use super::fields::{Field, find_ignoring_case};
+use super::fields::{Field, find_ignoring_case, warn_about_regex};
 use super::record::{As, Form, Key, Record, record};
 use super::text::{folded, mapping, scalar};
 use super::tree::{self, Entry, Node};
@@ -15,6 +15,9 @@ pub(crate) struct Plain;
 
 /// A regular expression that ldmsd accepts.
 pub(crate) struct Expression;
+
+/// A message tag, which ldmsd treats as a regular expression if it has a special character.
+pub(crate) struct Tag;
 
 /// A number of bytes with an optional unit; −1 is unlimited.
 pub(crate) struct Size;
@@ -118,6 +121,18 @@ impl As<Flag> for bool {
     }
 }
 
+impl As<Tag> for String {
+    fn read(field: Field<'_>) -> Option<String> {
+        let text = field.text()?;
+        warn_about_regex(field.node, text, field.report);
+        Some(text.to_owned())
+    }
+
+    fn write(&self, form: Form) -> Option<Value> {
+        As::<Plain>::write(self, form)
+    }
+}
+
 impl As<Expression> for String {
     fn read(field: Field<'_>) -> Option<String> {
         field.regex()
@@ -212,6 +227,7 @@ impl<T: Default> As<External> for T {
 pub(crate) trait Single {}
 impl Single for Plain {}
 impl Single for Expression {}
+impl Single for Tag {}
 impl Single for Size {}
 impl Single for Bytes {}
 impl Single for Shorthand {}

@@ -11,7 +11,7 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
 use crate::report::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
-use crate::util::regex::Pattern;
+use crate::util::regex::{self, Pattern, matches_any};
 use crate::util::{Name, NameSet};
 
 /// The maximum number of names that are searched for a similar one.
@@ -40,7 +40,8 @@ pub(super) fn find(
 
     let mut findings = Vec::new();
     for policy in group.stores.values() {
-        let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
+        let mismatch =
+            missing_producers(policy, group, &producers).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
         let Some(mismatch) = mismatch else { continue };
         let unstored_sets = match (mismatch.field, mismatch.suggestion.as_deref()) {
             (MatchedField::Schema, Some(schema))
@@ -72,16 +73,24 @@ pub(super) fn find(
 }
 
 /// Returns a mismatch if a storage policy is restricted to producers that its group cannot have.
-fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<Mismatch> {
+///
+/// A producer of any name may still advertise itself. But an expression that ldmsd misreads, and that matches no current
+/// producer, is not waiting for one.
+fn missing_producers(
+    policy: &StoragePolicy,
+    group: &AggregatorGroup,
+    collected: &[(&Name, &ObservedProducer)],
+) -> Option<Mismatch> {
     let first_pattern = policy.producers.first()?;
+    let advertised = collected.iter().map(|(name, _)| *name).filter(|_| !group.listeners.is_empty());
+    let names = group.producers.keys().chain(advertised.filter(|name| !group.producers.contains_key(*name)));
     let may_match = |pattern: &String| {
-        has_variable(pattern)
-            || Pattern::new(pattern).is_some_and(|regex| group.producers.keys().any(|name| regex.is_match(name)))
+        (!group.listeners.is_empty() && regex::warnings(pattern).is_empty()) || matches_any(pattern, names.clone())
     };
-    if !group.listeners.is_empty() || policy.producers.iter().any(may_match) {
+    if policy.producers.iter().any(may_match) {
         return None;
     }
-    Some(no_such_producer(first_pattern, group))
+    Some(mismatch(MatchedField::Producer, first_pattern, names.map(Name::as_str)))
 }
 
 /// Returns a mismatch if a storage policy matches none of the schemas.
@@ -120,7 +129,8 @@ fn why_nothing_is_fetched(
         if !group.listeners.is_empty() || group.producers.keys().any(|name| coverage.has(name)) {
             return None;
         }
-        return Some(no_such_producer(updater.producers.first()?, group));
+        let names = group.producers.keys().map(Name::as_str);
+        return Some(mismatch(MatchedField::Producer, updater.producers.first()?, names));
     }
     let wanted = updater.sets.first()?;
     let (field, names) = match wanted.field {
@@ -128,10 +138,6 @@ fn why_nothing_is_fetched(
         MatchField::Instance => (MatchedField::Instance, candidates.iter().map(|set| set.instance.as_str()).collect()),
     };
     Some(mismatch(field, &wanted.regex, names.into_iter()))
-}
-
-fn no_such_producer(pattern: &str, group: &AggregatorGroup) -> Mismatch {
-    mismatch(MatchedField::Producer, pattern, group.producers.keys().map(Name::as_str))
 }
 
 /// Describes a pattern that matches nothing, with the name that was probably intended, or otherwise the existing names.

@@ -4,6 +4,7 @@
 //! `tests/golden/files` check the wording; `GOLDEN=write cargo test --test files` updates them.
 
 mod etcd_file;
+mod expressions;
 mod files;
 mod names;
 mod notation;

@@ -46,6 +46,8 @@ fn malformed_regular_expressions_are_rejected_at_the_error_position() {
         ("*.rdma", 0, Some("`*`")),
         ("a|+", 2, Some("`+`")),
         ("(?:a)", 1, Some("`?`")),
+        ("(?i)a", 1, Some("`?`")),
+        ("a(?!b)", 2, Some("`?`")),
         ("^*a", 1, Some("`*`")),
         ("ä(b", 2, Some("`(`")),
         ("a(b(c)", 1, Some("`(`")),

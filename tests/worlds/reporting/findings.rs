@@ -6,18 +6,20 @@ use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::Code;
 use maestro::report::catalog::daemon_settings::{
-    ClustersMixed, DuplicateProducers, DuplicateUpdaters, SetNamesWillChange,
+    ClustersMixed, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart, SetNamesWillChange,
 };
 use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::report::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
 use maestro::report::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
 use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
 use crate::harness::world::{SECOND_US, World};
+use crate::plugins::stopped::{problem, problems};
 
 /// A finding is reported after it has lasted for ten seconds, and aggregators are probed every second.
 const REPORTED_WITHIN_US: u64 = 25 * SECOND_US;
@@ -68,6 +70,70 @@ fn idle_storage_policy_is_reported_once_per_configuration() {
     }
     world.configure(with_schema("loadavg"));
     world.assert_converges();
+}
+
+#[test]
+fn policy_with_a_perl_digit_class_is_reported_as_matching_no_producer() {
+    let with_producers =
+        |regex: &str| read(&TREE.replace("container: all,", &format!("container: all, producers: '{regex}',")));
+    for version in [LdmsVersion::V44, LdmsVersion::V45, LdmsVersion::Main] {
+        let mut world = World::new(1, version, with_producers(r"agg-\d+"));
+        world.start_maestro();
+        world.run_for(120 * SECOND_US);
+        assert_eq!(reported_codes(&mut world), [StoragePolicyMatchesNothing::CODE], "{version:?}");
+        let reported: Vec<&StoragePolicyMatchesNothing> = world.history.reported();
+        assert_eq!(reported[0].mismatch.field, MatchedField::Producer);
+        let expected = [problem(StoragePolicyMatchesNothing::CODE, "memory", "")];
+        assert_eq!(problems(&world), expected, "the store plugin is not to blame");
+        assert_ne!(world.verdict().0, Verdict::Ok);
+
+        world.configure(with_producers("agg-[0-9]+"));
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.verdict().0, Verdict::Ok);
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn policy_for_advertised_producers_is_reported_only_if_its_expression_is_misread() {
+    let yaml = r#"
+daemons:
+  - { names: "node-[1-2]", hosts: "h-[1-2]", endpoints: [ { ports: 411, maestro_comm: true } ] }
+  - { names: agg, hosts: agg, endpoints: [ { names: agg-ep, ports: 412, maestro_comm: true } ] }
+aggregators: [ { daemons: agg, prdcr_listen: [ { name: in, updaters: [ { interval: 1s } ] } ] } ]
+samplers:
+  - daemons: "node-[1-2]"
+    plugins: [ { name: meminfo, interval: 1s } ]
+    advertise: { names: "node-[1-2]", hosts: agg, port: 412, xprt: sock, reconnect: 1s }
+stores:
+  memory: { daemons: agg, plugin: { name: store_csv, config: { path: /data } }, container: c, schema: meminfo, producers: 'REGEX' }
+"#;
+    for (regex, expected) in [(r"^h-\d", &[StoragePolicyMatchesNothing::CODE][..]), ("^h-3", &[]), (r"^h-.*?:", &[])] {
+        let mut world = World::new(1, LdmsVersion::V45, read(&yaml.replace("REGEX", regex)));
+        world.start_maestro();
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.collected_on(&name("agg")).len(), 2);
+        assert_eq!(reported_codes(&mut world), expected, "{regex}");
+        world.skip_convergence_check();
+    }
+}
+
+#[test]
+fn thread_count_that_differs_from_the_running_daemon_needs_a_restart() {
+    let yaml = TREE.replace("hosts: top,", "hosts: top, worker_threads: 4, storage_threads: 4,");
+    for (version, expected) in [
+        (LdmsVersion::V44, &[][..]),
+        (LdmsVersion::V45, &["worker_threads"]),
+        (LdmsVersion::Main, &["storage_threads", "worker_threads"]),
+    ] {
+        let mut world = World::new(1, version, read(&yaml));
+        world.start_maestro();
+        world.run_for(REPORTED_WITHIN_US);
+        let reported = world.history.reported::<OptionNeedsRestart>();
+        let options: BTreeSet<&str> = reported.iter().map(|finding| finding.option.as_str()).collect();
+        assert_eq!(Vec::from_iter(options), expected, "{version:?}");
+        world.skip_convergence_check();
+    }
 }
 
 #[test]
