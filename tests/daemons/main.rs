@@ -3,7 +3,8 @@
 //! - `replay` and `status_replies`: decoding of conversations recorded from real daemons.
 //! - `client`: the client against a scripted peer.
 //! - `munge`: the client with MUNGE authentication.
-//! - `simulated`: the simulated daemon, compared with the recordings, measurements and hazards of real daemons.
+//! - `simulated`: the simulated daemon, compared with the wire recordings, measurements and hazards of real daemons.
+//! - `transcripts`: the simulated daemon, compared with the replies and states of three LDMS versions.
 //! - `real`: the client against a real ldmsd. These tests are ignored by default.
 //! - `request`: the `ldmsd_request` program.
 //! - `local`: supervision of local daemons, with a script standing in for ldmsd.
@@ -20,3 +21,4 @@ mod replay;
 mod request;
 mod simulated;
 mod status_replies;
+mod transcripts;

@@ -26,7 +26,6 @@ pub(crate) struct Entry {
     pub(crate) bytes: Vec<u8>,
     pub(crate) decoded: Value,
     pub(crate) connection: u64,
-    note: String,
 }
 
 impl Entry {
@@ -60,8 +59,6 @@ impl Entry {
 
 /// A request and its response.
 pub(crate) struct Exchange {
-    /// The recording client's name for the request.
-    pub(crate) note: String,
     pub(crate) request: Request,
     pub(crate) response: Response,
 }
@@ -80,7 +77,6 @@ impl Recording {
             bytes: unhex(entry["hex"].as_str().unwrap()),
             decoded: entry["decoded"].take(),
             connection: entry["conn"].as_u64().unwrap_or(0),
-            note: entry["note"].as_str().unwrap_or_default().replace("ldms SEND_MSG ldmsd request ", ""),
         });
         Recording { name: path.file_stem().unwrap().to_str().unwrap().to_owned(), entries: entries.collect() }
     }
@@ -116,11 +112,11 @@ impl Recording {
             let Some(record) = entry.record() else { continue };
             if entry.from == From::Client {
                 let request = client.push(&record).ok().flatten().and_then(|message| Request::decode(&message).ok());
-                sent.extend(request.map(|request| ((entry.connection, request.msg_no), (entry.note.clone(), request))));
+                sent.extend(request.map(|request| ((entry.connection, request.msg_no), request)));
             } else if let Some(message) = server.push(&record).expect("recorded answers are well-formed") {
                 let response = Response::decode(&message).unwrap();
                 let pending = sent.remove(&(entry.connection, response.msg_no));
-                exchanges.extend(pending.map(|(note, request)| Exchange { note, request, response }));
+                exchanges.extend(pending.map(|request| Exchange { request, response }));
             }
         }
         exchanges

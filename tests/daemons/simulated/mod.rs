@@ -3,7 +3,6 @@
 mod control_commands;
 mod hazards;
 mod recorded_clients;
-mod replay;
 pub(crate) mod site;
 mod sockets;
 mod timing;

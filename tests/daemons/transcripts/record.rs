@@ -1,0 +1,112 @@
+//! Records the transcripts of the ldmsd that `MAESTRO_TEST_LDMSD` names, and replaces the fixture of its version.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use maestro::ldmsd::auth::{Auth, AuthMethod};
+use maestro::ldmsd::{Client, ClientError, Command, ConnectOptions, Numbering, Verb};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::simulation::site::{FreePort, RealDaemon, eventually, real_ldmsd};
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::facts::{self, STATE_QUERIES};
+use super::sequences::{self, PEER_SETUP, SETTLING_TIME, Sequence, parse_line};
+use super::site::{DECOMPOSITION, Site};
+use super::transcript::{self, Step, Transcript};
+
+/// A daemon that does not respond within this time counts as down.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// A state counts once it has lasted this long.
+const STEADY: Duration = Duration::from_millis(250);
+const CONCURRENT_SEQUENCES: usize = 32;
+const ENOSYS: i32 = 38;
+
+/// The name of this test does not contain `real`, so that a run of the tests with real daemons changes no fixture.
+#[tokio::test]
+#[ignore = "replaces a fixture, and needs an ldmsd: set MAESTRO_TEST_LDMSD"]
+async fn record_transcripts() {
+    let (version, release) = (identify().await, RealDaemon::release(&real_ldmsd()));
+    let sequences = sequences::scripted().into_iter().chain(sequences::random()).enumerate();
+    let recordings = stream::iter(sequences).map(|(index, sequence)| async move { (index, record(sequence).await) });
+    let mut transcripts: Vec<_> = recordings.buffer_unordered(CONCURRENT_SEQUENCES).collect().await;
+    transcripts.sort_by_key(|(index, _)| *index);
+    transcript::write(version, release, transcripts.into_iter().map(|(_, transcript)| transcript).collect());
+}
+
+async fn start() -> (RealDaemon, Client) {
+    let daemon = RealDaemon::start(&real_ldmsd(), &[]);
+    let auth = Auth { domain: "none".into(), method: AuthMethod::None };
+    let options = ConnectOptions::new("127.0.0.1", daemon.port(), auth);
+    let options = ConnectOptions { allow_hazards: true, request_timeout: TIMEOUT, ..options };
+    let client = eventually("the daemon accepts commands", 3 * TIMEOUT, async || {
+        let mut client = Client::connect(options.clone()).await.ok()?;
+        client.request(Command::new(Verb::CfgCntr)).await.ok()?.is_ok().then_some(client)
+    });
+    (daemon, client.await)
+}
+
+async fn identify() -> LdmsVersion {
+    let (_daemon, mut client) = start().await;
+    if client.numbering() == Numbering::V44 {
+        LdmsVersion::V44
+    } else if client.request(Command::new(Verb::StrgpPiStats)).await.unwrap().code == ENOSYS {
+        LdmsVersion::V45
+    } else {
+        LdmsVersion::Main
+    }
+}
+
+async fn record(Sequence { name, lines }: Sequence) -> Transcript {
+    let ((daemon, mut client), (peer_daemon, mut peer)) = (start().await, start().await);
+    let (unused, spare) = (FreePort::reserve(), FreePort::reserve());
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join(DECOMPOSITION), r#"{ "type": "as_is" }"#).unwrap();
+    let ports = [daemon.port(), peer_daemon.port(), unused.number(), spare.number()];
+    let site = Site {
+        addresses: ports.map(|port| ("127.0.0.1".to_owned(), port)),
+        advertised_host: nix::unistd::gethostname().unwrap().into_string().unwrap(),
+        directory: directory.path().to_str().unwrap().to_owned(),
+    };
+    for line in PEER_SETUP {
+        assert!(peer.request(site.command(line)).await.unwrap().is_ok(), "{line}");
+    }
+    let mut steps = Vec::new();
+    for line in lines {
+        let outcome = async {
+            let (is_for_peer, command) = parse_line(&line);
+            let reply = send(&site, if is_for_peer { &mut peer } else { &mut client }, command).await?;
+            sleep(SETTLING_TIME).await;
+            Ok::<_, ClientError>((reply, steady_state(&site, &mut client).await?))
+        };
+        let Ok((reply, state)) = outcome.await else {
+            steps.push(Step { line, reply: Value::Null, state: facts::down() });
+            break;
+        };
+        steps.push(Step { line, reply, state });
+    }
+    Transcript { sequence: name, steps }
+}
+
+async fn send(site: &Site, client: &mut Client, line: &str) -> Result<Value, ClientError> {
+    let command = site.command(line);
+    let verb = command.verb;
+    match client.request_all(vec![Command::new(Verb::CfgCntr), command, Command::new(Verb::CfgCntr)], TIMEOUT).await {
+        Err(ClientError::Encode(_)) => Ok(Value::Null),
+        responses => responses.map(|all| facts::reply(site, verb, &all[1], [&all[0], &all[2]])),
+    }
+}
+
+async fn steady_state(site: &Site, client: &mut Client) -> Result<Value, ClientError> {
+    let mut previous = Value::Null;
+    for _ in 0..40 {
+        let responses = client.request_all(STATE_QUERIES.map(Command::new).to_vec(), TIMEOUT).await?;
+        let state = facts::state(site, &responses, &client.directory(TIMEOUT).await?);
+        if state == previous {
+            return Ok(state);
+        }
+        previous = state;
+        sleep(STEADY).await;
+    }
+    panic!("the state keeps changing: {previous}");
+}
