@@ -6,6 +6,7 @@
 //! - [`SimulatedCluster`]: simulated daemons on real sockets, with a journal of samples that reveals gaps. The example
 //!   `ldmsd_sim` runs such a cluster, and other processes send it requests through [`control`].
 //! - [`plugin_facts`]: what each plugin did on real daemons, and therefore does on simulated ones.
+//! - [`PosixRegex`]: regular expressions as ldmsd evaluates them.
 //! - [`site`]: test fixtures for the services around a cluster, such as etcd.
 
 mod agent;
@@ -15,6 +16,7 @@ pub mod daemon;
 mod journal;
 mod net;
 pub mod plugin_facts;
+mod posix_regex;
 mod report;
 pub mod site;
 mod virtual_cluster;
@@ -22,4 +24,5 @@ mod virtual_cluster;
 pub use agent::{Reports, VirtualAgent};
 pub use cluster::{SimulatedCluster, config_from_argument, configs_from_file};
 pub use net::{Fault, FaultKind, NodeConfig, now_us};
+pub use posix_regex::{PosixRegex, RegcompError};
 pub use virtual_cluster::{Sample, VirtualCluster};
