@@ -4,10 +4,8 @@
 mod configuring;
 mod loading;
 
-use regex::Regex;
-
 use super::quantity::{interval_us as read_interval_us, last_multiple_us};
-use super::request::{Attributes, Outcome, Reply, errno};
+use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
 use super::{Action, Daemon, Hang, LdmsVersion, SECOND_US};
 use crate::ldmsd::{Attribute, Verb};
@@ -136,10 +134,14 @@ impl Daemon {
             return Err(Reply::error(errno::EINVAL, "Sampler parameters interval and offset are incompatible."));
         }
         let exclusive_thread = attributes.get(Attribute::ExclusiveThread).is_some_and(|value| value != "0");
-        if plugin.configured && plugin.facts.result(Trial::Sample) == Some(TrialResult::Fatal) {
+        plugin.schedule_us = (interval_us, offset_us);
+        if !plugin.configured {
+            // Its first sample fails, which stops it.
+            return Ok(Reply::ok());
+        }
+        if plugin.facts.result(Trial::Sample) == Some(TrialResult::Fatal) {
             return self.crash("a plugin crashed at its first sample");
         }
-        plugin.schedule_us = (interval_us, offset_us);
         plugin.running =
             Some(Sampling { interval_us, offset_us, since_us: now_us, exclusive_thread, hang: None, blocked_us: None });
         self.begin_sampling(name.to_owned(), now_us);
@@ -165,10 +167,10 @@ impl Daemon {
     pub(super) fn stop(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by stop.")?;
         let v44 = self.imitation == LdmsVersion::V44;
-        let plugin = self.plugins.get_mut(name).filter(|plugin| v44 || !plugin.is_store()).ok_or_else(|| {
-            let word = if v44 { "Sampler" } else { "Sampler instance" };
-            Reply::error(errno::ENOENT, format!("{word} '{name}' not found."))
-        })?;
+        let instance = if v44 { "" } else { " instance" };
+        let plugin = self.plugins.get_mut(name).filter(|plugin| v44 || !plugin.is_store());
+        let plugin =
+            plugin.ok_or_else(|| Reply::error(errno::ENOENT, format!("Sampler{instance} '{name}' not found.")))?;
         if plugin.is_store() {
             return Err(Reply::error(errno::EINVAL, format!("The plugin '{name}' is not a sampler.")));
         }
@@ -176,7 +178,7 @@ impl Daemon {
             return Ok(Reply::ok());
         }
         if plugin.running.is_none() {
-            return Err(Reply::error(errno::EINVAL, format!("The sampler instance '{name}' is not running.")));
+            return Err(Reply::error(errno::EINVAL, format!("The sampler{instance} '{name}' is not running.")));
         }
         plugin.set = plugin.current_set(now_us);
         plugin.running = None;
@@ -236,7 +238,8 @@ impl Daemon {
     /// Changes the permissions of the matching metric sets. This command always parses them as octal.
     pub(super) fn set_sec_mod(&mut self, attributes: &Attributes) -> Outcome {
         let regex = attributes.require(Attribute::Regex, "'regex' is required.")?;
-        let regex = Regex::new(regex).map_err(|_| Reply::error(errno::EINVAL, "The regex string is invalid. "))?;
+        let regex =
+            regular_expression(regex).map_err(|_| Reply::error(errno::EINVAL, "The regex string is invalid. "))?;
         let perm = attributes.get(Attribute::Perm).map(|perm| u32::from_str_radix(perm, 8));
         let perm = perm
             .transpose()

@@ -75,6 +75,10 @@ pub(super) fn accepts_row(
     row: &Row<'_>,
 ) -> Result<bool, &'static str> {
     let is_fatal = |trial| facts.result(trial) == Some(TrialResult::Fatal);
+    // A store that crashes with any row would also have done so in the trial with `flush`.
+    if row.is_flushed && is_fatal(Trial::StoreWithFlush) && !is_fatal(Trial::Store) {
+        return Err("a store without a flush function was flushed");
+    }
     let is_configured = is_configured || (facts.library == KAFKA && residue.has_kafka_settings);
     if !is_configured {
         return if is_fatal(Trial::StoreUnconfigured) { Err("a store got a row before any config") } else { Ok(false) };
@@ -89,9 +93,6 @@ pub(super) fn accepts_row(
     // The trials store meminfo.
     if is_fatal(Trial::Store) {
         return if row.schema == "meminfo" { Err("a store got a metric set that it cannot read") } else { Ok(true) };
-    }
-    if row.is_flushed && is_fatal(Trial::StoreWithFlush) {
-        return Err("a store without a flush function was flushed");
     }
     let destination = || (facts.library.as_str(), row.container.to_owned(), row.schema.to_owned());
     if is_fatal(Trial::ReplacePolicy) && residue.closed.contains(&destination()) {

@@ -5,14 +5,11 @@ use crate::ldmsd::{Attribute, LdmsVersion};
 use crate::simulation::daemon::request::{Attributes, Outcome, Reply, errno};
 use crate::simulation::daemon::set_shapes::SetShape;
 use crate::simulation::daemon::sets::MetricSet;
-use crate::simulation::daemon::{Action, Daemon, SECOND_US};
+use crate::simulation::daemon::{Action, Daemon};
 use crate::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
-/// The permission bits of a set whose configuration specifies none (measured).
-const DEFAULT_SET_PERM: u32 = 0o440;
-
 impl Daemon {
-    pub(in crate::simulation::daemon) fn config(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
+    pub(in crate::simulation::daemon) fn config(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by config.")?;
         let v44 = self.imitation == LdmsVersion::V44;
         let refuse = |code: i32| {
@@ -52,13 +49,10 @@ impl Daemon {
         plugin.configured = true;
         plugin.set = set;
         if let Some(set) = &mut plugin.set {
-            // On 4.4, a set has the default interval as its hint before the sampler is started (measured).
-            set.hint = v44.then(|| format!("{SECOND_US}:0"));
+            // On 4.4, a set has a hint before the sampler is started (measured).
+            let (interval_us, offset_us) = plugin.schedule_us;
+            set.hint = v44.then(|| format!("{interval_us}:{offset_us}"));
             self.actions.push(Action::Announce { kind: 2, set: set.to_json('L') });
-        }
-        // On 4.5, a sampler can be started before it is configured. It begins to sample once it has a set.
-        if plugin.running.is_some() {
-            self.begin_sampling(name.to_owned(), now_us);
         }
         Ok(Reply::ok())
     }
@@ -79,7 +73,8 @@ impl Daemon {
             data_size_bytes: shape.data_size_bytes,
             meta_size_bytes: shape.meta_size_bytes,
             metrics: option(options, "metrics").map_or(shape.metrics, |names| 3 + names.split(',').count() as u32),
-            perm: option(options, "perm").map_or(DEFAULT_SET_PERM, |perm| u32::from_str_radix(perm, 8).unwrap_or(0)),
+            perm: option(options, "perm")
+                .map_or(self.services.default_set_perm, |perm| u32::from_str_radix(perm, 8).unwrap_or(0)),
             hint: None,
             sampled_us: 0,
             in_transaction: false,
@@ -120,6 +115,10 @@ impl Plugin {
         {
             self.holds_lock = true;
             return TrialResult::Refused(errno::EINVAL);
+        }
+        // With `container`, a further `config` of a store adds the options of one destination.
+        if self.configured && facts.takes_policies() && option(options, "container").is_some() {
+            return TrialResult::Works;
         }
         let omissions = facts.without.iter().filter(|(key, _)| option(options, key).is_none());
         let worst_omission = omissions.map(|(_, result)| *result).max_by_key(|result| *result == TrialResult::Fatal);

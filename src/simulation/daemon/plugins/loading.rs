@@ -37,21 +37,14 @@ impl Daemon {
     pub(in crate::simulation::daemon) fn term(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The attribute 'name' is required by term.")?;
         let Some(plugin) = self.plugins.get(name) else {
-            return Err(Reply::error(errno::ENOENT, format!("plugin instance '{name}' not found.")));
+            let instance = if self.imitation == LdmsVersion::V44 { "" } else { " instance" };
+            return Err(Reply::error(errno::ENOENT, format!("plugin{instance} '{name}' not found.")));
         };
         let in_use = plugin.running.is_some()
             || plugin.needs_stop
             || self.policies.values().any(|policy| policy.plugin_instance == name);
         if in_use {
-            let code = if self.imitation == LdmsVersion::V44 { errno::EINVAL } else { errno::EBUSY };
-            let text = if self.imitation == LdmsVersion::Main {
-                format!(
-                    "The plugin instance '{name}' is running. The instance needs to be stopped before being terminated."
-                )
-            } else {
-                format!("Failed to terminate the plugin instance '{name}'.")
-            };
-            return Err(Reply::error(code, text));
+            return Err(refusal_in_use(name, self.imitation));
         }
         let facts = plugin.facts;
         if plugin.holds_lock
@@ -89,5 +82,19 @@ fn missing_library(library: &str, v44: bool) -> Reply {
     } else {
         let text = format!("Error 2 plugin '{library}': failed to load the plugin, dlerror: {missing}\n");
         Reply::error(errno::ENOENT, text)
+    }
+}
+
+fn refusal_in_use(name: &str, version: LdmsVersion) -> Reply {
+    match version {
+        LdmsVersion::V44 => {
+            let text = format!("The specified plugin '{name}' has active users and cannot be terminated.");
+            Reply::error(errno::EINVAL, text)
+        }
+        LdmsVersion::V45 => Reply::error(errno::EBUSY, format!("Failed to terminate the plugin instance '{name}'.")),
+        LdmsVersion::Main => {
+            let advice = "The instance needs to be stopped before being terminated.";
+            Reply::error(errno::EBUSY, format!("The plugin instance '{name}' is running. {advice}"))
+        }
     }
 }
