@@ -129,7 +129,7 @@ fn plugins_of_all_versions() {
         assert_eq!((plugins[0].name.as_str(), plugins[0].plugin.as_deref()), ("mem_b", Some("meminfo")));
     }
     let old: Vec<ObservedPlugin> = last("b44-plugn", Verb::PlugnStatus);
-    assert_eq!(old[0].plugin, None);
+    assert_eq!((old[0].name.as_str(), old[0].plugin.as_deref()), ("meminfo", Some("meminfo")));
     let sets: Vec<Vec<PluginSets>> = read("plugn", Verb::PlugnSets);
     assert!(sets.iter().flatten().any(|sampler| sampler.plugin == "meminfo" && sampler.sets == ["node-1/meminfo"]));
 }

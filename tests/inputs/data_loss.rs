@@ -66,8 +66,8 @@ fn decomposition_on_this_host_decides_whether_rows_identify_their_node() {
 
 #[test]
 fn two_plugins_under_one_schema() {
-    let second = ("[ meminfo ]", "[ meminfo, { name: vmstat, interval: 1s, config: { schema: meminfo } } ]");
-    assert_warning("one_schema", &[SOS, COMPONENT_IDS, second], "`meminfo` and `vmstat` both produce");
+    let second = ("[ meminfo ]", "[ meminfo, { name: loadavg, interval: 1s, config: { schema: meminfo } } ]");
+    assert_warning("one_schema", &[SOS, COMPONENT_IDS, second], "`loadavg` and `meminfo` both produce");
     let decomposed = ("site, schema: meminfo", "site, decomposition: /rows.json, schema: meminfo");
     assert_eq!(warnings(&[COMPONENT_IDS, second, decomposed]), "");
 }
@@ -77,6 +77,33 @@ fn store_without_required_plugin_options() {
     assert_warning("kafka", &[(CSV, "plugin: store_kafka")], "no `decomposition`");
     assert_warning("container", &[("container: site, ", "")], "no `container`");
     assert_warning("flush", &[(CSV, "plugin: store_influx"), (POLICY_END, "schema: meminfo, flush: 2s }")], "`flush`");
+}
+
+#[test]
+fn store_that_crashes_or_stores_nothing() {
+    let decomposed = (POLICY_END, "schema: meminfo, decomposition: /rows.json }");
+    let flat_file = (CSV, "plugin: store_flatfile, config: { path: /data }");
+    assert_warning("flatfile_decomposed", &[flat_file, COMPONENT_IDS, decomposed], "withholds store `memory`");
+    assert_warning("slurm_schema", &[(CSV, "plugin: store_slurm, config: { path: /data }")], "`mt-slurm`");
+    let metrics = (POLICY_END, "schema: meminfo, metrics: [ MemFree ] }");
+    assert_warning("sos_metrics", &[SOS, COMPONENT_IDS, metrics], "stores no rows");
+
+    let vmstat = [SOS, COMPONENT_IDS, (MEMINFO, "meminfo: { name: vmstat, interval: 1s }")];
+    assert_warning("sos_vmstat", &[&vmstat[..], &[(POLICY_END, "schema: vmstat }")]].concat(), "192 to 205 metrics");
+    let decomposed = (POLICY_END, "schema: vmstat, decomposition: /rows.json }");
+    assert_eq!(warnings(&[&vmstat[..], &[decomposed]].concat()), "");
+}
+
+#[test]
+fn plugin_that_does_not_run() {
+    let with = |plugins: &str| format!("[ meminfo, {plugins} ]");
+    let warns = |golden, plugins, phrase| assert_warning(golden, &[("[ meminfo ]", &with(plugins))], phrase);
+    let twice = "{ name: edac, interval: 1s }, { name: slow, plugin: edac, interval: 9s, config: { schema: slow } }";
+    warns("second_instance", twice, "can load `edac` only once");
+    warns("renamed", "{ name: processes, plugin: linux_proc_sampler, interval: 1s }", "cannot be renamed");
+    warns("crash_on_config", "{ name: hfclock, interval: 1s }", "withholds plugin `hfclock` on LDMS 4.5");
+    warns("near_miss", "{ name: vmstats, interval: 1s }", "did you mean `vmstat`?");
+    assert_eq!(warnings(&[("[ meminfo ]", &with("{ name: site_vmstat, interval: 1s }"))]), "");
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn files_for_4_4_load_libraries_and_omit_what_4_4_lacks() {
     let yaml = with_instance_name().replace("    environment:", "    default_quota: 1M\n    environment:");
     let sandbox = with_parser(&yaml);
     let outcome = sandbox.run("maestro_ctrl -y c.yaml -p out --ldms-version 4.4");
-    outcome.assert(0, &["warning: `option --default_quota 1048576` requires LDMS 4.5", "node-[1-4]"]);
+    outcome.assert(0, &["warning: `option --default_quota 1048576` is omitted", "node-[1-4]", "requires LDMS 4.5"]);
     let sampler = fs::read_to_string(sandbox.path("out/node-2.conf")).unwrap();
     assert!(sampler.contains("\nconfig name=meminfo producer=node-2 instance=node-2/meminfo "), "{sampler}");
     assert!(!sampler.contains("\noption"), "{sampler}");

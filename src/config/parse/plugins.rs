@@ -264,8 +264,9 @@ fn read_plugin(node: &Node, instance: Option<&str>, report: &Report) -> Option<P
     };
     fields.report_unknown_keys();
     let plugin = library.or(name).unwrap_or(instance).to_owned();
-    if let Some(standard) = near_standard_name(&plugin) {
-        let key = if library.is_some() { "plugin" } else { "name" };
+    let key = if fields.get("plugin").is_some() { "plugin" } else { "name" };
+    let is_readable = fields.get(key).is_none() || library.or(name).is_some();
+    if is_readable && let Some(standard) = near_standard_name(&plugin) {
         let position = fields.get(key).map_or(fields.position, |node| node.position);
         let help = format!("did you mean `{standard}`? If `{plugin}` is your own plugin, ignore this warning");
         report.warning(position, format!("LDMS has no plugin `{plugin}`"), help);

@@ -22,11 +22,13 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
         [Trial::UnloadUnconfigured, Trial::Unload].into_iter().any(|trial| is_fatal(trial) == Some(true));
     // Some of these crashes are races, so a trial that was survived does not refute the property.
     let needs_use = (crashes_unused && can(Reload)).then_some(true);
+    // A sampler that took no sample has not reached every state that can break a reload.
+    let reloads = works(Trial::Reload).filter(|reloads| !reloads || works(Trial::Sample) != Some(false));
     let claims = [
         ("exists", library.is_standard(), Some(true)),
         ("is a store", library.role() == PluginRole::Store, Some(facts.takes_policies())),
         ("creates metric sets", !library.stores(), works(Trial::Sample).filter(|works| *works)),
-        ("reloads", can(Reload), works(Trial::Reload)),
+        ("reloads", can(Reload), reloads),
         ("loads twice", can(LoadTwice), works(Trial::LoadTwice)),
         ("can be renamed", can(Rename), works(Trial::Rename)),
         ("takes a decomposition", can(Decompose), decomposes),

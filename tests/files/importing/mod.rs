@@ -196,6 +196,7 @@ prdcr_star name=n1
 prdcr_start name=n2
 option -F -v ERROR
 include /etc/more.conf
+failover_start
 ",
     )]);
     assert_remarks(
@@ -207,6 +208,7 @@ include /etc/more.conf
             ("a.conf:11", Omitted, &["`prdcr_star`"]),
             ("a.conf:13", Note, &["`-F`"]),
             ("a.conf:14", Omitted, &["/etc/more.conf"]),
+            ("a.conf:15", Note, &["`failover_stop`"]),
         ],
     );
 }

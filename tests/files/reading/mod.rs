@@ -41,11 +41,12 @@ fn reference_configurations_get_only_justified_warnings() {
     }
     let warned = warned("user-example/ldms.yaml");
     assert_wording("user-example", &warned);
-    assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false, false, false]);
+    assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false, false, false, false]);
     // The example's `procstat` plugin names its schema `vmstat`.
     assert_diagnostic(&warned[2], "133:17: warning", &["`component_id`"]);
     assert_diagnostic(&warned[3], "133:17: warning", &["`procstat`", "`vmstat`"]);
-    assert_diagnostic(&warned[4], "142:17: warning", &["`procstat`"]);
+    assert_diagnostic(&warned[4], "133:17: warning", &["SOS container"]);
+    assert_diagnostic(&warned[5], "142:17: warning", &["`procstat`"]);
 }
 
 #[test]

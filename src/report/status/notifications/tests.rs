@@ -105,6 +105,7 @@ fn rejected(list: &str) -> Condition {
         command: "load name=nosuch".into(),
         reply: "2 (does not exist)".into(),
         is_plugin_missing: false,
+        lacks_set_memory: false,
         is_losing_rows: false,
         since_ms: 0,
         now_ms: 0,

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 
 use maestro::desired::undeletable;
 use maestro::ldmsd::Attribute;
+use maestro::report::catalog::daemon_settings::ConfigWithheld;
 use maestro::report::catalog::events::daemons::AggregatorShared;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
@@ -57,8 +58,10 @@ fn converges_completely(state: &InitialState, version: LdmsVersion) -> Result<()
     let mut world = run_to_convergence(state, version, CONVERGENCE_US)?;
     for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
         let config = world.wanted(&world.site(), &daemon);
+        let withheld = withheld(&world, &daemon);
         let mut at = InspectedDaemon { world: &mut world, daemon: &daemon };
         let mut faults = misconfigured(&config, &at);
+        faults.retain(|(name, _)| !withheld.contains(name));
         faults.extend(wrong_unreported_attributes(&config, &mut at));
         prop_assert!(faults.is_empty(), "{daemon}: {faults:#?}");
     }
@@ -106,7 +109,7 @@ fn is_handing_over(world: &World) -> bool {
     world.status().groups.iter().any(|group| !group.moving.is_empty())
 }
 
-/// Returns the names in the commands that a daemon has rejected, and the names of its undeletable producers.
+/// Returns the names in the commands that a daemon has rejected, its undeletable producers and its withheld objects.
 fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
     let refusals = world.status().refusals.into_iter().filter(|refusal| refusal.daemons.contains(daemon));
     let words = refusals.flat_map(|refusal| refusal.subject.split([' ', ':']).map(str::to_owned).collect::<Vec<_>>());
@@ -114,7 +117,14 @@ fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
     let group = world.cluster.groups.values().find(|group| group.aggregators.contains(daemon));
     let producers = group.into_iter().flat_map(|group| group.producers.keys());
     let kept = producers.filter(|name| record.is_some_and(|record| record.sent.holds(&undeletable(name))));
-    words.chain(kept.map(|name| name.to_string())).collect()
+    words.chain(kept.map(|name| name.to_string())).chain(withheld(world, daemon)).collect()
+}
+
+/// Returns the names of the objects that maestro reports as withheld from a daemon.
+fn withheld(world: &World, daemon: &Name) -> Vec<String> {
+    let conditions = world.status().findings.into_iter();
+    let own = conditions.filter(|condition| condition.code == ConfigWithheld::CODE && condition.names.contains(daemon));
+    own.filter_map(|condition| condition.object.rsplit(' ').next().map(str::to_owned)).collect()
 }
 
 fn foreign_objects(world: &mut World) -> Vec<(String, String)> {
