@@ -109,6 +109,10 @@ pub enum Consequence {
     PluginStaysLoaded,
     JobSetRecreated,
     Withheld,
+    #[serde(rename = "withheld_on_4_4")]
+    WithheldOnLdms44,
+    #[serde(rename = "withheld_on_4_5")]
+    WithheldOnLdms45,
 }
 
 /// An object in the configuration of a daemon, such as a plugin.
@@ -245,7 +249,9 @@ impl Consequence {
             Self::RestartRequiredOnLdms44 => "On LDMS 4.4, the change waits for a restart of ldmsd.",
             Self::PluginStaysLoaded => "On LDMS versions that cannot unload it, the plugin stays until ldmsd restarts.",
             Self::JobSetRecreated => "The plugin would otherwise keep reading the job set that is deleted.",
-            Self::Withheld => "On LDMS 4.5, maestro withholds this change. `--check` gives the reason.",
+            Self::Withheld => "maestro withholds this change. `--check` gives the reason.",
+            Self::WithheldOnLdms44 => "On LDMS 4.4, maestro withholds this change.",
+            Self::WithheldOnLdms45 => "On LDMS 4.5, maestro withholds this change. `--check` gives the reason.",
             Self::PathMustBeCreatable => {
                 "Make sure that the aggregator can create the new path. Otherwise ldmsd can crash and lose samples."
             }

@@ -8,7 +8,9 @@ use super::plugins::Configs;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
 };
-use crate::desired::{self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, changes};
+use crate::desired::{
+    self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, Withheld, changes,
+};
 use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
 use crate::util::secrets::{hide, is_secret};
 use crate::util::{Name, excerpt};
@@ -51,8 +53,8 @@ impl Comparison<'_> {
                 was.updater.name.clone_from(&is.name);
             }
             let configs = Configs { was: &was, is: &is };
-            let withheld =
-                is.clone().withhold_hazards(LdmsVersion::V45, &Observation::default(), &LastApplied::default());
+            let withheld = [LdmsVersion::V44, LdmsVersion::V45]
+                .map(|version| is.clone().withhold_hazards(version, &Observation::default(), &LastApplied::default()));
             let was = objects(configs.was);
             let mut is = objects(configs.is);
             let mut pairs = Vec::new();
@@ -71,10 +73,19 @@ impl Comparison<'_> {
             }
             pairs.extend(is.iter().map(|(object, options)| (object, None, Some((object.clone(), options.clone())))));
             for (object, was, now) in pairs {
-                let is_withheld = now.as_ref().is_some_and(|(now, _)| withheld.iter().any(|each| each.subject == *now));
-                let edit = Edit { object, was, now: now.as_ref(), is_withheld };
+                let is_now = |each: &Withheld| now.as_ref().is_some_and(|(now, _)| each.subject == *now);
+                let withheld = match withheld.each_ref().map(|objects| objects.iter().any(is_now)) {
+                    [true, true] => Some(Consequence::Withheld),
+                    [true, false] => Some(Consequence::WithheldOnLdms44),
+                    [false, true] => Some(Consequence::WithheldOnLdms45),
+                    [false, false] => None,
+                };
+                let edit = Edit { object, was, now: now.as_ref(), withheld };
+                if edit.follows_policies(configs) {
+                    continue;
+                }
                 let mut changes = Vec::from_iter(object_change(after, daemons[0], configs, edit));
-                if let Some(plugin) = edit.unloaded_plugin(configs) {
+                if let Some(plugin) = edit.unloaded_plugin() {
                     changes.extend(configs.reader_reloads(after, daemons[0], plugin));
                 }
                 for change in changes {
@@ -91,18 +102,24 @@ struct Edit<'a> {
     object: &'a Subject,
     was: Option<&'a Options>,
     now: Option<&'a (Subject, Options)>,
-    is_withheld: bool,
+    /// The consequence that says on which versions maestro withholds the object.
+    withheld: Option<Consequence>,
 }
 
 impl<'a> Edit<'a> {
-    /// Returns the plugin that the edit reloads or removes. A store that is removed with its policies does not count.
-    fn unloaded_plugin(self, configs: Configs<'_>) -> Option<&'a Name> {
+    /// Returns whether the edit adds or removes a store together with its policies, which are reported instead.
+    fn follows_policies(self, configs: Configs<'_>) -> bool {
+        let Subject::Plugin(name) = self.object else { return false };
+        (self.was.is_none() && configs.is.has_policy_for(name))
+            || (self.now.is_none() && configs.was.has_policy_for(name))
+    }
+
+    /// Returns the plugin that the edit reloads or removes.
+    fn unloaded_plugin(self) -> Option<&'a Name> {
         let (Subject::Plugin(name), Some(was)) = (self.object, self.was) else { return None };
-        let is_unloaded = match self.now {
-            None => !configs.was.has_policy_for(name),
-            Some((other, is)) => other != self.object || !applies_at_runtime(&differing(was, is)),
-        };
-        (is_unloaded && !self.is_withheld).then_some(name)
+        let is_unloaded =
+            self.now.is_none_or(|(other, is)| other != self.object || !applies_at_runtime(&differing(was, is)));
+        (is_unloaded && self.withheld != Some(Consequence::Withheld)).then_some(name)
     }
 }
 
@@ -146,16 +163,15 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         }
     };
     let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
-    let (loss, consequences) = match edit.unloaded_plugin(configs) {
-        _ if edit.is_withheld => (Loss::Nothing, vec![Consequence::Withheld]),
+    let (loss, mut consequences) = match edit.unloaded_plugin() {
+        _ if edit.withheld == Some(Consequence::Withheld) => (Loss::Nothing, Vec::new()),
         Some(plugin) => {
-            // A removed plugin without an interval has written streams or messages, or sampled on events.
-            let effects =
-                for_store.or_else(|| assess(site, daemon, object, was, now)).unwrap_or((Loss::Data, Vec::new()));
+            let effects = for_store.or_else(|| assess(site, daemon, object, was, now))?;
             configs.assess_unload(plugin, now.is_none(), effects)
         }
         None => for_store.or_else(|| assess(site, daemon, object, was, now))?,
     };
+    consequences.extend(edit.withheld);
     let mut change = Change {
         object: Some(Object::of(object)?),
         new_names: new_name.into_iter().collect(),
@@ -201,8 +217,6 @@ fn assess(
         // Subscriptions need a connection that was made after the service was enabled.
         (Service(_), None, _) if is_subscribed_to => (reconnect_loss, Some(Consequence::ProducersReconnect)),
         (Setting(_) | LogFile | Service(_) | AuthDomain(_), ..) => return None,
-        // A store is added and removed with its policies, which are reported instead.
-        (Plugin(_), None, _) | (Plugin(_), _, None) if !samples => return None,
         (_, None, _) => (Loss::Nothing, None),
         // Stopping the advertiser closes its connection. The daemon may also advertise itself to another aggregator.
         (Advertiser(_), _, None) if site.relations.groups_above(daemon).next().is_some() => {
@@ -210,7 +224,8 @@ fn assess(
         }
         (StoragePolicy(_), _, None) => (Loss::Data, Some(Consequence::StorageEnds)),
         (Updater(_), _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
-        (Plugin(_), _, None) => (Loss::Data, Some(Consequence::SamplingEnds)),
+        // A plugin without an interval has written streams or messages, or sampled on events.
+        (Plugin(_), _, None) => (Loss::Data, samples.then_some(Consequence::SamplingEnds)),
         (_, _, None) => (Loss::Data, Some(Consequence::CollectionEnds)),
         (Listener(_) | ProducerListener(_) | Advertiser(_), ..) => (Loss::Nothing, Some(Consequence::RestartRequired)),
         (StoragePolicy(_), ..) if changed.contains(&"schema") || changed.contains(&"regex") => {

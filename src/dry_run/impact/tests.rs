@@ -245,3 +245,11 @@ fn edit_that_affects_no_daemon_is_not_reported() {
     seen.check(ORION, &edits, &[(GroupAdded, "extra", Loss::Nothing, &[])]);
     seen.compare("groups");
 }
+
+#[test]
+fn added_plugin_without_an_interval_is_reported() {
+    let writer = "plugins: [ { name: blob_stream_writer, config: { stream: io, path: /data, container: c } }, ";
+    let changes = predict_changes(read(PROGRAMS), read(&edited(PROGRAMS, &[("plugins: [ ", writer)])), None);
+    let added: Vec<_> = changes.iter().map(|change| (change.kind, change.object.clone())).collect();
+    assert_eq!(added, [(ObjectAdded, object(ObjectKind::Plugin, "blob_stream_writer"))]);
+}
