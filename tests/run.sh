@@ -62,7 +62,7 @@ if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     selection=(--ignored real)
     # Only LDMS 4.4 lists -F. A build from a source archive does not know its version.
     if [[ "$("$MAESTRO_TEST_LDMSD" -h 2>&1)" == *" -F "* ]]; then selection+=(--skip since_4_5); fi
-    check cargo test --locked --test daemons --test files --test guide -- "${selection[@]}"
+    check cargo test --locked --test daemons --test files --test guide --test programs -- "${selection[@]}"
 else
     echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"
 fi

@@ -3,14 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use maestro::ldmsd::auth::{Auth, AuthMethod};
-use maestro::ldmsd::{Client, Command, ConnectOptions, Numbering, Response, Verb};
+use maestro::ldmsd::{Client, Command, Numbering, Response, Verb};
 use maestro::simulation::plugin_facts::TrialResult;
-use maestro::simulation::site::{RealDaemon, eventually};
+use maestro::simulation::site::RealDaemon;
 use serde_json::Value;
 
-/// A daemon that takes longer to respond counts as hung.
-const TIMEOUT: Duration = Duration::from_secs(8);
+/// A daemon that takes longer to list its metric sets counts as hung.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The result of a step. A failure is the result of the whole trial.
 pub(crate) type Step<T> = Result<T, TrialResult>;
@@ -24,14 +23,7 @@ impl Subject {
     /// Starts a daemon, with the stream and message services that some plugins need.
     pub(crate) async fn start(program: &Path) -> Subject {
         let daemon = RealDaemon::start(program, &["-a", "none"]);
-        let auth = Auth { domain: "none".into(), method: AuthMethod::None };
-        let options = ConnectOptions::new("127.0.0.1", daemon.port(), auth);
-        let options = ConnectOptions { allow_hazards: true, request_timeout: TIMEOUT, ..options };
-        let client = eventually("the daemon is ready", 4 * TIMEOUT, async || {
-            let mut client = Client::connect(options.clone()).await.ok()?;
-            client.request(Command::new(Verb::CfgCntr)).await.ok()?.is_ok().then_some(client)
-        });
-        let mut subject = Subject { client: client.await, daemon };
+        let mut subject = Subject { client: daemon.connect().await, daemon };
         std::fs::create_dir(subject.data()).expect("a directory for the plugin's output");
         if subject.has_instances() {
             subject.send_all(&["stream_enable", "msg_enable"]).await.expect("the services can be enabled");

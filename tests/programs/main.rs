@@ -29,6 +29,7 @@ mod members;
 mod monitoring;
 mod notifying;
 mod page;
+mod real_plugins;
 mod reloading;
 mod restarting;
 mod secrets;

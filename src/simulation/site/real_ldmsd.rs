@@ -3,8 +3,14 @@
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
-use super::{FreePort, Process};
+use super::{FreePort, Process, eventually};
+use crate::ldmsd::auth::{Auth, AuthMethod};
+use crate::ldmsd::{self, Client, ConnectOptions, LdmsVersion, Numbering, Verb};
+
+/// A daemon that does not respond within this time counts as hung.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A daemon of the installation that `MAESTRO_TEST_LDMSD` names.
 pub struct RealDaemon {
@@ -35,6 +41,29 @@ impl RealDaemon {
         command.envs(environment(program)).current_dir(dir.path()).stdout(Stdio::null()).stderr(Stdio::null());
         let process = Process::start(&mut command, "MAESTRO_TEST_LDMSD has to name an ldmsd");
         RealDaemon { port, process, dir }
+    }
+
+    /// Waits until a daemon without authentication accepts commands. The client also sends those that crash it.
+    pub async fn connect(&self) -> Client {
+        let auth = Auth { domain: "none".into(), method: AuthMethod::None };
+        let options = ConnectOptions::new("127.0.0.1", self.port(), auth);
+        let options = ConnectOptions { allow_hazards: true, request_timeout: REQUEST_TIMEOUT, ..options };
+        eventually("the daemon accepts commands", 3 * REQUEST_TIMEOUT, async || {
+            let mut client = Client::connect(options.clone()).await.ok()?;
+            client.request(ldmsd::Command::new(Verb::CfgCntr)).await.ok()?.is_ok().then_some(client)
+        })
+        .await
+    }
+
+    /// Starts a daemon to find out to which line of releases an ldmsd belongs.
+    pub async fn version(program: &Path) -> LdmsVersion {
+        let daemon = RealDaemon::start(program, &[]);
+        let mut client = daemon.connect().await;
+        if client.numbering() == Numbering::V44 {
+            return LdmsVersion::V44;
+        }
+        let response = client.request(ldmsd::Command::new(Verb::StrgpPiStats)).await.expect("a response");
+        if response.code == libc::ENOSYS { LdmsVersion::V45 } else { LdmsVersion::Main }
     }
 
     /// Returns the release of an ldmsd, such as `4.5.3`. LDMS 4.4 reports its release only on the command line.

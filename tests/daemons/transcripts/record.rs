@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use maestro::ldmsd::auth::{Auth, AuthMethod};
-use maestro::ldmsd::{Client, ClientError, Command, ConnectOptions, Numbering, Verb};
-use maestro::simulation::daemon::LdmsVersion;
-use maestro::simulation::site::{FreePort, RealDaemon, eventually, real_ldmsd};
+use maestro::ldmsd::{Client, ClientError, Command, Verb};
+use maestro::simulation::site::{FreePort, RealDaemon, real_ldmsd};
 use serde_json::Value;
 use tokio::time::sleep;
 
@@ -20,13 +18,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A state counts once it has lasted this long.
 const STEADY: Duration = Duration::from_millis(250);
 const CONCURRENT_SEQUENCES: usize = 32;
-const ENOSYS: i32 = 38;
 
 /// The name of this test does not contain `real`, so that a run of the tests with real daemons changes no fixture.
 #[tokio::test]
 #[ignore = "replaces a fixture, and needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn record_transcripts() {
-    let (version, release) = (identify().await, RealDaemon::release(&real_ldmsd()));
+    let (version, release) = (RealDaemon::version(&real_ldmsd()).await, RealDaemon::release(&real_ldmsd()));
     let sequences = sequences::scripted().into_iter().chain(sequences::random()).enumerate();
     let recordings = stream::iter(sequences).map(|(index, sequence)| async move { (index, record(sequence).await) });
     let mut transcripts: Vec<_> = recordings.buffer_unordered(CONCURRENT_SEQUENCES).collect().await;
@@ -36,25 +33,8 @@ async fn record_transcripts() {
 
 async fn start() -> (RealDaemon, Client) {
     let daemon = RealDaemon::start(&real_ldmsd(), &[]);
-    let auth = Auth { domain: "none".into(), method: AuthMethod::None };
-    let options = ConnectOptions::new("127.0.0.1", daemon.port(), auth);
-    let options = ConnectOptions { allow_hazards: true, request_timeout: TIMEOUT, ..options };
-    let client = eventually("the daemon accepts commands", 3 * TIMEOUT, async || {
-        let mut client = Client::connect(options.clone()).await.ok()?;
-        client.request(Command::new(Verb::CfgCntr)).await.ok()?.is_ok().then_some(client)
-    });
-    (daemon, client.await)
-}
-
-async fn identify() -> LdmsVersion {
-    let (_daemon, mut client) = start().await;
-    if client.numbering() == Numbering::V44 {
-        LdmsVersion::V44
-    } else if client.request(Command::new(Verb::StrgpPiStats)).await.unwrap().code == ENOSYS {
-        LdmsVersion::V45
-    } else {
-        LdmsVersion::Main
-    }
+    let client = daemon.connect().await;
+    (daemon, client)
 }
 
 async fn record(Sequence { name, lines }: Sequence) -> Transcript {
