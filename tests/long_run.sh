@@ -28,6 +28,12 @@ for ((round = 1; rounds == 0 || round <= rounds; round++)); do
         echo "long_run.sh: FAILED; to repeat this round: tests/long_run.sh 1 $seed" >&2
         exit 1
     }
+    for variant in peers advertise aliased sets; do
+        MAESTRO_SIMULATION_VARIANT="$variant" cargo test --profile bench --locked --test worlds || {
+            echo "long_run.sh: FAILED with MAESTRO_SIMULATION_VARIANT=$variant" >&2
+            exit 1
+        }
+    done
     seed=$((seed + 500))
 done
 echo "long_run.sh: nothing found"

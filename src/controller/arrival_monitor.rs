@@ -5,6 +5,8 @@
 
 mod comparison;
 mod hidden_sets;
+mod undelivered_sets;
+mod unfetched_sets;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -14,6 +16,8 @@ use self::comparison::{
     Comparison, compare_with_upstream, group_problems, stuck_connection, surveyed_copies, unsampled_sets,
 };
 use self::hidden_sets::HiddenSets;
+use self::undelivered_sets::UndeliveredSets;
+use self::unfetched_sets::UnfetchedSets;
 use super::daemon::Reconciler;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::slowest_ticks;
@@ -58,6 +62,8 @@ pub(super) struct ArrivalMonitor {
     /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: BTreeSet<(Cause, Arc<str>)>,
     hidden_sets: HiddenSets,
+    undelivered_sets: UndeliveredSets,
+    unfetched_sets: UnfetchedSets,
     /// The active alerts, by the ID of their condition.
     alerts: BTreeMap<ConditionId, Alert>,
     /// How many producers each aggregator has memory for, if that is fewer than its group has.
@@ -98,7 +104,7 @@ pub(super) struct SurveyRequest {
 pub(super) struct Evaluation {
     /// Whether [`ArrivalMonitor::alerts`] may have changed.
     pub(super) alerts_changed: bool,
-    /// The events for the alerts that have ended.
+    /// The events for the alerts and the losses that have ended.
     pub(super) resolved: Vec<ClusterEvent>,
     /// The connections on which the fetch of a metric set never completes.
     pub(super) stuck: BTreeSet<Connection>,
@@ -177,6 +183,12 @@ impl ArrivalMonitor {
         &self.producer_limits
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.pending.retain(|aggregator| state.planner_of(aggregator).is_some());
+        self.stores_queried_at.retain(|aggregator, _| state.planner_of(aggregator).is_some());
+        self.producer_limits.retain(|aggregator, _| state.planner_of(aggregator).is_some());
+    }
+
     /// Discards all state. Returns whether there were active alerts.
     #[must_use]
     pub(super) fn reset(&mut self) -> bool {
@@ -189,6 +201,8 @@ impl ArrivalMonitor {
         let is_urgent = self.surveys_started < STARTUP_SURVEYS
             || !self.suspects.is_empty()
             || !self.alerts.is_empty()
+            || self.undelivered_sets.has_suspects()
+            || self.unfetched_sets.has_suspects()
             || aggregators.iter().any(|(_, daemon)| daemon.copies().has_suspect_stores());
         let min_interval = if is_urgent { URGENT_INTERVAL } else { MIN_INTERVAL };
         times(INTERVAL_PER_SET, sets).clamp(min_interval, MAX_INTERVAL)
@@ -216,43 +230,39 @@ impl ArrivalMonitor {
 
         let previous_suspects = std::mem::take(&mut self.suspects);
         let mut arrived = BTreeMap::new();
-        let mut stuck = BTreeSet::new();
-        let mut limits = BTreeMap::new();
-        let mut alerts = Vec::new();
+        let mut missing_by_group = Vec::new();
         let mut changed_columns = Vec::new();
         for (group, planner) in planners {
-            let advertisers = planner.advertisers(&state.site, group, &state.daemons).into_iter();
-            let advertisers = advertisers.map(|(daemon, producer)| (producer, daemon)).collect();
-            let comparison = compare_with_upstream(state, group, &advertisers, &arrived);
+            let comparison = compare_with_upstream(state, group, &arrived);
             let Comparison { mut missing, arrived: arrived_here, changed_columns: columns } = comparison;
             arrived.insert(group, arrived_here);
             changed_columns.extend(columns);
-            missing.extend(self.hidden_sets.find(state, group, &advertisers, now.mono));
+            missing.extend(self.hidden_sets.find(state, group, now.mono));
+            missing_by_group.push((group, planner, missing));
+        }
+        let explained = missing_by_group.iter().flat_map(|(.., missing)| missing).map(|each| Arc::clone(&each.set));
+        let mut undelivered = self.undelivered_sets.find(state, &arrived, &explained.collect(), now.mono);
+
+        let mut stuck = BTreeSet::new();
+        let mut limits = BTreeMap::new();
+        let mut alerts = Vec::new();
+        for (group, planner, mut missing) in missing_by_group {
+            missing.extend(undelivered.extract_if(.., |(collecting, _)| *collecting == group).map(|(_, set)| set));
             missing.retain(|set| self.confirm(set, &previous_suspects));
             stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
 
             let copies = surveyed_copies(state, group);
             limits.extend(producer_limits(&copies, planner.owners().len()));
-            for problem in group_problems(group, missing, &copies) {
-                alerts.push(Alert {
-                    problem,
-                    group: Some(group.clone()),
-                    lost: GapEstimate::default(),
-                    loss_counted_until: MonoTime::ORIGIN,
-                });
-            }
+            alerts.extend(
+                group_problems(group, missing, &copies).into_iter().map(|found| Alert::new(found, Some(group))),
+            );
         }
-        for problem in group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]) {
-            alerts.push(Alert {
-                problem,
-                group: None,
-                lost: GapEstimate::default(),
-                loss_counted_until: MonoTime::ORIGIN,
-            });
-        }
+        let unsampled = group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]);
+        alerts.extend(unsampled.into_iter().map(|found| Alert::new(found, None)));
 
         let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
-        let resolved = self.replace_alerts(state, alerts, now);
+        let mut resolved = self.replace_alerts(state, alerts, now);
+        resolved.extend(self.unfetched_sets.update(state, self.last_evaluated_at.midpoint(now.mono), now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
         Evaluation { alerts_changed, resolved, stuck, groups_to_replan, changed_columns }
@@ -325,6 +335,10 @@ impl ArrivalMonitor {
 }
 
 impl Alert {
+    fn new(problem: MissingSets, group: Option<&Name>) -> Alert {
+        Alert { problem, group: group.cloned(), lost: GapEstimate::default(), loss_counted_until: MonoTime::ORIGIN }
+    }
+
     /// Adds the samples that the sets of this alert lost until they recovered.
     fn count_lost_samples(&mut self, state: &ClusterState, estimated_recovery: MonoTime, now: Now) {
         let Some(fetch_ticks) = self.fetch_ticks(state) else { return };
@@ -342,7 +356,7 @@ impl Alert {
     fn fetch_ticks(&self, state: &ClusterState) -> Option<Ticks> {
         let group = match &self.group {
             Some(group) => group,
-            None => &state.site.relations.collected_by(&self.problem.sets.first()?.sampler).first()?.0,
+            None => state.site.relations.groups_above(&self.problem.sets.first()?.sampler).next()?,
         };
         slowest_ticks(state.group(group)?)
     }

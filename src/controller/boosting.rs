@@ -63,12 +63,10 @@ pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostReq
 
 /// Returns the connections over which a daemon should be collected, whether they are established or not.
 pub(super) fn planned_connections(state: &ClusterState, daemon: &Name) -> Vec<Connection> {
-    let relations = &state.site.relations;
-    let collected = relations.collected_by(daemon).iter();
-    let configured = collected.filter_map(|(group, producer)| Some((owner_of(state, group, producer)?, producer)));
-    let advertised =
-        relations.advertises_to(daemon).filter_map(|group| state.planners.get(group)?.collector_of(daemon));
-    configured.chain(advertised).map(|(aggregator, producer)| Connection::new(aggregator, producer)).collect()
+    let producers = state.site.relations.collected_by(daemon).iter();
+    producers
+        .filter_map(|(group, producer)| Some(Connection::new(owner_of(state, group, producer)?, producer)))
+        .collect()
 }
 
 /// Returns the planned connections to an aggregator from higher levels. Following them never leads in a circle.

@@ -7,7 +7,8 @@
 //! A daemon's record is written when there is nothing to send to the daemon, or when the daemon went down in the middle
 //! of changes. The record does not list producers, so a failover changes only its command counter, and that is written
 //! once the failover is over. The producers of a group are listed once, by home. A producer that has been removed from
-//! the configuration stays listed, as *retired*, until no aggregator has it.
+//! the configuration stays listed, as *retired*, until no aggregator has it. An advertised producer is listed with its
+//! daemon.
 //!
 //! The start of a daemon's outage is stored with its record, so that operators still see it after a restart. That takes
 //! one write when the daemon goes down, and one when it is up again.
@@ -22,7 +23,7 @@ pub use self::entries::{CheckpointEntries, CheckpointWrite, DaemonEntry, HomeAss
 use super::daemon::{Activity, Reconciler};
 use super::daemons::Daemons;
 use super::view::{Health, Outage};
-use crate::config::model::{Cluster, Daemon};
+use crate::config::model::{AdvertisedDaemons, Cluster, Daemon};
 use crate::desired::{DaemonRecord, IndexedCluster, Inventory};
 use crate::util::{Name, Shared, WallTime};
 
@@ -137,9 +138,9 @@ impl Checkpoint {
         parts.flat_map(|(home, names)| names.iter().map(|name| (name.clone(), home.clone()))).collect()
     }
 
-    /// Returns the producers that have been removed from a group and may still exist on an aggregator.
-    pub(super) fn retired(&self, group: &Name) -> BTreeSet<&Name> {
-        self.parts(group).filter(|part| part.home.is_none()).flat_map(|part| part.names.iter()).collect()
+    /// Returns the daemon behind each advertised producer of a group, including the retired producers.
+    pub(super) fn advertised(&self, group: &Name) -> AdvertisedDaemons {
+        self.parts(group).flat_map(|part| part.daemons.clone()).collect()
     }
 
     fn parts(&self, group: &Name) -> impl Iterator<Item = &HomeAssignment> + use<'_> {
@@ -238,7 +239,7 @@ impl Checkpoint {
         // The daemon may have been the last one that had a retired producer.
         for group in &groups {
             if self.parts(group).any(|part| part.home.is_none()) {
-                self.retire(site, daemons, group, &BTreeSet::new());
+                self.update_retired(site, daemons, group);
             }
         }
     }
@@ -265,30 +266,24 @@ impl Checkpoint {
         let removed: Vec<Name> =
             self.groups.keys().filter(|group| !site.cluster.groups.contains_key(*group)).cloned().collect();
         for group in &removed {
-            self.retire(site, daemons, group, &BTreeSet::new());
+            self.update_retired(site, daemons, group);
         }
     }
 
-    /// Adds advertised producers to the retired producers of a group, and drops those that no aggregator has any more.
-    pub(super) fn retire(
-        &mut self,
-        site: &IndexedCluster,
-        daemons: &Daemons,
-        group: &Name,
-        advertised: &BTreeSet<Name>,
-    ) {
-        self.record_homes(site, daemons, group, &self.homes(group), advertised);
+    /// Drops the retired producers of a group that no aggregator has any more.
+    fn update_retired(&mut self, site: &IndexedCluster, daemons: &Daemons, group: &Name) {
+        self.record_homes(site, daemons, group, &self.homes(group), &self.advertised(group));
     }
 
-    /// Replaces the list of a group's producers. Those that are listed or `retiring`, and no longer configured, stay as
-    /// retired while an aggregator may have them.
+    /// Replaces the list of a group's producers. Those that are listed or `advertised`, and that the group no longer
+    /// has, stay as retired while an aggregator may have them.
     pub(super) fn record_homes(
         &mut self,
         site: &IndexedCluster,
         daemons: &Daemons,
         group: &Name,
         homes: &BTreeMap<Name, Name>,
-        retiring: &BTreeSet<Name>,
+        advertised: &AdvertisedDaemons,
     ) {
         let config = site.cluster.groups.get(group);
         let members = config.map_or(&[][..], |config| &config.aggregators);
@@ -301,7 +296,7 @@ impl Checkpoint {
         let retired: BTreeSet<&Name> = previous
             .values()
             .flat_map(|part| part.names.iter())
-            .chain(retiring)
+            .chain(advertised.keys())
             .filter(|producer| !is_configured(producer))
             .filter(|producer| holders.iter().any(|holder| may_have_leftover(site, daemons, holder, producer)))
             .collect();
@@ -313,9 +308,9 @@ impl Checkpoint {
         let mut parts = Parts::new();
         for (number, aggregator) in (0_u16..).zip(members) {
             let first = number.saturating_mul(PARTS_PER_AGGREGATOR).min(FIRST_RETIRED_PART - PARTS_PER_AGGREGATOR);
-            add_parts(&mut parts, first, Some(aggregator), &by_home.remove(aggregator).unwrap_or_default());
+            add_parts(&mut parts, first, Some(aggregator), &by_home.remove(aggregator).unwrap_or_default(), advertised);
         }
-        add_parts(&mut parts, FIRST_RETIRED_PART, None, &Vec::from_iter(retired));
+        add_parts(&mut parts, FIRST_RETIRED_PART, None, &Vec::from_iter(retired), advertised);
 
         let numbers: BTreeSet<u16> = previous.keys().chain(parts.keys()).copied().collect();
         for part in numbers.into_iter().filter(|part| previous.get(part) != parts.get(part)) {
@@ -348,9 +343,21 @@ fn may_have_leftover(site: &IndexedCluster, daemons: &Daemons, aggregator: &Name
     daemons.get(aggregator).is_none_or(|daemon| !daemon.is_up() || daemon.observed().producers.contains_key(producer))
 }
 
-fn add_parts(parts: &mut Parts, first_number: u16, home: Option<&Name>, producers: &[&Name]) {
-    for (number, names) in (first_number..).zip(producers.chunks(MAX_NAMES_PER_PART)) {
-        parts.insert(number, HomeAssignment { home: home.cloned(), names: names.iter().copied().cloned().collect() });
+fn add_parts(
+    parts: &mut Parts,
+    first_number: u16,
+    home: Option<&Name>,
+    producers: &[&Name],
+    advertised: &AdvertisedDaemons,
+) {
+    // An advertised producer takes up to twice the space, because of its daemon.
+    let per_part = if advertised.is_empty() { MAX_NAMES_PER_PART } else { MAX_NAMES_PER_PART / 2 };
+    for (number, names) in (first_number..).zip(producers.chunks(per_part)) {
+        let daemons = names.iter().filter_map(|name| Some(((*name).clone(), advertised.get(*name)?.clone()))).collect();
+        parts.insert(
+            number,
+            HomeAssignment { home: home.cloned(), names: names.iter().copied().cloned().collect(), daemons },
+        );
     }
 }
 
@@ -414,14 +421,20 @@ mod tests {
         let group = name("a-[1-2]");
         let homes = BTreeMap::from([(name("s-1-ep"), name("a-1"))]);
         let mut checkpoint = Checkpoint::default();
-        checkpoint.record_homes(&state.site, &state.daemons, &group, &homes, &[name("removed-ep")].into());
+        checkpoint.record_homes(
+            &state.site,
+            &state.daemons,
+            &group,
+            &homes,
+            &[(name("removed-ep"), name("removed"))].into(),
+        );
         assert_eq!(checkpoint.take_writes().count(), 2);
         assert_eq!(checkpoint.homes(&group), homes);
         assert!(checkpoint.leftovers(&state.site, &name("a-2")).producers.contains(&name("removed-ep")));
 
         bring_up(&mut state, "a-1", &["s-1-ep"], 6);
         checkpoint.record_daemon(&state.site, &state.daemons, &name("a-1"), Activity::AtRest);
-        assert!(checkpoint.retired(&group).is_empty());
+        assert!(checkpoint.advertised(&group).is_empty());
         let deletion = CheckpointWrite::Producers { group, part: FIRST_RETIRED_PART, producers: None };
         assert_eq!(checkpoint.take_writes().last(), Some(deletion));
     }

@@ -76,9 +76,16 @@ impl Conditions {
         self.invalidate();
     }
 
-    /// Removes all findings at a location that this maestro instance no longer manages.
-    pub(super) fn forget(&mut self, location: &Location) {
-        self.remove_if(location, |_| true);
+    /// Removes the findings at the locations that this maestro instance no longer manages.
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        let count = self.findings.len();
+        self.findings.retain(|location, _| match location {
+            Location::Daemon(daemon) => state.daemons.manages(daemon),
+            Location::Group(group) => state.planners.contains_key(group),
+        });
+        if self.findings.len() < count {
+            self.invalidate();
+        }
     }
 
     /// Makes the next [`Self::poll`] publish the conditions.

@@ -41,10 +41,7 @@ impl Configuration {
     pub(super) fn replace(&mut self, state: &ClusterState, cluster: Arc<Cluster>, now: MonoTime) -> ConfigChange {
         self.received_at = now;
         let previous = std::mem::replace(&mut self.cluster, cluster.resolved_for_daemons());
-        // While removed aggregators or split producers are in effect, the cluster in effect has to be rebuilt.
-        if Arc::ptr_eq(&state.site.cluster, &previous)
-            && let Some(affected) = self.cluster.daemons_with_only_plugin_changes(&previous)
-        {
+        if let Some(affected) = self.cluster.daemons_with_only_plugin_changes(&previous) {
             let daemons: Vec<Name> = affected.into_iter().filter(|name| state.daemons.manages(name)).cloned().collect();
             let event = PluginChangesApplied { daemons: daemons.len() }.into();
             return ConfigChange::Plugins { daemons, event };

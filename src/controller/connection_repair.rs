@@ -78,10 +78,16 @@ impl ConnectionRepair {
             connections.extend(connected.map(|(producer, _)| Connection::new(daemon, producer)));
         }
         connections.retain(|connection| state.daemons.manages(&connection.aggregator));
-        for connection in &connections {
-            self.suspects.insert(connection.clone(), now);
+        let mut repairs = Vec::new();
+        for connection in connections {
+            if connection.aggregator != *daemon && was_started_when_dead(state, &connection) {
+                repairs.push(reconnect(state, connection.aggregator, [connection.producer].into()));
+            } else {
+                self.suspects.insert(connection.clone(), now);
+                repairs.push(Repair::ResetFlow(connection));
+            }
         }
-        connections.into_iter().map(Repair::ResetFlow).collect()
+        repairs
     }
 
     /// Restarts connections on which some metric sets have stopped updating permanently.
@@ -148,6 +154,11 @@ impl ConnectionRepair {
         reconnects.chain(probes).collect()
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.suspects.retain(|connection, _| state.producer_of(connection).is_some());
+        self.retries.retain(|connection, _| state.producer_of(connection).is_some());
+    }
+
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         if self.suspects.is_empty() { None } else { Some(self.last_probe_at + PROBE_INTERVAL) }
     }
@@ -159,6 +170,13 @@ enum Liveness {
     Cleared,
     Dead,
     Undecided,
+}
+
+/// Returns whether an advertised producer may have been started on a connection that was dead already. It then has no
+/// metric sets, so no fetch can reveal that, and a restart loses nothing.
+fn was_started_when_dead(state: &ClusterState, connection: &Connection) -> bool {
+    let view = state.daemons.running(&connection.aggregator, &connection.producer);
+    view.is_some_and(|view| view.is_advertised && view.state() == CollectionState::NoSets)
 }
 
 /// Judges a connection by the fetches observed since it became suspect.
@@ -178,16 +196,9 @@ fn diagnose(state: &ClusterState, connection: &Connection, since: MonoTime, now:
 
 /// Builds a [`Repair::Reconnect`], looking up which of the producers belong to daemons that advertised themselves.
 fn reconnect(state: &ClusterState, aggregator: Name, producers: BTreeSet<Name>) -> Repair {
-    let mut advertisers = Vec::new();
-    if let Some(group) = state.site.relations.group_of(&aggregator)
-        && let Some(planner) = state.planners.get(group)
-    {
-        for (daemon, producer) in planner.advertisers(&state.site, group, &state.daemons) {
-            if producers.contains(producer) {
-                advertisers.push(daemon.clone());
-            }
-        }
-    }
+    let known = producers.iter().filter_map(|producer| state.producer_of(&Connection::new(&aggregator, producer)));
+    let advertisers =
+        known.filter(|producer| producer.is_advertised()).map(|producer| producer.daemon.clone()).collect();
     Repair::Reconnect { aggregator, producers, advertisers }
 }
 

@@ -118,6 +118,11 @@ impl CrashLoopBackoff {
         self.backoff_until.remove(daemon);
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.histories.retain(|daemon, _| state.daemons.manages(daemon));
+        self.backoff_until.retain(|daemon, _| state.daemons.manages(daemon));
+    }
+
     /// Returns the daemons whose backoff has ended, and which are to be connected again.
     #[must_use]
     pub(super) fn poll(&mut self, now: MonoTime) -> Vec<Name> {

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::daemon::Reconciler;
-use super::view::{DaemonView, DaemonViews, Health, SourceView};
+use super::view::{DaemonView, DaemonViews, SourceView};
 use crate::desired::{IndexedCluster, record_removed_objects};
 use crate::ldmsd::Observation;
-use crate::util::Name;
+use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Default)]
 pub(super) struct Daemons {
@@ -49,12 +49,14 @@ impl Daemons {
     }
 
     /// Stops managing a daemon. If `site` still has the daemon, its last view is kept until another maestro instance
-    /// publishes one.
+    /// publishes one. That instance may have been quicker, and then knows more than a view of an unconfigured daemon.
     pub(super) fn release(&mut self, name: &Name, site: &IndexedCluster) {
-        if let Some(daemon) = self.managed.remove(name)
-            && site.cluster.daemons.contains_key(name)
-        {
-            self.set_remote(name, daemon.view().source.clone());
+        let Some(daemon) = self.managed.remove(name).filter(|_| site.cluster.daemons.contains_key(name)) else {
+            return;
+        };
+        let source = &daemon.view().source;
+        if source.is_configured || source.down.is_some() || !self.remote.contains_key(name) {
+            self.remote.insert(name.clone(), DaemonView::remote(source.clone()));
         }
     }
 
@@ -94,9 +96,11 @@ impl Daemons {
     }
 
     /// Stores what another maestro instance has published about a daemon. Returns the previous publication.
-    pub(super) fn set_remote(&mut self, name: &Name, source: SourceView) -> Option<SourceView> {
-        let health = if source.down.is_some() { Health::Down } else { Health::Up };
-        let view = DaemonView { health, source, ..DaemonView::default() };
+    pub(super) fn set_remote(&mut self, name: &Name, source: SourceView, now: MonoTime) -> Option<SourceView> {
+        let mut view = DaemonView::remote(source);
+        if let Some(previous) = self.remote.get(name) {
+            view.since = if previous.health == view.health { previous.since } else { Some(now) };
+        }
         self.remote.insert(name.clone(), view).map(|previous| previous.source)
     }
 }

@@ -197,6 +197,12 @@ impl DeletionGuard {
         transitions
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.lost_references.retain(|daemon, _| state.site.cluster.daemons.contains_key(daemon));
+        self.renewals.retain(|daemon, _| state.daemons.manages(daemon));
+        self.disconnections.retain(|daemon, _| state.site.cluster.daemons.contains_key(daemon));
+    }
+
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         let timeouts = self.disconnections.values().map(|disconnection| disconnection.until);
         timeouts.chain(self.renewals.values().copied()).min()
@@ -309,7 +315,7 @@ fn sets_of_down_producers(state: &ClusterState, aggregator: &Name) -> usize {
 
 /// Returns whether aggregators of other maestro instances collect from a daemon. This instance cannot disconnect those.
 fn has_remote_collectors(state: &ClusterState, daemon: &Name) -> bool {
-    state.site.relations.collected_by(daemon).iter().any(|(group, _)| !state.planners.contains_key(group))
+    state.site.relations.groups_above(daemon).any(|group| !state.planners.contains_key(group))
 }
 
 /// Returns whether producers are being handed over in a daemon's own group, or in a group that collects from it.

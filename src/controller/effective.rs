@@ -1,14 +1,14 @@
 //! Computes the cluster in effect: the configured cluster, plus the removed aggregators that are still handing over.
 //!
 //! An aggregator that is removed from the YAML file while it is up stays in its group until the others have taken over
-//! its producers. The downstream levels keep collecting from it until then, so no sample is lost. The rest of the
-//! controller sees only the cluster in effect.
+//! its producers. The downstream levels keep collecting from it until then, so no sample is lost. Routing then adds
+//! the shares of split producers and the advertised producers. The rest of the controller sees only the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::ClusterState;
-use crate::config::model::{AggregatorGroup, Cluster, Updater};
+use crate::config::model::{Advertiser, AggregatorGroup, Cluster, SamplerGroup, Updater};
 use crate::desired::IndexedCluster;
 use crate::util::Name;
 use crate::util::regex::{Pattern, escape};
@@ -46,6 +46,9 @@ pub(super) fn effective_cluster(
             group.aggregators.push((*aggregator).clone());
             group.aggregators.sort();
         }
+        if configured.samplers.values().all(|entry| !entry.daemons.contains(aggregator)) {
+            keep_advertisers(cluster, &previous.cluster, aggregator);
+        }
         for (downstream, producer) in previous.relations.collected_by(aggregator) {
             if let Some(downstream) = previous.cluster.groups.get(downstream)
                 && let Some(name) = successor(configured, &downstream.aggregators)
@@ -56,6 +59,21 @@ pub(super) fn effective_cluster(
         }
     }
     EffectiveCluster { cluster, removed: groups_of_removed.into_keys().cloned().collect() }
+}
+
+/// Keeps a removed aggregator advertising itself to the downstream groups.
+fn keep_advertisers(cluster: &mut Cluster, previous: &Cluster, aggregator: &Name) {
+    let daemons = vec![aggregator.clone()];
+    let own = previous
+        .samplers
+        .values()
+        .flat_map(|entry| &entry.advertisers)
+        .filter(|each| each.daemons.contains(aggregator));
+    let advertisers: Vec<Advertiser> =
+        own.map(|each| Advertiser { daemons: daemons.clone(), ..each.clone() }).collect();
+    if !advertisers.is_empty() {
+        cluster.samplers.insert(aggregator.clone(), SamplerGroup { daemons, plugins: Vec::new(), advertisers });
+    }
 }
 
 /// Copies a removed producer from the previous version of a group, and keeps it in the updaters that fetched from it.
@@ -73,21 +91,6 @@ fn keep_producer(group: &mut AggregatorGroup, previous: &AggregatorGroup, produc
 /// Returns whether a removed aggregator has handed everything over, so that the cluster in effect must be rebuilt.
 pub(super) fn has_finished_removal(state: &ClusterState) -> bool {
     state.drains.removed().any(|aggregator| !state.has_work(aggregator))
-}
-
-/// Returns, for each group, the producers of advertising daemons that `previous` had and the current cluster does not.
-/// An aggregator keeps such a producer until it restarts.
-pub(super) fn removed_advertisers(state: &ClusterState, previous: &IndexedCluster) -> Vec<(Name, BTreeSet<Name>)> {
-    let is_removed = |daemon: &Name| !state.site.cluster.daemons.contains_key(daemon);
-    let mut removed = Vec::new();
-    for (group, planner) in &state.planners {
-        if previous.relations.daemons_advertising_to(group).any(is_removed) {
-            let advertisers = planner.advertisers(previous, group, &state.daemons).into_iter();
-            let producers = advertisers.filter(|(daemon, _)| is_removed(daemon)).map(|(_, producer)| producer.clone());
-            removed.push((group.clone(), producers.collect()));
-        }
-    }
-    removed
 }
 
 /// Maps each group of a cluster to its predecessor: the previous group of the same name, or one that has been renamed.

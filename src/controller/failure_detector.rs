@@ -22,8 +22,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::daemons::collectors;
-use super::sample_flow::{longest_arrival_interval, longest_sampling_interval};
-use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
+use super::state::ClusterState;
+use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::IndexedCluster;
@@ -221,6 +221,10 @@ impl FailureDetector {
 
     pub(super) fn forget(&mut self, aggregator: &Name) {
         self.suspects.remove(aggregator);
+    }
+
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.suspects.retain(|daemon, _| state.daemons.manages(daemon));
     }
 
     /// Judges each suspect by the latest evidence in `views`.

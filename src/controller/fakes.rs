@@ -121,9 +121,9 @@ pub(super) fn two_levels() -> ClusterState {
         }
         state.daemons.insert(name, reconciler);
     }
-    for (name, group) in &state.site.cluster.groups {
-        let mut planner = GroupPlanner::new(at(0));
-        planner.configure(group, BTreeMap::new);
+    for name in state.site.cluster.groups.keys() {
+        let mut planner = GroupPlanner::new(BTreeMap::new(), at(0));
+        planner.configure(&state.site, name, BTreeMap::new, at(0).mono);
         state.planners.insert(name.clone(), planner);
     }
     state
@@ -209,6 +209,8 @@ pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> 
         is_weighed: false,
         is_paused: state.drains.is_paused(&name(daemon)),
         disconnected_aggregators: BTreeSet::new(),
+        leaving_endpoints: BTreeSet::new(),
+        incompatible_aggregators: Default::default(),
         moved_and_down: BTreeSet::new(),
         disconnected_and_up: Vec::new(),
         now: at(second),

@@ -63,6 +63,10 @@ impl GapTracker {
         self.outages.remove(aggregator)
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.outages.retain(|aggregator, _| state.planner_of(aggregator).is_some());
+    }
+
     pub(super) fn reset(&mut self) {
         self.outages.clear();
     }
@@ -84,13 +88,12 @@ impl Outage {
         now: Now,
     ) -> Option<Gap> {
         let fetch_ticks = slowest_ticks(state.group(group)?)?;
-        let sources = daemons_by_producer(state, group);
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
         let mut estimate = GapEstimate::default();
         for (producer, ready_at) in ready_at {
-            let Some(source) = sources.get(producer).copied() else { continue };
+            let Some(source) = state.site.cluster.daemon_behind(group, producer) else { continue };
             let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
             let upstream = state.aggregator(source);
@@ -150,10 +153,9 @@ fn fetch_schedules(state: &ClusterState, aggregator: &Name) -> Vec<Ticks> {
 fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
     let mut samplers = HashMap::new();
     for group in state.site.cluster.groups.keys() {
-        let sources = daemons_by_producer(state, group);
         let aggregators = state.members(group).iter().filter_map(|aggregator| state.daemons.get(aggregator));
         for (set, copy) in aggregators.flat_map(|aggregator| aggregator.copies().all()) {
-            if let Some(&source) = sources.get(&copy.producer)
+            if let Some(source) = state.site.cluster.daemon_behind(group, &copy.producer)
                 && !state.is_aggregator(source)
             {
                 samplers.insert(&**set, source);
@@ -161,15 +163,6 @@ fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
         }
     }
     samplers
-}
-
-/// Maps each configured producer of a group, and each advertised producer whose daemon is known, to that daemon.
-fn daemons_by_producer<'a>(state: &'a ClusterState, group: &Name) -> HashMap<&'a Name, &'a Name> {
-    let configured = state.group(group).into_iter().flat_map(|group| &group.producers);
-    let planner = state.planners.get(group).into_iter();
-    let advertisers = planner.flat_map(|planner| planner.advertisers(&state.site, group, &state.daemons));
-    let advertised = advertisers.map(|(daemon, producer)| (producer, daemon));
-    advertised.chain(configured.map(|(name, producer)| (name, &producer.daemon))).collect()
 }
 
 #[cfg(test)]

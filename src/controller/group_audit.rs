@@ -69,6 +69,10 @@ impl GroupAudit {
         results
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.queue.retain(|group| state.planners.contains_key(group));
+    }
+
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         self.queue.next_deadline()
     }

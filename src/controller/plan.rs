@@ -28,7 +28,7 @@ pub(super) struct PlanContext<'a> {
     pub(super) settings: &'a Settings,
     /// The unresponsive aggregators, of any group, whose producers have been taken over.
     pub(super) replaced: &'a BTreeSet<Name>,
-    /// Lists the producers that have been removed from the configuration.
+    /// Lists the shares (parts) of the producers that a previous run has split.
     pub(super) checkpoint: &'a Checkpoint,
     /// The daemons from which all aggregators must currently stay disconnected.
     pub(super) disconnections: &'a BTreeMap<Name, Disconnection>,
@@ -85,9 +85,19 @@ impl<'a> PlanContext<'a> {
         self.paused_among(reached)
     }
 
-    /// Returns the view of the daemon behind a configured producer.
+    pub(super) fn daemon_of(self, producer: &Name) -> Option<&'a Name> {
+        Some(&self.group.producers.get(producer)?.daemon)
+    }
+
+    /// Returns the view of the daemon behind a producer.
     pub(super) fn source(self, producer: &Name) -> Option<&'a DaemonView> {
-        self.views.of(&self.group.producers.get(producer)?.daemon)
+        self.views.of(self.daemon_of(producer)?)
+    }
+
+    /// Returns whether the daemon behind a producer has sampler plugins, and does not aggregate.
+    pub(super) fn is_sampler(self, producer: &Name) -> bool {
+        self.daemon_of(producer)
+            .is_some_and(|daemon| self.site.group_of(daemon).is_none() && self.site.should_sample(daemon))
     }
 
     /// Returns whether the daemon behind a producer is known to be down.
@@ -95,7 +105,7 @@ impl<'a> PlanContext<'a> {
         self.source(producer).is_some_and(|view| view.health == Health::Down)
     }
 
-    /// Returns whether the daemon behind a configured producer authenticates with munge.
+    /// Returns whether the daemon behind a producer authenticates with munge.
     pub(super) fn source_uses_munge(self, producer: &Name) -> bool {
         let daemon =
             self.group.producers.get(producer).and_then(|source| self.site.cluster.daemons.get(&source.daemon));

@@ -60,7 +60,7 @@ pub(super) fn groups_depending_on<'a>(
     state: &'a ClusterState,
     daemon: &Name,
 ) -> impl Iterator<Item = &'a Name> + use<'a> {
-    state.site.relations.collected_by(daemon).iter().map(|(group, _)| group).filter(|name| {
+    state.site.relations.groups_above(daemon).filter(|name| {
         state.group(name).is_some_and(|group| !group.subscriptions.is_empty() || is_balanced_by_sets(state, group))
     })
 }

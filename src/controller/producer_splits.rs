@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::effective::successor;
-use super::group::{GroupPlanner, shares_of};
+use super::group::{GroupPlanner, shares_of, weights};
 use super::plan::PlanContext;
 use super::state::ClusterState;
 use super::view::SetsView;
@@ -94,7 +94,10 @@ impl ProducerSplits {
         if has_restored || has_new_sets {
             return true;
         }
-        planner.is_at_rest() && self.reweighed_groups.remove(context.name) && self.split_heavy(context)
+        planner.is_at_rest()
+            && planner.has_weights(context)
+            && self.reweighed_groups.remove(context.name)
+            && self.split_heavy(context)
     }
 
     /// Reads back the splits of a previous run from the updaters of the group's aggregators. The checkpoint adds the
@@ -159,8 +162,7 @@ impl ProducerSplits {
         let is_split =
             |producer: &Name| self.groups.get(context.name).is_some_and(|splits| splits.contains_key(producer));
         let producers: Vec<&Producer> = group.producers.values().filter(|producer| !is_split(&producer.name)).collect();
-        let totals: Vec<Weight> =
-            producers.iter().map(|producer| context.views.load_of(producer).unwrap_or_default().weight).collect();
+        let totals = weights(context, &producers.iter().map(|producer| &producer.name).collect::<Vec<_>>());
         let set_weights: Vec<Option<Vec<Weight>>> =
             producers.iter().map(|producer| splittable_weights(context, producer)).collect();
         let aggregators: Vec<Aggregator> = group
@@ -220,6 +222,7 @@ mod tests {
             state.daemons.set_remote(
                 &name(sampler),
                 SourceView { sets: Some(SetsView { load, each }), ..SourceView::default() },
+                crate::util::MonoTime::ORIGIN,
             );
         }
         let group = name("a-[1-2]");

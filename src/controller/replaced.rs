@@ -23,6 +23,10 @@ impl ReplacedAggregators {
         &self.names
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.names.retain(|name| state.planner_of(name).is_some());
+    }
+
     /// Updates the list for a group that has just been planned. Returns the aggregators that were added or removed,
     /// whose downstream groups need a new plan.
     #[must_use]

@@ -10,11 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::state::{ClusterState, Connection};
-use super::update_schedule::{fetch_interval, interval_of, slowest_interval};
+use super::update_schedule::{fetch_interval, interval_of};
 use super::view::{DaemonViews, Flow};
 use crate::config::model::{AggregatorGroup, UpdaterMode};
 use crate::controller::data_health::{ProducerProgress, SetCopy, is_late};
-use crate::desired::IndexedCluster;
 use crate::util::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
@@ -138,27 +137,6 @@ pub(super) fn evidence_sets(state: &ClusterState, connection: &Connection, since
     sets.sort();
     sets.dedup();
     sets
-}
-
-/// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
-/// interval of the sampler's fastest plugin, plus the fetch interval of each level.
-pub(super) fn longest_arrival_interval(site: &IndexedCluster) -> Duration {
-    let cluster = &site.cluster;
-    let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
-    for (name, group) in &cluster.groups {
-        let slowest = fetch_intervals.entry(site.relations.level_of(name)).or_default();
-        *slowest = slowest_interval(&group.updaters).max(*slowest);
-    }
-    fetch_intervals.into_values().fold(longest_sampling_interval(site), Duration::saturating_add)
-}
-
-/// Returns the longest time between two samples of any sampler, which is the interval of its fastest plugin.
-pub(super) fn longest_sampling_interval(site: &IndexedCluster) -> Duration {
-    let cluster = &site.cluster;
-    let intervals = cluster.samplers.values().filter_map(|group| {
-        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
-    });
-    intervals.max().unwrap_or_default()
 }
 
 /// Returns the interval of a group's fastest updater. An `auto` updater follows the sampler and counts as zero.

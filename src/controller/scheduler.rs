@@ -94,9 +94,11 @@ impl Scheduler {
         }
     }
 
-    /// Forgets the rate limits of the groups that this maestro instance no longer manages.
-    pub(super) fn retain_groups(&mut self, state: &ClusterState) {
+    /// Forgets the groups and daemons that this maestro instance no longer manages.
+    pub(super) fn retain(&mut self, state: &ClusterState) {
         self.last_planned_at.retain(|group, _| state.planners.contains_key(group));
+        self.groups.retain(|group| state.planners.contains_key(group));
+        self.daemons.retain(|daemon| state.daemons.manages(daemon));
     }
 
     /// Queues a daemon for `deadline`, unless it is already queued for an earlier time.
@@ -120,10 +122,6 @@ impl Scheduler {
         if let Some(deadline) = requeue_at {
             self.daemons.schedule(daemon, deadline.max(now + MIN_RECONCILE_DELAY), "its deadline has passed");
         }
-    }
-
-    pub(super) fn forget_daemon(&mut self, daemon: &Name) {
-        self.daemons.remove(daemon);
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) fn is_balanced_by_sets(state: &ClusterState, group: &AggregatorGroup)
 /// Returns whether the weights of a daemon's sets are needed: it is a sampler from which an aggregator collects.
 pub(super) fn is_weighed(state: &ClusterState, daemon: &Name) -> bool {
     state.settings.rebalance == Rebalance::Sets
-        && !state.site.relations.collected_by(daemon).is_empty()
+        && state.site.relations.groups_above(daemon).next().is_some()
         && !state.is_aggregator(daemon)
 }
 

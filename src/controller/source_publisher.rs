@@ -30,11 +30,11 @@ impl SourcePublisher {
         (previous != source).then(|| Action::Publish { daemon: daemon.clone(), source })
     }
 
-    /// Returns an action that withdraws the publication of a daemon, if there is one.
+    /// Returns the actions that withdraw the publications of the daemons that this maestro instance no longer manages.
     #[must_use]
-    pub(super) fn withdraw(&mut self, daemon: &Name) -> Option<Action> {
-        self.published.remove(daemon)?;
-        Some(Action::Publish { daemon: daemon.clone(), source: None })
+    pub(super) fn retain(&mut self, state: &ClusterState) -> Vec<Action> {
+        let released = self.published.extract_if(.., |daemon, _| !state.daemons.manages(daemon));
+        released.map(|(daemon, _)| Action::Publish { daemon, source: None }).collect()
     }
 
     /// Forgets what has been published, because it may have expired together with this maestro instance's etcd lease.
@@ -45,8 +45,7 @@ impl SourcePublisher {
     /// Returns `None` if no decision of another maestro instance depends on the daemon.
     fn view_to_publish(&self, state: &ClusterState, daemon: &Name) -> Option<SourceView> {
         let source = &state.daemons.get(daemon)?.view().source;
-        let mut collecting_groups =
-            state.site.relations.collected_by(daemon).iter().filter_map(|(group, _)| state.group(group));
+        let mut collecting_groups = state.site.relations.groups_above(daemon).filter_map(|group| state.group(group));
         let has_subscribers = collecting_groups.any(|group| !group.subscriptions.is_empty());
         let is_weighed = is_weighed(state, daemon);
         // When an unresponsive sampler returns, its aggregators may have to reconnect.
@@ -66,6 +65,8 @@ impl SourcePublisher {
             moved_at: source.moved_at,
             sets: if is_weighed { source.sets.clone() } else { None },
             disconnected_advertisers: source.disconnected_advertisers.clone(),
+            group_endpoints: source.group_endpoints.clone(),
+            listens_as_v44: source.listens_as_v44,
         })
     }
 }
@@ -75,7 +76,9 @@ fn recovers_slowly(state: &ClusterState, sampler: &Name) -> bool {
     let relations = &state.site.relations;
     let mut producers =
         relations.collected_by(sampler).iter().filter_map(|(group, name)| state.group(group)?.producers.get(name));
+    // An advertising sampler connects only after maestro has configured it.
     producers.any(|producer| if_slow(&producer.reconnect).is_some())
+        || relations.advertises_to(sampler).next().is_some()
         || state.schedule.is_fetched_slowly(relations, sampler)
 }
 

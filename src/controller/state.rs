@@ -11,7 +11,7 @@ use super::group::GroupPlanner;
 use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
-use crate::config::model::{AggregatorGroup, StoragePolicy};
+use crate::config::model::{AggregatorGroup, Producer, StoragePolicy};
 use crate::controller::data_health::{Decompositions, PluginStats};
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::report::status::Refusal;
@@ -21,7 +21,8 @@ use crate::util::Name;
 #[derive(Debug, Default)]
 pub(super) struct ClusterState {
     pub(super) settings: Settings,
-    /// The cluster in effect ([`super::effective`]), with its lookup tables.
+    /// The cluster in effect ([`super::effective`]), with its lookup tables. It is the only topology that components
+    /// see, and its producers are of all kinds: configured, split and advertised.
     pub(super) site: IndexedCluster,
     pub(super) schedule: UpdateSchedule,
     pub(super) shard: Shard,
@@ -109,12 +110,14 @@ impl ClusterState {
         self.members(group).iter().flat_map(|aggregator| self.site.relations.groups_above(aggregator))
     }
 
+    /// Returns the producer of a connection; `None` if the aggregator's group does not have it.
+    pub(super) fn producer_of(&self, connection: &Connection) -> Option<&Producer> {
+        self.site.group_of(&connection.aggregator)?.producers.get(&connection.producer)
+    }
+
     /// Returns the established connections from aggregators to `daemon`.
     pub(super) fn connections_to(&self, daemon: &Name) -> Vec<Connection> {
-        let listening_groups = self.site.relations.advertises_to(daemon);
-        let advertised = listening_groups.filter_map(|group| self.planners.get(group)?.collector_of(daemon));
         collectors(&self.site, daemon)
-            .chain(advertised)
             .filter(|(aggregator, producer)| self.is_connected(aggregator, producer))
             .map(|(aggregator, producer)| Connection::new(aggregator, producer))
             .collect()

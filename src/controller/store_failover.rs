@@ -28,6 +28,10 @@ impl StoreFailover {
         self.full_disks = aggregators;
     }
 
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.full_disks.retain(|aggregator| state.is_aggregator(aggregator));
+    }
+
     /// Returns all aggregators that should be drained, or `None` if no check is due.
     #[must_use]
     pub(super) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<BTreeSet<Name>> {

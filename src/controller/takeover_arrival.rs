@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::boosting::downstream_connections;
 use super::gap_tracker::{FIRST_FETCH_DELAY, Outage};
 use super::plan::CompletedTakeover;
-use super::sample_flow::longest_arrival_interval;
 use super::state::{ClusterState, Connection};
+use super::update_schedule::longest_arrival_interval;
 use super::view::DaemonViews;
-use crate::desired::Coverage;
+use crate::config::model::Coverage;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::{FailoverComplete, FailoverUndelivered};
 use crate::util::{MonoTime, Name, NameSet, Now};
@@ -128,6 +128,12 @@ impl TakeoverArrivals {
             pending.tracers.is_empty() || now.mono >= deadline
         };
         self.pending.extract_if(.., has_ended).map(|pending| pending.into_event(state, now)).collect()
+    }
+
+    pub(super) fn retain(&mut self, state: &ClusterState) {
+        self.pending.retain(|pending| {
+            pending.tracers.iter().all(|tracer| state.planner_of(&tracer.source.aggregator).is_some())
+        });
     }
 
     pub(super) fn reset(&mut self) {

@@ -45,7 +45,7 @@ impl UpdateSchedule {
     /// is deleted while it is fetching that set ([`crate::ldmsd::operations::deadly`]).
     pub(super) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
         let own = relations.group_of(daemon).into_iter();
-        let groups = own.chain(relations.collected_by(daemon).iter().map(|(group, _)| group));
+        let groups = own.chain(relations.groups_above(daemon));
         groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
     }
 
@@ -62,7 +62,7 @@ fn own_and_downstream_ticks(site: &IndexedCluster, first: &Name) -> BTreeSet<Tic
     let mut to_visit = vec![first];
     while let Some(group) = to_visit.pop().and_then(|name| site.cluster.groups.get(name)) {
         ticks.extend(group.updaters.iter().filter_map(ticks_of));
-        for (downstream, _) in group.aggregators.iter().flat_map(|aggregator| site.relations.collected_by(aggregator)) {
+        for downstream in group.aggregators.iter().flat_map(|aggregator| site.relations.groups_above(aggregator)) {
             if visited.insert(downstream) {
                 to_visit.push(downstream);
             }
@@ -157,6 +157,27 @@ pub(super) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>) -> Du
     let gap = since_last + until_next;
     let best = fraction(gap, 2).min(gap.saturating_sub(LOOKUP_TIME)).min(MAX_WAIT_AFTER_TICK);
     until_safe + best.saturating_sub(since_last)
+}
+
+/// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
+/// interval of the sampler's fastest plugin, plus the fetch interval of each level.
+pub(super) fn longest_arrival_interval(site: &IndexedCluster) -> Duration {
+    let cluster = &site.cluster;
+    let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
+    for (name, group) in &cluster.groups {
+        let slowest = fetch_intervals.entry(site.relations.level_of(name)).or_default();
+        *slowest = slowest_interval(&group.updaters).max(*slowest);
+    }
+    fetch_intervals.into_values().fold(longest_sampling_interval(site), Duration::saturating_add)
+}
+
+/// Returns the longest time between two samples of any sampler, which is the interval of its fastest plugin.
+pub(super) fn longest_sampling_interval(site: &IndexedCluster) -> Duration {
+    let cluster = &site.cluster;
+    let intervals = cluster.samplers.values().filter_map(|group| {
+        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
+    });
+    intervals.max().unwrap_or_default()
 }
 
 #[cfg(test)]

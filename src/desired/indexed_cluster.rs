@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::PerNodeOptions;
-use crate::config::model::{AggregatorGroup, AuthDomain, Cluster, MatchField, Relations};
+use crate::config::model::{AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations};
 use crate::util::Name;
 use crate::util::regex::Pattern;
 use crate::util::shared::ShrinkToFit;
@@ -27,7 +27,7 @@ pub struct IndexedCluster {
     pub(super) set_patterns: Vec<Pattern>,
 }
 
-/// The producers of a group with their authentication domains.
+/// The producers that maestro adds to the aggregators of a group, with their authentication domains.
 #[derive(Debug, Clone, Default)]
 pub(super) struct GroupProducers {
     pub(super) definitions: BTreeMap<Name, Arc<ProducerDefinition>>,
@@ -40,20 +40,36 @@ impl IndexedCluster {
         let advertisers = advertisers_to_all(&cluster, &relations);
         let groups = cluster.groups.keys().map(|name| (name.clone(), OnceLock::new())).collect();
         let per_node = PerNodeOptions::of(&cluster);
-        let mut aggregators_below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
-        let aggregators =
-            cluster.groups.values().filter(|group| !group.has_only_bridges()).flat_map(|group| &group.aggregators);
-        for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
-            aggregators_below.entry(group.clone()).or_default().insert(producer.clone());
-        }
+        let aggregators_below = aggregators_below(&cluster, &relations);
         let set_patterns = set_patterns(&cluster);
         IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node, set_patterns }
     }
 
-    /// Replaces the cluster with one that differs only in the schedules and options of its plugins.
-    pub fn reschedule(&mut self, cluster: Arc<Cluster>) {
-        self.per_node = PerNodeOptions::of(&cluster);
-        self.cluster = cluster;
+    /// Takes over the plugins of a cluster that differs only in their schedules and options.
+    pub fn reschedule(&mut self, cluster: &Cluster) {
+        self.per_node = PerNodeOptions::of(cluster);
+        Arc::make_mut(&mut self.cluster).plugins.clone_from(&cluster.plugins);
+    }
+
+    /// Replaces the advertised producers of all groups.
+    pub fn set_advertised(&mut self, groups: &BTreeMap<Name, AdvertisedDaemons>) {
+        let has_any = self.cluster.groups.values().any(|group| group.advertised().next().is_some());
+        if !has_any && groups.values().all(BTreeMap::is_empty) {
+            return;
+        }
+        let cluster = Arc::make_mut(&mut self.cluster);
+        cluster.remove_advertised();
+        for (group, daemons) in groups {
+            daemons.iter().for_each(|(producer, daemon)| cluster.add_advertised(group, producer, daemon));
+        }
+        self.relations = Relations::of(cluster);
+        self.aggregators_below = aggregators_below(cluster, &self.relations);
+    }
+
+    /// Returns the aggregators to which a daemon is configured to advertise itself.
+    pub(crate) fn advertised_to<'a>(&'a self, daemon: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
+        let advertisers = self.advertisers.get(daemon).into_iter().flat_map(BTreeMap::values);
+        advertisers.filter_map(|wanted| self.relations.aggregator_at(&wanted.target.host, wanted.target.port))
     }
 
     /// Returns the group that an aggregator belongs to.
@@ -87,6 +103,16 @@ impl IndexedCluster {
     }
 }
 
+fn aggregators_below(cluster: &Cluster, relations: &Relations) -> BTreeMap<Name, BTreeSet<Name>> {
+    let mut below: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
+    let aggregators =
+        cluster.groups.values().filter(|group| !group.has_only_bridges()).flat_map(|group| &group.aggregators);
+    for (group, producer) in aggregators.flat_map(|aggregator| relations.collected_by(aggregator)) {
+        below.entry(group.clone()).or_default().insert(producer.clone());
+    }
+    below
+}
+
 fn set_patterns(cluster: &Cluster) -> Vec<Pattern> {
     let sets = cluster.groups.values().flat_map(|group| &group.updaters).flat_map(|updater| &updater.sets);
     let expressions: BTreeSet<&str> =
@@ -97,7 +123,7 @@ fn set_patterns(cluster: &Cluster) -> Vec<Pattern> {
 impl GroupProducers {
     fn of(cluster: &Cluster, group: &AggregatorGroup) -> GroupProducers {
         let mut producers = GroupProducers::default();
-        for producer in group.producers.values() {
+        for producer in group.producers.values().filter(|producer| !producer.is_advertised()) {
             let Some((daemon, endpoint)) = cluster.endpoint(&producer.daemon, &producer.endpoint) else { continue };
             producers.auth_domains.entry(endpoint.auth.name.clone()).or_insert_with(|| endpoint.auth.clone());
             let definition = ProducerDefinition {

@@ -12,7 +12,6 @@
 mod advertising;
 mod change;
 mod config;
-mod coverage;
 mod daemon_config;
 mod destinations;
 mod indexed_cluster;
@@ -42,7 +41,6 @@ pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
     ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
-pub(crate) use coverage::Coverage;
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
 pub(crate) use plugins::DaemonPlugins;
@@ -53,7 +51,6 @@ pub(crate) use pruning::record_removed_objects;
 pub use renamed::Renamed;
 pub(crate) use review::removed_items_needing_restart;
 pub use review::review;
-pub(crate) use second_cluster::is_shared;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry};
 pub(crate) use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};

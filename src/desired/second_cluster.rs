@@ -10,17 +10,28 @@ use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::Name;
 use crate::util::alternation::distinguishing_patterns;
 
-/// On a shared daemon, the names of the second cluster's permanent updaters contain this text.
-const SECOND_CLUSTER_MARKER: &str = "_updtr_";
 /// The expression that matches all producers.
 const ALL: &str = ".*";
 
-/// Returns whether two clusters have updaters on a daemon.
-pub(crate) fn is_shared(observed: &Observation) -> bool {
-    observed.updaters.keys().any(|name| name.contains(SECOND_CLUSTER_MARKER))
+/// Returns whether a name is that of another cluster's permanent updater: the prefix of that cluster, which is empty
+/// for the first one, an underscore, and a name that maestro gives.
+fn is_of_other_cluster(updater: &Name) -> bool {
+    updater.split_once('_').is_some_and(|(prefix, rest)| {
+        prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') && is_permanent(&rest.into())
+    })
 }
 
 impl IndexedCluster {
+    /// Returns whether another cluster collects on an aggregator: one of its updaters has a producer that is not this
+    /// cluster's.
+    pub(crate) fn is_shared(&self, aggregator: &Name, observed: &Observation) -> bool {
+        let mut others = observed.updaters.iter().filter(|(name, _)| is_of_other_cluster(name)).peekable();
+        others.peek().is_some() && {
+            let foreign = self.foreign_producers(aggregator, &observed.producers);
+            others.any(|(_, updater)| foreign.iter().any(|producer| updater.producers.contains(*producer)))
+        }
+    }
+
     /// Returns whether another cluster configured an aggregator first: updaters with maestro's names are running there,
     /// but none of the aggregator's producers belongs to this cluster.
     pub(crate) fn is_second_cluster(
@@ -47,7 +58,9 @@ impl IndexedCluster {
             return false;
         }
         let Some(group) = self.relations.group_of(aggregator) else { return false };
-        let is_peer = |daemon: &Name| self.relations.collected_by(daemon).iter().any(|(by, _)| by == group);
+        let is_peer = |daemon: &Name| {
+            !self.relations.is_advertising(daemon, group) && self.relations.groups_above(daemon).any(|by| by == group)
+        };
         let mut prefixes = producer.sets.iter().filter_map(|set| set.instance.split_once('/'));
         prefixes.any(|(prefix, _)| is_peer(&Name::from(prefix)))
     }
@@ -61,8 +74,10 @@ impl IndexedCluster {
         let own = self.producers_of(aggregator).map(|group| &group.definitions);
         let addresses: HashSet<(&str, u16)> =
             own.into_iter().flat_map(BTreeMap::values).map(|own| (own.host.as_str(), own.port)).collect();
+        let listens = self.group_of(aggregator).is_some_and(|group| !group.listeners.is_empty());
         let is_own = |name: &Name, found: &ObservedProducer| {
             own.is_some_and(|own| own.contains_key(name))
+                || (listens && found.is_advertised())
                 || addresses.contains(&(found.host.as_str(), found.port))
                 || self.is_former_advertiser(aggregator, found)
         };
@@ -79,7 +94,7 @@ impl IndexedCluster {
     ) {
         let others: Vec<String> =
             self.foreign_producers(aggregator, &observed.producers).into_iter().map(Name::to_string).collect();
-        let own = self.producers_of(aggregator).into_iter().flat_map(|group| group.definitions.keys());
+        let own = self.group_of(aggregator).into_iter().flat_map(|group| group.producers.keys());
         let own = distinguishing_patterns(&own.map(Name::to_string).collect::<Vec<_>>(), &others);
         for wanted in config.updaters.iter_mut().filter(|wanted| wanted.updater.producers == [ALL]) {
             wanted.updater.producers.clone_from(&own);

@@ -9,9 +9,9 @@ use std::cell::LazyCell;
 use std::collections::HashSet;
 
 use super::config::DaemonConfig;
-use super::coverage::{Coverage, SetCoverage};
 use super::indexed_cluster::IndexedCluster;
 use super::updaters::is_made_by_maestro;
+use crate::config::model::{Coverage, SetCoverage};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::{Name, NameSet};
@@ -39,8 +39,11 @@ impl IndexedCluster {
         observed: &Observation,
     ) -> UnmanagedObjects {
         let running = || observed.updaters.iter().filter(|(_, updater)| updater.running);
-        let updaters = running()
-            .filter(|(name, updater)| !is_made_by_maestro(name) && overlaps_managed_updater(updater, config, observed));
+        let is_ours =
+            |producer: &Name| self.group_of(aggregator).is_some_and(|group| group.producers.contains_key(producer));
+        let updaters = running().filter(|(name, updater)| {
+            !is_made_by_maestro(name) && overlaps_managed_updater(updater, config, observed, is_ours)
+        });
         let updaters = updaters.map(|(name, _)| name.clone()).collect();
 
         let Some(group) = self.producers_of(aggregator) else {
@@ -75,11 +78,16 @@ impl IndexedCluster {
     }
 }
 
-/// Returns whether an updater fetches a set that a configured updater also fetches.
-fn overlaps_managed_updater(updater: &ObservedUpdater, config: &DaemonConfig, observed: &Observation) -> bool {
+/// Returns whether an updater fetches a set that a configured updater also fetches. `is_ours` takes a producer.
+fn overlaps_managed_updater(
+    updater: &ObservedUpdater,
+    config: &DaemonConfig,
+    observed: &Observation,
+    is_ours: impl Fn(&Name) -> bool,
+) -> bool {
     let Some(sets) = SetCoverage::of_observed(updater) else { return false };
     let ours: Vec<Coverage> = config.updaters.iter().filter_map(|wanted| Coverage::of(wanted)).collect();
-    let common = updater.producers.iter().filter(|name| config.producers.contains_key(*name));
+    let common = updater.producers.iter().filter(|name| is_ours(name));
     let started = common.filter_map(|name| Some((name, observed.producers.get(name)?)));
     let mut started = started.filter(|(_, found)| found.state.is_started()).take(MAX_COMPARED_PRODUCERS);
     started.any(|(name, found)| {

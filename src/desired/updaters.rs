@@ -25,10 +25,11 @@ pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{Assignment, BoostConfig, DaemonConfig, UpdaterWanted};
-use super::coverage::{Coverage, ProducerCoverage};
 use super::last_applied::LastApplied;
 use super::write_only::WriteOnlyAttributes;
-use crate::config::model::{AggregatorGroup, MatchField, SetMatch, Share, Updater, UpdaterMode};
+use crate::config::model::{
+    AggregatorGroup, Coverage, MatchField, ProducerCoverage, SetMatch, Share, Updater, UpdaterMode,
+};
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::util::alternation::alternations;
@@ -212,7 +213,7 @@ fn missing_producers<'a>(
             && !pieces.iter().any(|(_, found)| found.producers.contains(*name))
     };
     let mut missing: Vec<&Name> = match &wanted.only_producers {
-        None => config.producers.keys().filter(is_missing).collect(),
+        None => config.producers.keys().chain(&config.unfetched).filter(is_missing).collect(),
         Some(only) => only.iter().filter(is_missing).collect(),
     };
     missing.retain(|name| is_for(name) == Some(true));

@@ -2,12 +2,13 @@
 //! maestro would.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::Scenario;
 use crate::config::model::parse_share_name;
-use crate::config::model::{AggregatorGroup, Cluster};
+use crate::config::model::{AggregatorGroup, Cluster, Relations, Routes};
 use crate::controller::match_renamed_groups;
-use crate::placement::{Advertised, Candidate, PlacementInput, Tolerance, Unit, Weight};
+use crate::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use crate::util::Name;
 
 /// Returns the groups of `cluster`, with the remaining producers at their current placement (`now`). Groups that the
@@ -22,22 +23,49 @@ pub fn configured(now: &BTreeMap<Name, PlacementInput>, cluster: &Cluster) -> BT
         now.values().flat_map(|situation| &situation.candidates).map(|each| (&each.name, each)).collect();
     let is_elsewhere = |name: &Name| cluster.groups.values().any(|group| group.aggregators.contains(name));
     let nothing = PlacementInput::default();
+    let relations = Relations::of(cluster);
+    let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
+    let routes = Routes::of(&resolved, &relations);
     let carried_over = |(name, group): (&Name, &AggregatorGroup)| {
         let previous = predecessors.get(name).and_then(|previous| now.get(*previous)).unwrap_or(&nothing);
-        (name.clone(), carry_over(previous, group, cluster, &known, &is_elsewhere))
+        let advertisers = advertisers(cluster, &relations, name);
+        let mut scenario = carry_over(previous, group, &advertisers, cluster, &known, &is_elsewhere);
+        scenario.situation.add_routes(&routes, name);
+        (name.clone(), scenario)
     };
     let kept: BTreeSet<&Name> = predecessors.values().copied().collect();
     let ended = now.iter().filter(|(name, _)| !kept.contains(name));
     let ended = ended.map(|(name, previous)| {
-        (name.clone(), carry_over(previous, &AggregatorGroup::default(), cluster, &known, &is_elsewhere))
+        (
+            name.clone(),
+            carry_over(previous, &AggregatorGroup::default(), &BTreeMap::new(), cluster, &known, &is_elsewhere),
+        )
     });
     ended.chain(cluster.groups.iter().map(carried_over)).collect()
+}
+
+/// Returns the daemons that advertise themselves to a group, each with the aggregators that it names.
+fn advertisers<'a>(
+    cluster: &'a Cluster,
+    relations: &'a Relations,
+    group: &Name,
+) -> BTreeMap<&'a Name, BTreeSet<&'a Name>> {
+    let mut advertisers: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
+    for advertiser in cluster.samplers.values().flat_map(|entry| &entry.advertisers) {
+        let named = advertiser.targets.iter().filter_map(|target| relations.aggregator_at(&target.host, target.port));
+        let members: Vec<&Name> = named.filter(|aggregator| relations.group_of(aggregator) == Some(group)).collect();
+        for daemon in advertiser.daemons.iter().filter(|_| !members.is_empty()) {
+            advertisers.entry(daemon).or_default().extend(&members);
+        }
+    }
+    advertisers
 }
 
 /// Returns the scenario for a group that succeeds the group `previous`.
 fn carry_over(
     previous: &PlacementInput,
     group: &AggregatorGroup,
+    advertisers: &BTreeMap<&Name, BTreeSet<&Name>>,
     cluster: &Cluster,
     known: &BTreeMap<&Name, &Candidate>,
     is_elsewhere: &dyn Fn(&Name) -> bool,
@@ -64,7 +92,28 @@ fn carry_over(
     let weights: Vec<Weight> = previous.units.iter().map(|unit| unit.weight).collect();
     let weight = if weights.is_empty() { Weight::unit() } else { Weight::average(&weights) };
     let mut units: BTreeMap<Name, Unit> = BTreeMap::new();
-    for name in group.producers.keys() {
+    // A daemon that has not advertised itself yet stands for its future producer.
+    let mut producer_by_daemon = BTreeMap::new();
+    let mut advertised = BTreeMap::new();
+    if !group.listeners.is_empty() {
+        for (daemon, targets) in advertisers {
+            let producer = previous.advertisers.get(*daemon).unwrap_or(daemon);
+            let targets: BTreeSet<u16> = targets.iter().filter_map(|target| numbers.get(target).copied()).collect();
+            let leaving = gone.iter().filter_map(|name| numbers.get(name).copied());
+            let targets: BTreeSet<u16> = targets.into_iter().chain(leaving).collect();
+            advertised.insert(producer.clone(), Reach { connected_to: targets.clone(), targets });
+            producer_by_daemon.insert((*daemon).clone(), producer.clone());
+        }
+        let listed: BTreeSet<&Name> = previous.advertisers.values().collect();
+        for (producer, reach) in previous.advertised.iter().filter(|(name, _)| !listed.contains(name)) {
+            let renumber = |before: &BTreeSet<u16>| before.iter().filter_map(|index| number(Some(*index))).collect();
+            advertised.insert(
+                producer.clone(),
+                Reach { targets: renumber(&reach.targets), connected_to: renumber(&reach.connected_to) },
+            );
+        }
+    }
+    for name in group.producers.keys().chain(advertised.keys().filter(|name| !group.producers.contains_key(*name))) {
         match placed.remove(name) {
             Some(known) => units.extend(known.into_iter().map(|(name, unit)| {
                 let (home, owner, standby) = (number(unit.home), number(unit.owner), number(unit.standby));
@@ -73,12 +122,6 @@ fn carry_over(
             None => drop(units.insert(name.clone(), Unit { weight, ..Unit::default() })),
         }
     }
-    let unlisted = previous.advertised.iter().filter(|(name, _)| !group.producers.contains_key(*name));
-    let advertised = unlisted.map(|(name, each)| {
-        let connected_to = each.connected_to.iter().filter_map(|before| number(Some(*before)));
-        (name.clone(), Advertised { owner: number(each.owner), connected_to: connected_to.collect() })
-    });
-    let advertised = advertised.collect();
     let (producers, units) = units.into_iter().unzip();
     Scenario {
         lost: gone.iter().filter(|name| is_lost(name)).cloned().collect(),
@@ -92,6 +135,7 @@ fn carry_over(
             is_weighed: previous.is_weighed,
             band: if previous.is_placed { previous.band } else { Tolerance::default() },
             advertised,
+            advertisers: producer_by_daemon,
             is_placed: true,
         },
     }

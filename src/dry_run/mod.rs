@@ -12,7 +12,7 @@ use serde::Serialize;
 
 pub use configured::configured;
 
-use crate::placement::{Candidate, PlacementInput, Weight};
+use crate::placement::{Candidate, PlacementInput, Unit, Weight};
 use crate::util::serde_hostlist;
 use crate::util::{Name, NameSet};
 
@@ -31,6 +31,9 @@ pub struct Forecast {
     pub dropped: NameSet,
     #[serde(with = "serde_hostlist")]
     pub uncollected: NameSet,
+    /// Producers that would move to an aggregator from which some of their metric sets reach no store.
+    #[serde(with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub unstored: NameSet,
     /// How much more the heaviest aggregator would carry than with the best placement.
     pub above_best_percent: u64,
 }
@@ -142,7 +145,8 @@ impl Scenario {
         let state_of = |number: Option<u16>| number.and_then(|number| states.get(usize::from(number))).copied();
         let mut moves: BTreeMap<(Option<u16>, u16, MoveReason), NameSet> = BTreeMap::new();
         let mut uncollected = NameSet::default();
-        let homes = self.situation.units.iter().map(|unit| unit.home).chain(std::iter::repeat(None));
+        let mut unstored = NameSet::default();
+        let homes = self.situation.units.iter().map(|unit| unit.home);
         for (((name, from), (_, after)), home) in owners(&self.situation).zip(owners(&then)).zip(homes) {
             let Some(to) = after.filter(|to| then.candidates.get(usize::from(*to)).is_some_and(|each| each.is_up))
             else {
@@ -151,6 +155,9 @@ impl Scenario {
             };
             if from == Some(to) {
                 continue;
+            }
+            if then.candidates[usize::from(to)].unstored.contains(name) {
+                unstored.insert(name.clone());
             }
             let why = match state_of(from) {
                 None => MoveReason::New,
@@ -182,6 +189,7 @@ impl Scenario {
             moves: moves.collect(),
             dropped: self.dropped.clone(),
             uncollected,
+            unstored,
             above_best_percent: then.above_best_percent(),
         }
     }
@@ -194,6 +202,8 @@ impl Scenario {
             candidate.is_up = false;
         }
         then.apply(&then.place());
+        // Daemons connect to an aggregator again after it has restarted, or has stopped their producers.
+        then.advertised.values_mut().for_each(|reach| reach.connected_to.clone_from(&reach.targets));
         let loads = loads(&then);
         for (candidate, load) in then.candidates.iter_mut().zip(loads) {
             candidate.is_schedulable = true;
@@ -208,18 +218,15 @@ impl Scenario {
     }
 }
 
-/// Returns all producers of a group with their aggregators. Advertised producers come last.
+/// Returns all producers of a group with their aggregators.
 fn owners(situation: &PlacementInput) -> impl Iterator<Item = (&Name, Option<u16>)> {
-    let configured = situation.producers.iter().zip(situation.units.iter().map(|unit| unit.owner));
-    configured.chain(situation.advertised.iter().map(|(name, advertised)| (name, advertised.owner)))
+    situation.producers.iter().zip(situation.units.iter().map(|unit| unit.owner))
 }
 
-/// Returns the load of each aggregator, which is zero if it is down. Advertised producers add no weight, since theirs
-/// is unknown.
+/// Returns the load of each aggregator, which is zero if it is down.
 fn loads(situation: &PlacementInput) -> Vec<Collected> {
     let mut loads = vec![Collected::default(); situation.candidates.len()];
-    let weights = situation.units.iter().map(|unit| unit.weight).chain(std::iter::repeat(Weight::default()));
-    for ((_, owner), weight) in owners(situation).zip(weights) {
+    for &Unit { owner, weight, .. } in &situation.units {
         let is_up = |owner: &usize| situation.candidates.get(*owner).is_some_and(|candidate| candidate.is_up);
         if let Some(load) = owner.map(usize::from).filter(is_up).and_then(|owner| loads.get_mut(owner)) {
             load.producers += 1;

@@ -13,7 +13,7 @@ use super::shard::daemons_of;
 use crate::agent;
 use crate::config::model::{Cluster, Relations};
 use crate::config_store::{Absence, LiveMember};
-use crate::controller::{CheckpointEntries, Event, Shard, SourceView};
+use crate::controller::{CheckpointEntries, Event, Shard};
 use crate::report::EventRecorder;
 use crate::report::catalog::instances::mismatch_id;
 use crate::util::Name;
@@ -178,16 +178,6 @@ impl Coordinator {
         } else {
             self.blind.remove(member);
         }
-    }
-
-    /// Converts another member's report on a sampler into a controller event. If that member has left, the last known
-    /// state stays until the sampler's next owner reports.
-    pub fn on_sampler_report(&self, daemon: Name, source: Option<SourceView>) -> Option<Event> {
-        if self.daemons.contains(&daemon) {
-            return None;
-        }
-        let source = source?;
-        Some(Event::PeerReport { daemon, source })
     }
 
     /// Returns the record that this instance publishes about itself.

@@ -1,5 +1,6 @@
 //! The HTTP routes and their handlers. The handlers get their data from the control loop and from the other instances.
 
+use std::borrow::Cow;
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -167,7 +168,7 @@ struct NodesQuery {
 /// Serves the state of each sampler, or of the daemons that `name` selects.
 async fn nodes(State(sources): Shared, Query(query): Query<NodesQuery>) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
-    let cluster = Arc::clone(&overview.cluster);
+    let cluster = cluster_in_effect(&overview, &status);
     let NodesQuery { name, down, late, drained, alike: is_summary } = query;
     let name = resolve_names(name, &cluster).await;
     let listing = move |relations: &mut RelationsCache| {
@@ -178,6 +179,14 @@ async fn nodes(State(sources): Shared, Query(query): Query<NodesQuery>) -> Resul
     match sources.search(listing).await? {
         Ok((_, alike)) if is_summary => json_or_error(&overview, Ok::<_, String>(alike), StatusCode::NOT_FOUND).await,
         nodes => json_or_error(&overview, nodes.map(|(nodes, _)| nodes), StatusCode::NOT_FOUND).await,
+    }
+}
+
+/// Returns the cluster with the advertised producers of all instances.
+fn cluster_in_effect(overview: &Overview, status: &Status) -> Arc<Cluster> {
+    match status.cluster_in_effect(&overview.cluster) {
+        Cow::Borrowed(_) => Arc::clone(&overview.cluster),
+        Cow::Owned(cluster) => Arc::new(cluster),
     }
 }
 
@@ -200,7 +209,7 @@ async fn story(
     Query(query): Query<DaemonDetailQuery>,
 ) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
-    let cluster = Arc::clone(&overview.cluster);
+    let cluster = cluster_in_effect(&overview, &status);
     let name = resolve_addresses(query.name, &cluster).await;
     let search = move |relations: &mut RelationsCache| daemon_details(&cluster, relations.of(&cluster), &status, &name);
     json_or_error(&overview, sources.search(search).await?, StatusCode::NOT_FOUND).await
@@ -230,7 +239,10 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
     }
     let since = since_s.map_or(Duration::MAX, Duration::from_secs);
     let recorder = sources.recorder.clone();
-    let cluster = Arc::clone(&overview.cluster);
+    let cluster = match &name {
+        Some(_) => cluster_in_effect(&overview, &sources.cluster_status().await?.1),
+        None => Arc::clone(&overview.cluster),
+    };
     let name = resolve_names(name, &cluster).await;
     let search = move |_: &mut RelationsCache| {
         let filter = name.map(|name| EventFilter::of(&cluster, &[name])).transpose()?;

@@ -26,10 +26,21 @@ struct GroupConfig {
     listeners: Vec<ProducerListener>,
     subscriptions: Vec<Subscription>,
     stores: Vec<(StoragePolicy, Plugin)>,
+    /// The metric sets that downstream daemons fetch from the aggregator. Empty if no daemon does.
+    passed_on: BTreeSet<SetSelection>,
 }
 
+/// A field and a regular expression from an updater's `sets`, or `None` for all metric sets.
+type SetSelection = Option<(&'static str, String)>;
+
 impl GroupConfig {
-    fn of(node: &Node, parsed: &ParsedDaemon, level: Option<u32>, remarks: &mut Remarks) -> GroupConfig {
+    fn of(
+        node: &Node,
+        parsed: &ParsedDaemon,
+        level: Option<u32>,
+        passed_on: BTreeSet<SetSelection>,
+        remarks: &mut Remarks,
+    ) -> GroupConfig {
         let updaters = parsed.updaters.iter().map(|updater| Updater {
             producers: simplified_selection(&updater.producers, &node.collects),
             ..updater.clone()
@@ -48,6 +59,7 @@ impl GroupConfig {
             listeners: parsed.listeners.clone(),
             subscriptions: parsed.subscriptions.clone(),
             stores: stores.collect(),
+            passed_on,
         }
     }
 
@@ -69,6 +81,9 @@ impl GroupConfig {
         }
         if self.subscriptions != other.subscriptions {
             return Some("their `prdcr_subscribe` commands differ".to_owned());
+        }
+        if self.passed_on != other.passed_on && !self.passed_on.is_empty() && !other.passed_on.is_empty() {
+            return Some("downstream daemons select different metric sets from them".to_owned());
         }
         if self.stores == other.stores {
             return None;
@@ -121,8 +136,10 @@ pub(super) fn groups(
         addresses.nodes.iter().filter_map(|node| Some((node, node.parsed.as_ref()?))).collect();
     nodes.retain(|(_, parsed)| parsed.is_aggregator() || !parsed.subscriptions.is_empty());
     nodes.sort_by_key(|(node, _)| (node.collects.is_empty(), &node.name));
+    let mut selections = downstream_selections(&nodes);
     for (node, parsed) in nodes {
-        let settings = GroupConfig::of(node, parsed, levels.get(&node.name).copied(), remarks);
+        let passed_on = selections.remove(&node.name).unwrap_or_default();
+        let settings = GroupConfig::of(node, parsed, levels.get(&node.name).copied(), passed_on, remarks);
         let producers: BTreeMap<Name, Producer> =
             node.collects.iter().map(|producer| (producer.name.clone(), producer.clone())).collect();
         // An aggregator that adds a producer without starting it is a standby for the aggregator that starts it.
@@ -151,6 +168,32 @@ pub(super) fn groups(
     found.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
     let mut updaters = 0;
     found.into_iter().map(|members| build_group(members, &mut updaters, plugins)).collect()
+}
+
+/// Returns the metric sets that the aggregators select from each of them.
+fn downstream_selections<'n>(aggregators: &[(&'n Node, &ParsedDaemon)]) -> BTreeMap<&'n Name, BTreeSet<SetSelection>> {
+    let mut selections: BTreeMap<&Name, BTreeSet<SetSelection>> =
+        aggregators.iter().map(|(node, _)| (&node.name, BTreeSet::new())).collect();
+    for (node, parsed) in aggregators {
+        for updater in &parsed.updaters {
+            let is_selected = producer_matcher(&updater.producers);
+            for producer in &node.collects {
+                let Some(selected) = selections.get_mut(&producer.daemon).filter(|_| is_selected(producer)) else {
+                    continue;
+                };
+                let sets = updater.sets.iter().filter(|set| set.regex != ".*");
+                selected.extend(sets.clone().map(|set| Some((set.field.word(), set.regex.clone()))));
+                if updater.sets.is_empty() || sets.count() < updater.sets.len() {
+                    selected.insert(None);
+                }
+            }
+        }
+    }
+    selections
+        .values_mut()
+        .filter(|selected| selected.contains(&None))
+        .for_each(|selected| selected.retain(Option::is_none));
+    selections
 }
 
 /// Remarks on producers that no aggregator starts, because maestro will start them.

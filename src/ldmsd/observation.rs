@@ -355,6 +355,7 @@ pub struct NewestSample {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedSet {
     pub schema: String,
+    pub meta_size_bytes: u64,
     /// The size of one sample in bytes.
     pub data_size_bytes: u64,
     /// The sampling interval and offset, if the sampler provides them.
@@ -385,6 +386,7 @@ impl Observation {
         own.map(|set| {
             let published = PublishedSet {
                 schema: set.schema.clone(),
+                meta_size_bytes: set.meta_size_bytes,
                 data_size_bytes: set.data_size_bytes,
                 hint: set.update_hint,
                 has_lists: set.heap_size_bytes > 0,

@@ -11,8 +11,9 @@
 
 mod memory;
 
-use super::sticky::{self, Bin, Item, Purpose, settle};
-use super::{Tolerance, Weight};
+use super::reach::settle_within;
+use super::sticky::{self, Bin, Item, Purpose};
+use super::{Reach, Tolerance, Weight};
 
 /// What exactly one aggregator collects: a producer, or a share (a subset of a producer's metric sets).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -76,10 +77,25 @@ pub struct Placement {
 /// Decides the home (preferred aggregator) and the owner (collecting aggregator) of every [`Unit`]. The owners are
 /// unchanged if no aggregator can collect.
 pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Placement {
-    let group = Group::of(units, aggregators, band);
+    place_within(units, &vec![None; units.len()], aggregators, band)
+}
+
+/// Like [`place`], for units that may each have a limited reach.
+pub(super) fn place_within(
+    units: &[Unit],
+    reaches: &[Option<&Reach>],
+    aggregators: &[Aggregator],
+    band: Tolerance,
+) -> Placement {
+    let group = Group::of(units, reaches, aggregators, band);
     let usable: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
-    let mut owners = group.owners(usable, Purpose::Guests);
+    let balanced = group.owners(usable, Purpose::Guests);
+    let mut owners = balanced.clone();
     memory::enforce_limits(&mut owners, units, aggregators);
+    for (number, owner) in owners.iter_mut().enumerate().filter(|(number, owner)| !group.can_collect(**owner, *number))
+    {
+        *owner = balanced[number];
+    }
     Placement { homes: group.homes, owners }
 }
 
@@ -89,7 +105,8 @@ pub fn place(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Pla
 /// aggregator would exceed the tolerance. A unit without a usable owner has no standby, and no unit has one while fewer
 /// than two aggregators can collect.
 pub fn standbys(units: &[Unit], aggregators: &[Aggregator], band: Tolerance) -> Vec<Option<u16>> {
-    let group = Group::of(units, aggregators, band);
+    let reaches = vec![None; units.len()];
+    let group = Group::of(units, &reaches, aggregators, band);
     let mut standbys = vec![None; units.len()];
     for (lost, _) in (0..).zip(aggregators).filter(|(_, each)| each.may_collect()) {
         let mut left: Vec<Bin> = aggregators.iter().map(Aggregator::bin).collect();
@@ -114,13 +131,14 @@ pub(super) fn heaviest_from_scratch(weights: impl Iterator<Item = Weight>, aggre
 }
 
 /// Returns whether a producer stays with `owner` whatever the balance.
-pub(super) fn is_kept(owner: Option<u16>, aggregators: &[Aggregator]) -> bool {
+fn is_kept(owner: Option<u16>, aggregators: &[Aggregator]) -> bool {
     owner.and_then(|owner| aggregators.get(usize::from(owner))).is_some_and(|owner| owner.keeps_units)
 }
 
 /// The units of a group after their homes (preferred aggregators) have been decided.
 struct Group<'a> {
     units: &'a [Unit],
+    reaches: &'a [Option<&'a Reach>],
     aggregators: &'a [Aggregator],
     /// `None` if all units have the same weight, in which case each counts as 1.
     band: Option<Tolerance>,
@@ -128,14 +146,26 @@ struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    fn of(units: &'a [Unit], aggregators: &'a [Aggregator], band: Tolerance) -> Group<'a> {
-        let band = units.iter().any(|unit| unit.weight != units[0].weight).then_some(band);
-        let mut group = Group { units, aggregators, band, homes: Vec::new() };
+    fn of(
+        units: &'a [Unit],
+        reaches: &'a [Option<&'a Reach>],
+        aggregators: &'a [Aggregator],
+        band: Tolerance,
+    ) -> Group<'a> {
+        // Weights that are still unknown are equal, too. Counting them would undo an earlier balance by weight.
+        let keeps_homes = band == Tolerance::NO_BALANCING && units.iter().any(|unit| unit.home.is_some());
+        let band = (keeps_homes || units.iter().any(|unit| unit.weight != units[0].weight)).then_some(band);
+        let mut group = Group { units, reaches, aggregators, band, homes: Vec::new() };
         let belongs = |unit: &Unit| Item { weight: group.weight(unit), at: unit.home, preferred: unit.owner };
         let items: Vec<Item> = units.iter().map(belongs).collect();
         let all = aggregators.iter().map(|each| Aggregator { is_usable: true, ..*each }.bin());
-        group.homes = settle(&items, &all.collect::<Vec<_>>(), band, Purpose::Homes);
+        let targets: Vec<_> = reaches.iter().map(|reach| reach.map(|reach| &reach.targets)).collect();
+        group.homes = settle_within(&items, &targets, &all.collect::<Vec<_>>(), band, Purpose::Homes);
         group
+    }
+
+    fn can_collect(&self, aggregator: Option<u16>, unit: usize) -> bool {
+        self.reaches[unit].zip(aggregator).is_none_or(|(reach, aggregator)| reach.connected_to.contains(&aggregator))
     }
 
     fn weight(&self, unit: &Unit) -> u64 {
@@ -154,6 +184,7 @@ impl<'a> Group<'a> {
                 continue;
             }
             let weight = self.weight(unit);
+            let home = home.filter(|home| self.can_collect(Some(*home), number));
             match home.and_then(|home| left.get_mut(usize::from(home))).filter(|home| home.has_capacity()) {
                 Some(home) => home.load += weight as f64,
                 None => {
@@ -162,7 +193,9 @@ impl<'a> Group<'a> {
                 }
             }
         }
-        for (guest, host) in guests.into_iter().zip(settle(&items, &left, self.band, purpose)) {
+        let connected: Vec<_> =
+            guests.iter().map(|guest| self.reaches[*guest].map(|reach| &reach.connected_to)).collect();
+        for (guest, host) in guests.into_iter().zip(settle_within(&items, &connected, &left, self.band, purpose)) {
             owners[guest] = host;
         }
         owners

@@ -4,17 +4,14 @@
 //! what happens. In JSON, producers with the same placement share one name list, so that 30,000 producers take little
 //! space.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::balance::{heaviest_from_scratch, is_kept};
-use super::{
-    Advertised, Aggregator, Placement, Readiness, Role, Tolerance, Unit, Weight, place, place_advertised, roles,
-    standbys,
-};
-use crate::config::model::Workload;
-use crate::util::{Name, NameSet};
+use super::balance::{heaviest_from_scratch, place_within};
+use super::{Aggregator, Placement, Reach, Readiness, Role, Tolerance, Unit, Weight, roles, standbys};
+use crate::config::model::{Routes, Workload};
+use crate::util::{Name, NameSet, serde_hostlist};
 
 /// Everything that determines the placement of one group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,8 +26,10 @@ pub struct PlacementInput {
     /// Whether the weights are those of the metric sets. Otherwise all producers have the same weight.
     pub is_weighed: bool,
     pub band: Tolerance,
-    /// Additional producers that have advertised themselves.
-    pub advertised: BTreeMap<Name, Advertised>,
+    /// The reach of those `producers` that have advertised themselves.
+    pub advertised: BTreeMap<Name, Reach>,
+    /// The advertised producer of each daemon that the YAML lists, by daemon name.
+    pub advertisers: BTreeMap<Name, Name>,
     /// Whether maestro has placed the group before. If not, the owners are not yet known.
     pub is_placed: bool,
 }
@@ -58,6 +57,9 @@ pub struct Candidate {
     /// How many producers fit into the aggregator's memory; `None` if all producers of the group fit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub most_producers: Option<u32>,
+    /// The producers with a metric set that only other aggregators pass on to a store. Only previews use it.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub unstored: NameSet,
 }
 
 impl Candidate {
@@ -74,6 +76,7 @@ impl Candidate {
             cannot_store: false,
             is_disconnected: false,
             most_producers: None,
+            unstored: NameSet::default(),
         }
     }
 
@@ -99,38 +102,33 @@ impl Candidate {
 
 impl PlacementInput {
     pub(crate) fn place(&self) -> Placement {
-        place(&self.units, &self.aggregators(), self.band)
-    }
-
-    /// Decides which aggregator should collect each advertised producer, on top of the loads of `placement`. `None`
-    /// means that the producer stays where it is.
-    pub(crate) fn place_advertised(&self, placement: &Placement) -> Vec<Option<u16>> {
-        let mut held = vec![0; self.candidates.len()];
-        for owner in placement.owners.iter().flatten() {
-            if let Some(count) = held.get_mut(usize::from(*owner)) {
-                *count += 1;
+        let reaches: Vec<Option<&Reach>> = self.producers.iter().map(|name| self.advertised.get(name)).collect();
+        let mut placement = place_within(&self.units, &reaches, &self.aggregators(), self.band);
+        for (owner, reach) in placement.owners.iter_mut().zip(reaches) {
+            if let Some(reach) = reach {
+                *owner = self.last_resort(*owner, reach).or(*owner);
             }
         }
-        let aggregators = self.aggregators();
-        let is_movable = |producer: &&Advertised| !is_kept(producer.owner, &aggregators);
-        let movable: Vec<&Advertised> = self.advertised.values().filter(is_movable).collect();
-        let mut placed = place_advertised(&movable, &aggregators, &held).into_iter();
-        let mut owners = Vec::new();
-        for producer in self.advertised.values() {
-            let owner = if is_movable(&producer) { placed.next().flatten() } else { producer.owner };
-            owners.push(owner.or_else(|| self.last_resort(producer)));
-        }
-        owners
+        placement
     }
 
     /// Returns the most ready aggregator that is connected to an advertised producer, if no live aggregator owns it.
-    fn last_resort(&self, producer: &Advertised) -> Option<u16> {
+    fn last_resort(&self, owner: Option<u16>, reach: &Reach) -> Option<u16> {
         let readiness = |index: u16| self.candidates.get(usize::from(index)).map(Candidate::readiness);
-        if producer.owner.and_then(readiness).is_some_and(|owner| !owner.is_down) {
+        if owner.and_then(readiness).is_some_and(|owner| !owner.is_down) {
             return None;
         }
-        let connected = producer.connected_to.iter().filter_map(|index| Some((readiness(*index)?, *index)));
+        let connected = reach.connected_to.iter().filter_map(|index| Some((readiness(*index)?, *index)));
         connected.filter(|(readiness, _)| readiness.is_available()).min().map(|(_, index)| index)
+    }
+
+    /// Fills in [`Candidate::unstored`].
+    pub(crate) fn add_routes(&mut self, routes: &Routes<'_>, group: &Name) {
+        let mut unstored = routes.unstored_through(group);
+        for candidate in &mut self.candidates {
+            let names = unstored.remove(&candidate.name).unwrap_or_default();
+            candidate.unstored = names.iter().map(|name| self.advertisers.get(name).unwrap_or(name)).cloned().collect();
+        }
     }
 
     /// Returns the aggregator that would take over each producer.
@@ -140,10 +138,6 @@ impl PlacementInput {
 
     /// Applies a placement to the preferred and the collecting aggregators of the producers.
     pub fn apply(&mut self, placement: &Placement) {
-        let owners = self.place_advertised(placement);
-        for (advertised, owner) in self.advertised.values_mut().zip(owners) {
-            advertised.owner = owner.or(advertised.owner);
-        }
         for (unit, (home, owner)) in self.units.iter_mut().zip(placement.homes.iter().zip(&placement.owners)) {
             unit.home = *home;
             unit.owner = *owner;
@@ -153,9 +147,7 @@ impl PlacementInput {
     /// Returns by how many percent the heaviest aggregator's load exceeds that of the best placement.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and not large")]
     pub(crate) fn above_best_percent(&self) -> u64 {
-        let advertised = self.advertised.values().map(|each| each.owner);
-        let advertised = advertised.map(|owner| Unit { weight: Weight::unit(), owner, ..Unit::default() });
-        let units: Vec<Unit> = self.units.iter().copied().chain(advertised).collect();
+        let units = &self.units;
         let best = heaviest_from_scratch(units.iter().map(|unit| unit.weight), &self.aggregators()).bytes_per_s();
         let carried = |number: u16| -> Weight {
             units.iter().filter(|unit| unit.owner == Some(number)).map(|unit| unit.weight).sum()
@@ -200,12 +192,15 @@ pub(crate) fn standby_roles(candidates: &[Candidate]) -> Vec<Role> {
 #[derive(Serialize, Deserialize)]
 pub(super) struct SerializedPlacementInput {
     aggregators: Vec<Candidate>,
+    /// The producers that are not in `advertised`.
     producers: Vec<ProducerBatch>,
-    /// The weight of each producer in natural sort order, or a single weight if all are equal.
+    /// The weight of each of `producers` in natural sort order, or a single weight if all are equal.
     weights: Vec<Weight>,
     is_weighed: bool,
     band_percent: u64,
     advertised: Vec<AdvertisedAlike>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    advertisers: BTreeMap<Name, Name>,
     is_placed: bool,
 }
 
@@ -218,30 +213,48 @@ struct ProducerBatch {
     names: NameSet,
 }
 
-/// Producers that have advertised themselves to the same aggregators, and have the same owner.
+/// Producers that have advertised themselves, with the same reach, placement and weight.
 #[derive(Serialize, Deserialize)]
 struct AdvertisedAlike {
     #[serde(flatten)]
-    each: Advertised,
+    each: AdvertisedUnit,
     names: NameSet,
 }
 
+/// maestro 0.3 sends only `owner` and `connected_to`.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct AdvertisedUnit {
+    owner: Option<u16>,
+    connected_to: BTreeSet<u16>,
+    #[serde(default)]
+    home: Option<u16>,
+    #[serde(default)]
+    targets: BTreeSet<u16>,
+    #[serde(default = "Weight::unit")]
+    weight: Weight,
+}
+
 impl From<PlacementInput> for SerializedPlacementInput {
-    fn from(situation: PlacementInput) -> SerializedPlacementInput {
+    fn from(mut situation: PlacementInput) -> SerializedPlacementInput {
         let mut alike: BTreeMap<_, NameSet> = BTreeMap::new();
-        for (name, unit) in situation.producers.into_iter().zip(&situation.units) {
-            alike.entry((unit.home, unit.owner, unit.standby)).or_default().insert(name);
+        let mut advertised: BTreeMap<AdvertisedUnit, NameSet> = BTreeMap::new();
+        let mut weights = Vec::new();
+        for (name, Unit { weight, home, owner, standby }) in situation.producers.into_iter().zip(situation.units) {
+            if let Some(Reach { targets, connected_to }) = situation.advertised.remove(&name) {
+                advertised
+                    .entry(AdvertisedUnit { owner, connected_to, home, targets, weight })
+                    .or_default()
+                    .insert(name);
+            } else {
+                alike.entry((home, owner, standby)).or_default().insert(name);
+                weights.push(weight);
+            }
         }
-        let mut weights: Vec<Weight> = situation.units.iter().map(|unit| unit.weight).collect();
         if weights.iter().all(|weight| Some(weight) == weights.first()) {
             weights.truncate(1);
         }
         let producers =
             alike.into_iter().map(|((home, owner, standby), names)| ProducerBatch { home, owner, standby, names });
-        let mut advertised: BTreeMap<Advertised, NameSet> = BTreeMap::new();
-        for (name, each) in situation.advertised {
-            advertised.entry(each).or_default().insert(name);
-        }
         SerializedPlacementInput {
             aggregators: situation.candidates,
             producers: producers.collect(),
@@ -249,6 +262,7 @@ impl From<PlacementInput> for SerializedPlacementInput {
             is_weighed: situation.is_weighed,
             band_percent: situation.band.percent,
             advertised: advertised.into_iter().map(|(each, names)| AdvertisedAlike { each, names }).collect(),
+            advertisers: situation.advertisers,
             is_placed: situation.is_placed,
         }
     }
@@ -263,24 +277,30 @@ impl TryFrom<SerializedPlacementInput> for PlacementInput {
             let unit = Unit { weight: Weight::default(), home, owner, standby };
             units.extend(names.iter().map(|name| (name.clone(), unit)));
         }
-        let (producers, mut units): (Vec<Name>, Vec<Unit>) = units.into_iter().unzip();
         match serialized.weights.as_slice() {
-            [same] => units.iter_mut().for_each(|unit| unit.weight = *same),
+            [same] => units.values_mut().for_each(|unit| unit.weight = *same),
             each if each.len() == units.len() => {
-                units.iter_mut().zip(each).for_each(|(unit, weight)| unit.weight = *weight);
+                units.values_mut().zip(each).for_each(|(unit, weight)| unit.weight = *weight);
             }
             each => return Err(format!("{} weights for {} producers", each.len(), units.len())),
         }
-        let advertised = serialized.advertised.into_iter().flat_map(|AdvertisedAlike { each, names }| {
-            names.iter().map(|name| (name.clone(), each.clone())).collect::<Vec<_>>()
-        });
+        let mut advertised = BTreeMap::new();
+        for AdvertisedAlike { each, names } in serialized.advertised {
+            let AdvertisedUnit { owner, connected_to, home, targets, weight } = each;
+            let reach =
+                Reach { targets: if targets.is_empty() { connected_to.clone() } else { targets }, connected_to };
+            units.extend(names.iter().map(|name| (name.clone(), Unit { weight, home, owner, standby: None })));
+            advertised.extend(names.iter().map(|name| (name.clone(), reach.clone())));
+        }
+        let (producers, units) = units.into_iter().unzip();
         Ok(PlacementInput {
             candidates: serialized.aggregators,
             producers,
             units,
             is_weighed: serialized.is_weighed,
             band: Tolerance { percent: serialized.band_percent },
-            advertised: advertised.collect(),
+            advertised,
+            advertisers: serialized.advertisers,
             is_placed: serialized.is_placed,
         })
     }
@@ -297,21 +317,25 @@ mod tests {
         Candidate { is_up: true, is_schedulable: true, ..Candidate::named(&name) }
     }
 
-    fn advertised(number: u16) -> (Name, Advertised) {
+    fn advertised(number: u16) -> (Name, Reach) {
         let connected_to = [0, number % 2 + 1].into();
-        (Name::from(format!("node-{number}:411")), Advertised { owner: Some(0), connected_to })
+        (Name::from(format!("node-{number}:411")), Reach { targets: [0, 1, 2].into(), connected_to })
     }
 
-    /// Returns a group with these numbered producers.
+    /// Returns a group with these numbered producers, and four advertised ones.
     fn situation(units: Vec<(usize, Unit)>) -> PlacementInput {
-        let units: BTreeMap<usize, Unit> = units.into_iter().collect();
+        let advertised: BTreeMap<Name, Reach> = (1..=4).map(advertised).collect();
+        let placed = Unit { weight: Weight::unit(), home: Some(1), owner: Some(0), standby: None };
+        let units = units.into_iter().map(|(number, unit)| (Name::from(format!("node-{number}-ep")), unit));
+        let units: BTreeMap<Name, Unit> = units.chain(advertised.keys().map(|name| (name.clone(), placed))).collect();
         PlacementInput {
             candidates: (1..=3).map(candidate).collect(),
-            producers: units.keys().map(|number| Name::from(format!("node-{number}-ep"))).collect(),
+            producers: units.keys().cloned().collect(),
             units: units.into_values().collect(),
             is_weighed: true,
             band: Tolerance::default(),
-            advertised: (1..=4).map(advertised).collect(),
+            advertised,
+            advertisers: [("node-1".into(), "node-1:411".into())].into(),
             is_placed: true,
         }
     }

@@ -66,6 +66,9 @@ impl Default for Tolerance {
 }
 
 impl Tolerance {
+    /// A tolerance so wide that only producers without an aggregator are placed.
+    pub(crate) const NO_BALANCING: Tolerance = Tolerance { percent: 10_000 };
+
     /// Returns the heaviest tolerated load, given the optimum `best`.
     pub(super) fn limit(self, best: u64) -> u64 {
         let percent = u128::from(self.percent);

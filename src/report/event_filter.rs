@@ -53,10 +53,14 @@ impl EventFilter {
             names.insert(daemon.name.clone());
             for endpoint in &daemon.endpoints {
                 names.insert(endpoint.name.clone());
-                // The producer of a daemon that advertises itself is named `host:port`.
+                // Without a running maestro, this is the likely name of the daemon's advertised producer.
                 names.insert(Name::from(format!("{}:{}", daemon.host_of(endpoint), endpoint.port)));
             }
         }
+        let producers = cluster.groups.values().flat_map(|group| group.producers.values());
+        let own: Vec<&Name> =
+            producers.filter(|producer| names.contains(&producer.daemon)).map(|producer| &producer.name).collect();
+        names.extend(own.into_iter().cloned());
         Ok(EventFilter(names))
     }
 

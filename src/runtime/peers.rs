@@ -171,8 +171,9 @@ impl Peers {
                 None
             }
             Topic::Sampler(daemon) => {
-                let source = value.and_then(|value| decode(value, &member));
-                self.coordinator.on_sampler_report(daemon, source)
+                // If the member has left, the last known state stays until the sampler's next owner reports.
+                let source = decode(value?, &member)?;
+                Some(Event::PeerReport { daemon, source })
             }
         }
     }

@@ -68,6 +68,10 @@ pub struct VirtualCluster {
     /// The host's value in `address_changes` when a producer was added, by collector and producer. ldmsd resolves the
     /// host name only at that time.
     resolved_hosts: BTreeMap<(String, String), u32>,
+    /// The name under which a host advertises its daemon, if that is not the name at which the host is reached.
+    pub host_names: BTreeMap<String, String>,
+    /// The daemons that run another LDMS version than the rest. Set it while the daemon is down.
+    pub versions: BTreeMap<String, LdmsVersion>,
     /// Hosts whose previous address the daemons' resolvers still have in their caches.
     pub cached_hosts: BTreeSet<String>,
     /// The name servers do not respond: a daemon that looks up a host hangs.
@@ -106,6 +110,8 @@ impl VirtualCluster {
             resumed_at_us: BTreeMap::new(),
             outages: Outages::default(),
             address_changes: BTreeMap::new(),
+            host_names: BTreeMap::new(),
+            versions: BTreeMap::new(),
             cached_hosts: BTreeSet::new(),
             name_servers_down: false,
             deaf: BTreeSet::new(),
@@ -209,8 +215,12 @@ impl VirtualCluster {
 
     /// Starts a daemon that is down, without configuration.
     pub fn start(&mut self, name: &str) {
-        self.daemons.insert(name.to_owned(), Daemon::under(self.imitation, self.conditions(name)));
+        self.daemons.insert(name.to_owned(), Daemon::under(self.version_of(name), self.conditions(name)));
         self.reschedule(name);
+    }
+
+    pub fn version_of(&self, name: &str) -> LdmsVersion {
+        self.versions.get(name).copied().unwrap_or(self.imitation)
     }
 
     /// Returns the options and injected faults with which a daemon runs or will be started.

@@ -262,6 +262,20 @@ impl Examples {
             SetNameConflict { group: group(), name: "mem".into(), sets: sets() },
             "found one name, `mem`, is given to metric sets of n[1-2]: only those of one of them arrive",
         );
+        for is_selected in [false, true] {
+            self.add(
+                SetsNotDelivered { group: group(), aggregator: aggregator(), is_selected, sets: sets() },
+                "found meminfo of n[1-2] reaches no store from agg-1",
+            );
+        }
+        self.add(
+            AdvertisingIncompatible {
+                daemons: sets().samplers,
+                aggregators: [aggregator()].into_iter().collect(),
+                is_v44: true,
+            },
+            "advertising from LDMS 4.4",
+        );
         self.add(
             SetsNotPulled { group: group(), policy: "policy mem of top".into(), sets: sets() },
             "found nobody fetches meminfo of n[1-2], which policy mem of top is to store",

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use maestro::config::model::Exemption;
 use maestro::dry_run::{self, AggregatorForecast, Collected, Forecast, Move, State};
-use maestro::placement::{Advertised, Candidate, PlacementInput, Tolerance, Unit, Weight};
+use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::status::{
     AgeBucket, Aggregator, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail, DaemonState,
@@ -248,14 +248,16 @@ pub(crate) fn placement_input() -> PlacementInput {
         cannot_store: true,
         is_disconnected: true,
         most_producers: Some(9),
+        unstored: names(),
     };
     PlacementInput {
         candidates: vec![candidate],
-        producers: vec!["node-1".into()],
-        units: vec![Unit { weight: Weight::unit(), home: Some(0), owner: Some(0), standby: None }],
+        producers: vec!["node-1".into(), "node-2:411".into()],
+        units: vec![Unit { weight: Weight::unit(), home: Some(0), owner: Some(0), standby: None }; 2],
         is_weighed: false,
         band: Tolerance::default(),
-        advertised: [("node-2:411".into(), Advertised { owner: Some(0), connected_to: [0].into() })].into(),
+        advertised: [("node-2:411".into(), Reach { targets: [0].into(), connected_to: [0].into() })].into(),
+        advertisers: [("node-2".into(), "node-2:411".into())].into(),
         is_placed: true,
     }
 }
@@ -269,6 +271,7 @@ fn forecast() -> Forecast {
         moves: vec![Move { from: None, to: "agg-1".into(), why: dry_run::MoveReason::New, producers: names() }],
         dropped: names(),
         uncollected: names(),
+        unstored: names(),
         above_best_percent: 0,
     }
 }

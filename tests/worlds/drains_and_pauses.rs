@@ -9,6 +9,7 @@ use maestro::report::status::{Maestro, Status, Verdict};
 
 use super::failover::single_faults::{converged_world, name, running};
 use super::harness::clusters::{fixture, generated};
+use super::harness::variants::{Variant, not_in};
 use super::harness::world::{SECOND_US, World};
 
 /// The status as operators see it.
@@ -61,6 +62,10 @@ fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
 
 #[test]
 fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
+    not_in(
+        &[Variant::Sets],
+        "maestro polls the weights of the paused sampler, and reports the plugin as stopped instead",
+    );
     let mut world = converged_world(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     world.pause_daemons(Some(&sampler));
@@ -80,6 +85,7 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
 
 #[test]
 fn paused_aggregator_fails_over_and_gets_no_producers() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(12, 3, 1));
     let [first, second] = ["l1-agg-1", "l1-agg-2"].map(name);
     world.pause_daemons(Some(&first));

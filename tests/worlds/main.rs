@@ -17,3 +17,4 @@ mod plugins;
 mod reporting;
 mod simulator;
 mod stores;
+mod topology;

@@ -8,6 +8,7 @@ use anyhow::{anyhow, bail};
 use tokio::time::{Instant, sleep};
 
 use super::Selection;
+use super::name_query::query_by_names;
 use super::target::{self, ExemptionTarget};
 use crate::cli;
 use crate::cli::output::errln;
@@ -15,8 +16,8 @@ use crate::config::model::{EVERY_DAEMON, Exemption, ExemptionMap, find_daemons};
 use crate::config_store::{ExemptionChanges, StateKind, UnreadableFile};
 use crate::http::{QueryError, resolve_addresses};
 use crate::report::now_ms;
-use crate::report::status::Status;
 use crate::report::status::exempted::terms;
+use crate::report::status::{Node, Status};
 use crate::runtime::{ExemptionStore, HistoryEntry, Update};
 use crate::util::hostlist::{self, Hostlist};
 use crate::util::printable::shell_quoted;
@@ -65,7 +66,15 @@ impl ExemptionTarget {
         for word in &mut words {
             *word = resolve_addresses(std::mem::take(word), &self.cluster).await;
         }
-        Ok(find_daemons(&self.cluster, &words)?.into_iter().map(|daemon| daemon.name.clone()).collect())
+        match find_daemons(&self.cluster, &words) {
+            Ok(daemons) => Ok(daemons.into_iter().map(|daemon| daemon.name.clone()).collect()),
+            // Only a running maestro knows the advertising samplers that the YAML does not list.
+            Err(unknown) if self.cluster.groups.values().any(|group| !group.listeners.is_empty()) => {
+                let nodes: Vec<Node> = query_by_names(&self.maestro, "/nodes?", &words).await.map_err(|_| unknown)?;
+                Ok(nodes.into_iter().map(|node| node.name).collect())
+            }
+            Err(unknown) => Err(unknown.into()),
+        }
     }
 
     /// Like [`ExemptionTarget::daemons`], but also accepts daemons that have left the configuration and still have a

@@ -17,7 +17,7 @@ use crate::dry_run::{AggregatorForecast, Collected, Forecast, Move, MoveReason, 
 use crate::placement::PlacementInput;
 use crate::util::printable::printable_lines;
 use crate::util::words::pluralize;
-use crate::util::{Name, hostlist};
+use crate::util::{Name, NameSet, hostlist};
 
 /// The exit status if something would move.
 const EXIT_WOULD_MOVE: u8 = 2;
@@ -97,12 +97,24 @@ impl fmt::Display for PlanText<'_> {
             let names = forecast.uncollected.excerpt();
             writeln!(f, "NOT COLLECTED: {producers} ({names}), because group {name} would have no aggregator left")?;
         }
+        for forecast in self.0.values().filter(|forecast| !forecast.unstored.is_empty()) {
+            writeln!(f, "NOT STORED: {}", describe_unstored(&forecast.unstored))?;
+        }
         let (unchanged, moving): (Vec<_>, Vec<_>) = self.0.iter().partition(|(_, forecast)| is_unchanged(forecast));
         for (name, forecast) in unchanged {
             writeln!(f, "{name}: {}", Summary(forecast))?;
         }
         moving.into_iter().try_for_each(|(name, forecast)| write_group(f, name, forecast))
     }
+}
+
+/// Describes the producers of [`Forecast::unstored`].
+pub(super) fn describe_unstored(producers: &NameSet) -> String {
+    format!(
+        "rows of {} ({}) are lost after the move, because no store selects their metric sets on the new aggregator",
+        pluralize(producers.len(), "producer"),
+        producers.excerpt()
+    )
 }
 
 fn is_unchanged(forecast: &Forecast) -> bool {
@@ -114,7 +126,7 @@ fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> 
     write_aggregators(f, forecast)?;
     let mut by_reason: Vec<(String, Vec<&Move>)> = Vec::new();
     for moved in &forecast.moves {
-        let reason = describe_move_reason(moved);
+        let reason = describe_move_reason(moved, &forecast.unstored);
         match by_reason.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, moves)) => moves.push(moved),
             None => by_reason.push((reason, vec![moved])),
@@ -171,14 +183,17 @@ fn state_remark(state: State, after: Collected) -> &'static str {
     }
 }
 
-fn describe_move_reason(moved: &Move) -> String {
+fn describe_move_reason(moved: &Move, unstored: &NameSet) -> String {
     let from = moved.from.as_ref().map_or("", Name::as_str);
+    let ends_rows = moved.producers.iter().any(|producer| unstored.contains(producer));
+    let loss = |usual| if ends_rows { "rows are lost" } else { usual };
+    let handover_loss = loss("no samples are lost");
     match moved.why {
-        MoveReason::Down => format!("failover from {from}, which is down (about 1 s of samples is lost)"),
-        MoveReason::Drained => format!("handover from {from}, which is drained (no samples are lost)"),
+        MoveReason::Down => format!("failover from {from}, which is down ({})", loss("about 1 s of samples is lost")),
+        MoveReason::Drained => format!("handover from {from}, which is drained ({handover_loss})"),
         MoveReason::Gone => format!("{from} is removed from the group"),
-        MoveReason::Home => "return to the preferred aggregator (no samples are lost)".to_owned(),
-        MoveReason::Balance => "rebalancing (no samples are lost)".to_owned(),
+        MoveReason::Home => format!("return to the preferred aggregator ({handover_loss})"),
+        MoveReason::Balance => format!("rebalancing ({handover_loss})"),
         MoveReason::New => "producers that have no aggregator yet".to_owned(),
     }
 }
@@ -225,7 +240,7 @@ mod tests {
     use super::*;
     use crate::dry_run::Scenario;
     use crate::golden;
-    use crate::placement::{Advertised, Candidate, PlacementInput, Unit, Weight};
+    use crate::placement::{Candidate, PlacementInput, Reach, Unit, Weight};
 
     /// Returns a group whose aggregators have four producers each.
     fn group(aggregators: u16) -> Scenario {
@@ -251,10 +266,13 @@ mod tests {
     #[test]
     fn producers_that_advertise_themselves_move_too() {
         let mut group = group(2);
-        let connected_to =
-            |aggregators: &[u16]| Advertised { owner: Some(1), connected_to: aggregators.iter().copied().collect() };
-        group.situation.advertised =
-            [("host-1:411".into(), connected_to(&[0, 1])), ("host-2:411".into(), connected_to(&[1]))].into();
+        for (name, aggregators) in [("host-1:411", &[0, 1][..]), ("host-2:411", &[1])] {
+            let targets: BTreeSet<u16> = aggregators.iter().copied().collect();
+            let situation = &mut group.situation;
+            situation.producers.push(name.into());
+            situation.units.push(Unit { weight: Weight::unit(), home: Some(1), owner: Some(1), standby: None });
+            situation.advertised.insert(name.into(), Reach { connected_to: targets.clone(), targets });
+        }
         group.drain(&Name::from("a-2"));
         golden::compare("ctrl/plan-advertised.txt", &text(&[("a-[1-2]", &group)]));
     }

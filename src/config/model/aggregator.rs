@@ -39,6 +39,11 @@ impl AggregatorGroup {
         self.producers.iter().filter(|(_, producer)| producer.kind != ProducerKind::Bridge).map(|(name, _)| name)
     }
 
+    /// Returns the producers that have advertised themselves. Only the cluster in effect of a running maestro has any.
+    pub fn advertised(&self) -> impl Iterator<Item = &Producer> {
+        self.producers.values().filter(|producer| producer.is_advertised())
+    }
+
     /// Returns the connections that every member of the group opens, so that other daemons can collect from it.
     pub(crate) fn bridges(&self) -> impl Iterator<Item = &Producer> {
         self.producers.values().filter(|producer| producer.kind == ProducerKind::Bridge)
@@ -94,6 +99,26 @@ record! {
 const DEFAULT_RECONNECT_US: i64 = 2_000_000;
 
 impl Producer {
+    /// Returns the producer that an aggregator has created for a daemon's advertisement.
+    pub(crate) fn advertised(name: &Name, daemon: &Name) -> Producer {
+        Producer {
+            name: name.clone(),
+            daemon: daemon.clone(),
+            daemon_group: daemon.clone(),
+            endpoint: name.clone(),
+            // It is the daemon that reconnects.
+            reconnect: Interval::from_us(0),
+            kind: ProducerKind::Advertised,
+            perm: None,
+            rail: None,
+            quota: None,
+            rx_rate: None,
+            cache_ip: None,
+            updaters: Vec::new(),
+            share: None,
+        }
+    }
+
     /// Returns the producer that collects one [`Share`], a subset of this producer's metric sets. `number` counts from
     /// 1.
     pub(crate) fn to_share(&self, number: usize, share: Share) -> Producer {
@@ -110,6 +135,8 @@ pub enum ProducerKind {
     Passive,
     /// The aggregator connects, but does not collect: a bridge for the other direction.
     Bridge,
+    /// The daemon has connected to the aggregator, which has created the producer.
+    Advertised,
 }
 
 impl ProducerKind {
@@ -119,6 +146,7 @@ impl ProducerKind {
             ProducerKind::Active => "active",
             ProducerKind::Passive => "passive",
             ProducerKind::Bridge => "bridge",
+            ProducerKind::Advertised => "advertised",
         }
     }
 }

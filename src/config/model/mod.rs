@@ -6,14 +6,18 @@
 
 mod address_identity;
 mod addresses;
+mod advertised;
 mod aggregator;
+mod coverage;
 mod daemon;
 mod differences;
 mod exemptions;
 mod lookup;
 mod offsets;
 mod plugin;
+mod policy_filter;
 mod relations;
+mod routes;
 mod row_identity;
 mod store_requirements;
 mod stored_producers;
@@ -25,13 +29,17 @@ mod variables;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use advertised::AdvertisedDaemons;
+pub(crate) use coverage::{Coverage, ProducerCoverage, SetCoverage};
 pub use daemon::{AuthDomain, Daemon, Endpoint, MessagingService, Workload};
 pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};
 pub(crate) use exemptions::{ExemptionMap, UNTIL_UP_LIMIT};
 pub use lookup::{UnknownNames, find_daemons};
 pub use offsets::Collision;
-pub use plugin::{Advertiser, Plugin, PluginConfig, SamplerGroup};
-pub(crate) use plugin::{AdvertiserTarget, may_be_same_set};
+pub(crate) use plugin::may_be_same_set;
+pub use plugin::{Advertiser, AdvertiserTarget, Plugin, PluginConfig, SamplerGroup};
+pub(crate) use policy_filter::{PolicyFilter, schema_matcher};
+pub(crate) use routes::{Routes, SetIdentity};
 pub(crate) use row_identity::DEFAULT_COMPONENT_ID;
 pub use ticks::Ticks;
 pub(crate) use variables::expand_variables;
@@ -39,9 +47,10 @@ pub(crate) use variables::expand_variables;
 pub use crate::util::UpdaterMode;
 use crate::util::{Name, Shared};
 pub use aggregator::{
-    AggregatorGroup, MatchField, Producer, ProducerKind, SetMatch, Share, StoragePolicy, Updater, parse_share_name,
+    AggregatorGroup, MatchField, Producer, ProducerKind, ProducerListener, SetMatch, Share, StoragePolicy, Updater,
+    parse_share_name,
 };
-pub(crate) use aggregator::{ProducerListener, Subscription, share_name};
+pub(crate) use aggregator::{Subscription, share_name};
 pub(crate) use differences::DEFAULT_MAX_REMOVED_PERCENT;
 pub use differences::{Removal, changes};
 pub use relations::{Relations, levels};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{AuthDomain, MessagingService};
+use super::{AuthDomain, Daemon, MessagingService};
 use crate::config::yaml::kinds::{External, Flag, Transport};
 use crate::config::yaml::record::record;
 use crate::ldmsd::{PluginLibrary, PluginProperty};
@@ -69,6 +69,11 @@ impl Plugin {
     pub fn schema(&self) -> Option<&str> {
         let schema = self.option("schema").unwrap_or(&self.plugin);
         (self.has_known_schema() && !schema.contains("${")).then_some(schema)
+    }
+
+    /// Returns the name of the plugin's metric set on a daemon. Variables that only the daemon knows remain in it.
+    pub(crate) fn set_name_on(&self, daemon: &Daemon) -> String {
+        self.option("instance").map_or_else(|| format!("{}/{}", daemon.name, self.instance), |name| daemon.expand(name))
     }
 
     /// Returns whether the plugin samples when a message arrives.

@@ -98,20 +98,29 @@ impl Relations {
         self.group_of.get(daemon)
     }
 
-    /// Returns the groups that collect from a daemon, each with the daemon's producer name in that group.
+    /// Returns the producers of a daemon, each with its group. In the cluster in effect, these include its shares and
+    /// the producers under which it has advertised itself. [`Relations::groups_above`] needs no advertisement.
     pub fn collected_by(&self, daemon: &Name) -> &[(Name, Name)] {
         self.collected_by.get(daemon)
     }
 
-    pub(crate) fn advertises_to(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
+    pub fn advertises_to<'a>(&'a self, daemon: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
         self.advertises_to.get(daemon).into_iter().flatten()
     }
 
     /// Returns the downstream groups that receive the metric sets of a daemon, because they collect from it or because
     /// it advertises itself to them.
-    pub(crate) fn groups_above(&self, daemon: &Name) -> impl Iterator<Item = &Name> {
+    pub(crate) fn groups_above<'a>(&'a self, daemon: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
         let collecting = self.collected_by(daemon).iter().map(|(group, _)| group);
-        collecting.chain(self.advertises_to(daemon))
+        let awaiting = self.advertises_to(daemon).filter({
+            let collecting = collecting.clone();
+            move |group| collecting.clone().all(|other| other != *group)
+        });
+        collecting.chain(awaiting)
+    }
+
+    pub(crate) fn is_advertising(&self, daemon: &Name, group: &Name) -> bool {
+        self.advertises_to.get(daemon).is_some_and(|groups| groups.contains(group))
     }
 
     pub(crate) fn daemons_advertising_to(&self, group: &Name) -> impl Iterator<Item = &Name> {

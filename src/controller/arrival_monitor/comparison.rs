@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::config::model::schema_matcher;
 use crate::controller::daemon::{PluginFault, Reconciler};
 use crate::controller::data_health::{
     Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
-    group_by_cause, memory_warning, schema_matcher,
+    group_by_cause, memory_warning,
 };
 use crate::controller::state::{ClusterState, Connection};
 use crate::controller::update_schedule::fetch_interval;
@@ -28,7 +29,6 @@ pub(super) struct Comparison {
 pub(super) fn compare_with_upstream(
     state: &ClusterState,
     name: &Name,
-    advertisers: &BTreeMap<&Name, &Name>,
     arrived: &BTreeMap<&Name, ArrivedSets>,
 ) -> Comparison {
     let Some(planner) = state.planners.get(name) else { return Comparison::default() };
@@ -43,7 +43,6 @@ pub(super) fn compare_with_upstream(
     let level = Level {
         cluster: &state.site.cluster,
         group,
-        advertisers,
         aggregators: surveyed_copies(state, name),
         collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
         upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
@@ -53,6 +52,10 @@ pub(super) fn compare_with_upstream(
         starved_policy_for_schema: &|schema| starved_policy(state, name, schema),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         metrics_digest: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
+        size_bytes: &|sampler, set| {
+            let published = state.daemons.get(sampler)?.observed().published.get(set)?;
+            Some(published.meta_size_bytes + published.data_size_bytes)
+        },
         decompositions: &state.decompositions,
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
     };
@@ -112,6 +115,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
                 policy: None,
                 sampled: schedule,
                 since,
+                size_bytes: 0,
             }));
         }
     }

@@ -6,11 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::config::model::Ticks;
+use crate::config::model::{Coverage, Ticks};
 use crate::controller::data_health::{Cause, Missing};
 use crate::controller::state::ClusterState;
 use crate::controller::view::{CollectionState, DaemonViews};
-use crate::desired::Coverage;
 use crate::util::{MonoTime, Name, WallTime};
 
 /// Since when each hidden metric set has been missing from its aggregator's list of sets, by group and set name.
@@ -18,20 +17,14 @@ use crate::util::{MonoTime, Name, WallTime};
 pub(super) struct HiddenSets(BTreeMap<Name, BTreeMap<Arc<str>, MonoTime>>);
 
 impl HiddenSets {
-    /// Returns the sets that are hidden from a group. `advertisers` maps its advertised producers to their daemons.
+    /// Returns the sets that are hidden from a group.
     ///
     /// A plugin may have deleted a set since the sampler was last polled. A set therefore counts only if a poll after
     /// the first survey without it still shows it.
-    pub(super) fn find(
-        &mut self,
-        state: &ClusterState,
-        group: &Name,
-        advertisers: &BTreeMap<&Name, &Name>,
-        now: MonoTime,
-    ) -> Vec<Missing> {
+    pub(super) fn find(&mut self, state: &ClusterState, group: &Name, now: MonoTime) -> Vec<Missing> {
         self.0.retain(|group, _| state.planners.contains_key(group));
         let previous = self.0.remove(group).unwrap_or_default();
-        let mut unlisted = unlisted_sets(state, group, advertisers, now);
+        let mut unlisted = unlisted_sets(state, group, now);
         for missing in &mut unlisted {
             missing.since = previous.get(&missing.set).copied().unwrap_or(now);
         }
@@ -46,19 +39,13 @@ impl HiddenSets {
 
 /// Returns the sets that are not world-readable, that an updater of the group matches, and that the owner of their
 /// producer does not list although it collects other sets of that producer.
-fn unlisted_sets(
-    state: &ClusterState,
-    name: &Name,
-    advertisers: &BTreeMap<&Name, &Name>,
-    now: MonoTime,
-) -> Vec<Missing> {
+fn unlisted_sets(state: &ClusterState, name: &Name, now: MonoTime) -> Vec<Missing> {
     let (Some(group), Some(planner)) = (state.group(name), state.planners.get(name)) else { return Vec::new() };
     let mut coverages: Option<Vec<Coverage>> = None;
     let mut unlisted = BTreeMap::new();
     for (producer, owner) in planner.owners() {
         let Some(view) = state.daemons.running(owner, producer) else { continue };
-        let configured = group.producers.get(producer).map(|producer| &producer.daemon);
-        let Some(daemon) = configured.or_else(|| advertisers.get(producer).copied()) else { continue };
+        let Some(daemon) = state.site.cluster.daemon_behind(name, producer) else { continue };
         let (Some(sampler), Some(aggregator)) = (state.daemons.get(daemon), state.daemons.get(owner)) else { continue };
         let published = &sampler.observed().published;
         let lacks_none = view.offered >= published.len() && !state.is_aggregator(daemon);
@@ -85,6 +72,7 @@ fn unlisted_sets(
                 policy: None,
                 sampled: interval.map(|interval| Ticks::through(WallTime::ORIGIN, interval)),
                 since: now,
+                size_bytes: 0,
             };
             // The shares of a split sampler all lack the same sets.
             unlisted.insert((daemon, set), missing);

@@ -6,6 +6,7 @@ use std::ops::Deref;
 use serde::{Deserialize, Serialize};
 
 use super::departures::Departure;
+use crate::config::model::AdvertisedDaemons;
 use crate::controller::view::Outage;
 use crate::desired::DaemonRecord;
 use crate::util::{Name, NameSet};
@@ -50,6 +51,9 @@ pub struct HomeAssignment {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home: Option<Name>,
     pub names: NameSet,
+    /// The daemons behind those `names` that are advertised producers. Older releases ignore this field.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub daemons: AdvertisedDaemons,
 }
 
 #[derive(Deserialize)]
@@ -58,6 +62,8 @@ enum StoredAssignment {
     Current {
         home: Option<Name>,
         names: NameSet,
+        #[serde(default)]
+        daemons: AdvertisedDaemons,
     },
     /// Earlier releases wrote only the names.
     Legacy(NameSet),
@@ -66,8 +72,8 @@ enum StoredAssignment {
 impl From<StoredAssignment> for HomeAssignment {
     fn from(stored: StoredAssignment) -> HomeAssignment {
         match stored {
-            StoredAssignment::Current { home, names } => HomeAssignment { home, names },
-            StoredAssignment::Legacy(names) => HomeAssignment { home: None, names },
+            StoredAssignment::Current { home, names, daemons } => HomeAssignment { home, names, daemons },
+            StoredAssignment::Legacy(names) => HomeAssignment { names, ..HomeAssignment::default() },
         }
     }
 }
@@ -113,7 +119,11 @@ mod tests {
         let legacy: HomeAssignment = serde_json::from_str(r#"["node-1", ["node-", "7", "9", ""]]"#).unwrap();
         assert_eq!(legacy.home, None);
         assert_eq!(legacy.names.len(), 4);
-        let current = HomeAssignment { home: Some("a-1".into()), names: ["node-1".into()].into_iter().collect() };
+        let current = HomeAssignment {
+            home: Some("a-1".into()),
+            names: [Name::from("node-1:411")].into_iter().collect(),
+            daemons: [("node-1:411".into(), "node-1".into())].into(),
+        };
         assert_eq!(serde_json::from_str::<HomeAssignment>(&serde_json::to_string(&current).unwrap()).unwrap(), current);
     }
 }

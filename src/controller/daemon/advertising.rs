@@ -24,6 +24,8 @@ pub(super) struct AdvertiserHealth {
     closed_by: BTreeSet<Name>,
     /// The advertisers that may be waiting for a long `reconnect` interval, each with the time of that suspicion.
     awaiting_poll: BTreeMap<Name, MonoTime>,
+    /// The endpoints of the removed aggregators that are still handing over. Their advertisers keep running.
+    pub(super) leaving_endpoints: BTreeSet<String>,
 }
 
 impl AdvertiserHealth {

@@ -8,11 +8,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::config::model::parse_share_name;
+use crate::config::model::{Coverage, parse_share_name};
 use crate::config::model::{SetMatch, Updater};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
-use crate::desired::{BoostConfig, Coverage, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
+use crate::desired::{BoostConfig, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, Now};

@@ -8,7 +8,7 @@ use crate::controller::data_health::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule, SetNaming,
-    Withheld, has_per_log_levels, is_shared, removed_items_needing_restart, review,
+    Withheld, has_per_log_levels, removed_items_needing_restart, review,
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
@@ -27,7 +27,11 @@ impl Reconciler {
         let roles = self.roles(site, assignment, now);
         outcome.requeue_by(self.boosts.next_deadline());
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
-        if is_shared(&self.observed) {
+        let idle =
+            self.view.producers.iter().filter(|(name, view)| view.is_idle && assignment.advertised.contains(*name));
+        config.unfetched = idle.map(|(name, _)| name.clone()).collect();
+        self.is_shared = site.is_shared(self.name(), &self.observed);
+        if self.is_shared {
             site.restrict_to_own_producers(self.name(), &mut config, &self.observed);
         }
         self.schedule_log_rotation(site, &mut config, outcome, now);
@@ -76,6 +80,10 @@ impl Reconciler {
         let is_advertised =
             |name: &Name| self.observed.producers.get(name).is_some_and(|producer| producer.is_advertised());
         objects.producers.retain(|name| !is_advertised(name));
+        objects.advertisers.retain(|name| {
+            let target = self.observed.producers.get(name).map(|found| format!("{}:{}", found.host, found.port));
+            target.is_none_or(|target| !self.advertisers.leaving_endpoints.contains(&target))
+        });
         objects.advertisers.extend(self.advertisers.select_restarts(
             site,
             &self.target.daemon,

@@ -9,6 +9,7 @@ use crate::desired::{
     DaemonConfig, DaemonPlugins, IndexedCluster, Renamed, Subject, UnmanagedObjects, Withheld, stores_needing_restart,
 };
 use crate::ldmsd::{ConfigHazard, Numbering};
+use crate::report::catalog::collection::AdvertisingIncompatible;
 use crate::report::catalog::daemon_settings::{
     ClustersMixed, CommandIneffective, ConfigWithheld, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart,
     PluginNeedsRestart, SetNamesWillChange,
@@ -23,8 +24,18 @@ impl Reconciler {
         site: &IndexedCluster,
         config: &DaemonConfig,
         withheld: Vec<Withheld>,
+        incompatible_aggregators: NameSet,
     ) -> Vec<Finding> {
         let mut findings = withheld_objects(withheld);
+        if !incompatible_aggregators.is_empty() {
+            let is_v44 = self.view.is_v44;
+            let finding = Finding::new(move |all| AdvertisingIncompatible {
+                daemons: all.places,
+                aggregators: all.objects,
+                is_v44,
+            });
+            findings.push(finding.with_objects(incompatible_aggregators));
+        }
         findings.extend(self.conflicts.finding());
         findings.extend(self.unmanaged_objects(site, config));
         findings.extend(self.sets_renamed_on_restart(site, config));

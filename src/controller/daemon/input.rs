@@ -6,7 +6,7 @@ use crate::controller::data_health::PluginStats;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
-use crate::util::{Name, Now};
+use crate::util::{Name, NameSet, Now};
 
 /// An agent's connection to its daemon.
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +29,10 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) is_paused: bool,
     /// The aggregators to which the daemon has advertised itself, and which have no connection to it.
     pub(in crate::controller) disconnected_aggregators: BTreeSet<Name>,
+    /// The endpoints of the removed aggregators that may still be collecting the daemon.
+    pub(in crate::controller) leaving_endpoints: BTreeSet<String>,
+    /// The aggregators whose LDMS version cannot accept the daemon's advertisement.
+    pub(in crate::controller) incompatible_aggregators: NameSet,
     /// The daemon's producers whose hosts have changed address and whose daemons are down.
     pub(in crate::controller) moved_and_down: BTreeSet<Name>,
     /// The daemon's producers that are waiting for their next attempt to connect, although their daemons are up.

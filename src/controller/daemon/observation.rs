@@ -138,14 +138,15 @@ impl Reconciler {
             seen_at: if is_outdated { before.and_then(|before| before.seen_at) } else { Some(now) },
             flow,
         };
-        ProducerView { is_idle: is_idle(&view, name, &self.observed), ..view }
+        // Updaters add an advertised producer when it appears, so only a newer report of them can show that they have not.
+        let may_be_idle = !view.is_advertised || before.is_some_and(|before| before.is_idle);
+        ProducerView { is_idle: may_be_idle && is_idle(&view, name, &self.observed), ..view }
     }
 
     /// Weighs a sampler's metric sets by size and sampling interval. The fetch interval stands in for
     /// an unknown interval.
     pub(super) fn weigh_sets(&self, site: &IndexedCluster) -> SetsView {
-        let collector = site.relations.collected_by(self.name()).first();
-        let group = collector.and_then(|(group, _)| site.cluster.groups.get(group));
+        let group = site.relations.groups_above(self.name()).find_map(|group| site.cluster.groups.get(group));
         let updaters = group.into_iter().flat_map(|group| &group.updaters);
         let fetch_interval = updaters.filter_map(interval_of).min().unwrap_or(DEFAULT_FETCH_INTERVAL);
         let weigh = |(name, set): (&String, &PublishedSet)| {
@@ -165,6 +166,8 @@ struct PlannedState {
     is_advertised: bool,
     is_advertising: bool,
     is_idle: bool,
+    /// The sets of an advertised producer show which daemon it is.
+    has_identifying_sets: bool,
     /// Ready sets matter only while the group is waiting for the first ones.
     has_awaited_sets: bool,
 }
@@ -174,17 +177,16 @@ impl PlannedState {
         PlannedState {
             is_started: view.is_started,
             is_advertised: view.is_advertised,
-            is_advertising: view.is_advertised && (view.is_connected || view.is_waiting),
+            is_advertising: view.is_advertising(),
             is_idle: view.is_idle,
+            has_identifying_sets: view.is_advertised && view.offered > 0,
             has_awaited_sets: awaits_sets && view.ready > 0,
         }
     }
 }
 
 /// Returns whether a producer is started, but has no ready set and is in no updater, whoever created the updater.
-///
-/// An advertised producer is never idle: updaters add it when it appears, and maestro does not query them for that.
 fn is_idle(view: &ProducerView, producer: &Name, observed: &Observation) -> bool {
     let is_in_updater = || observed.updaters.values().any(|updater| updater.producers.contains(producer));
-    view.is_started && !view.is_advertised && view.ready == 0 && !is_in_updater()
+    view.is_started && view.ready == 0 && !is_in_updater()
 }

@@ -24,6 +24,7 @@ impl Reconciler {
     pub(in crate::controller) fn reconcile(&mut self, context: ReconcileContext<'_>) -> ReconcileOutcome {
         let ReconcileContext { site, schedule, plugin_stats, is_weighed, is_paused, now, .. } = context;
         self.advertisers.set_disconnected(site, &self.target.daemon, context.disconnected_aggregators, now.mono);
+        self.advertisers.leaving_endpoints = context.leaving_endpoints;
         self.moved_hosts.set_down(context.moved_and_down);
         let mut outcome = ReconcileOutcome::default();
         let Some(assignment) = self.assignment.clone() else { return outcome };
@@ -69,7 +70,7 @@ impl Reconciler {
                 self.mark_in_sync(&mut outcome);
             }
             if config.is_settled {
-                outcome.findings = Some(self.findings(site, &config, withheld));
+                outcome.findings = Some(self.findings(site, &config, withheld, context.incompatible_aggregators));
             }
             self.poll(site, &assignment, &mut outcome, now);
         }

@@ -7,8 +7,9 @@ use std::time::Duration;
 use super::Reconciler;
 use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
+use crate::controller::advertisements::Reception;
 use crate::desired::{Assignment, IndexedCluster, Subject};
-use crate::util::{MonoTime, Name, NameSet, Now, Shared};
+use crate::util::{MonoTime, Name, Now, Shared};
 
 impl Reconciler {
     /// Sets a new assignment. It bypasses the backoffs that could delay a failover.
@@ -58,13 +59,19 @@ impl Reconciler {
         std::mem::replace(&mut self.awaits_sets, awaits_sets) != awaits_sets
     }
 
-    /// Sets the advertisers to which this aggregator has no connection. Returns the previous ones if they have changed.
-    pub(in crate::controller) fn replace_disconnected_advertisers(&mut self, advertisers: NameSet) -> Option<NameSet> {
-        let current = &mut self.view.source.disconnected_advertisers;
-        if *current == advertisers {
+    /// Sets what this aggregator publishes for its advertisers. Returns the previous value if it has changed.
+    pub(in crate::controller) fn replace_reception(&mut self, reception: Reception) -> Option<Reception> {
+        let source = &mut self.view.source;
+        let previous = Reception::in_view(source);
+        if previous == reception {
             return None;
         }
-        Some(std::mem::replace(current, advertisers))
+        Reception {
+            disconnected_advertisers: source.disconnected_advertisers,
+            group_endpoints: source.group_endpoints,
+            listens_as_v44: source.listens_as_v44,
+        } = reception;
+        Some(previous)
     }
 
     /// Records that the daemon responds, but keeps counting as down because it is in a crash loop.

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::config::model::Updater;
+use crate::config::model::{Coverage, Updater};
 use crate::controller::finding::Finding;
-use crate::desired::{Coverage, IndexedCluster};
+use crate::desired::IndexedCluster;
 use crate::report::catalog::plugins::PluginTooSlow;
 use crate::util::Name;
 

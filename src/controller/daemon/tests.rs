@@ -82,6 +82,8 @@ fn paused_daemon_gets_no_changes_and_is_not_in_sync() {
         disconnected_aggregators: BTreeSet::new(),
         moved_and_down: BTreeSet::new(),
         disconnected_and_up: Vec::new(),
+        leaving_endpoints: BTreeSet::new(),
+        incompatible_aggregators: Default::default(),
         now: at(2),
     };
     let outcome = state.daemons.get_mut(&name(AGGREGATOR)).unwrap().reconcile(context);

@@ -18,6 +18,9 @@ pub(crate) enum Cause {
     NotReady { aggregator: Name },
     /// The upstream aggregator has newer samples than this aggregator.
     NotFresh { aggregator: Name },
+    /// The aggregator collects the set, but no storing aggregator has it. `is_selected` says whether the updaters and
+    /// storage policies downstream of this aggregator select it.
+    NotDelivered { aggregator: Name, is_selected: bool },
     /// The plugin that creates the set is not sampling as configured.
     Plugin { plugin: Name, fault: SamplingFault },
     /// The set arrives on the aggregator, but no rows are stored. `by` names the store plugin if the fault affects all

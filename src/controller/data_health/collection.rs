@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy};
-use crate::desired::Coverage;
+use crate::config::model::Coverage;
 use crate::util::Name;
 
 /// A set is late if it has had no new sample for two periods plus this margin.
@@ -89,19 +89,12 @@ struct SetCheck<'a> {
 
 impl SetCheck<'_> {
     /// Returns the daemon that samples the set of which an aggregator holds `copy`. Returns `None` for a set that the
-    /// upstream group has lost or has only just received, and for a producer that maestro did not create.
+    /// upstream group has lost or has only just received, and for a producer that is not the group's.
     fn sampler_of<'c>(&'c self, copy: &'c SetCopy) -> Option<&'c Name> {
         if self.level.upstream_aggregators.contains(&copy.producer) {
             return self.upstream.map(|upstream| &upstream.sampler);
         }
-        let accepts_advertisements = !self.level.group.listeners.is_empty();
-        match self.level.group.producers.get(&copy.producer) {
-            Some(producer) => Some(&producer.daemon),
-            None if accepts_advertisements => {
-                Some(self.level.advertisers.get(&copy.producer).copied().unwrap_or(&copy.producer))
-            }
-            None => None,
-        }
+        Some(&self.level.group.producers.get(&copy.producer)?.daemon)
     }
 
     /// Describes the set as missing, unless its sampler is unknown.
@@ -157,9 +150,15 @@ impl SetCheck<'_> {
         }
         let aggregator = located.aggregator.clone();
         let memory = located.aggregator_sets.memory;
-        let is_memory_low = memory.is_some_and(|memory| memory.free_kb <= LOW_MEMORY_FRACTION * memory.total_kb);
-        let cause = if is_memory_low { Cause::NoMemory { aggregator } } else { Cause::NotReady { aggregator } };
-        self.missing(cause, copy)
+        let size_bytes = (self.level.size_bytes)(self.sampler_of(copy)?, self.set).unwrap_or_default();
+        let is_memory_low = memory.is_some_and(|memory| {
+            memory.free_kb <= (LOW_MEMORY_FRACTION * memory.total_kb).max(size_bytes as f64 / 1024.0)
+        });
+        if is_memory_low {
+            Some(Missing { size_bytes, ..self.missing(Cause::NoMemory { aggregator }, copy)? })
+        } else {
+            self.missing(Cause::NotReady { aggregator }, copy)
+        }
     }
 
     /// Returns the time that the set may take to become ready.

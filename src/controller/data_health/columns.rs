@@ -9,9 +9,8 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::policy_filter::PolicyFilter;
 use super::{Arrived, Columns, Level, SetCopies, SetCopy};
-use crate::config::model::StoragePolicy;
+use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 

@@ -7,7 +7,8 @@ use super::{Cause, Missing, SamplingFault, SetCopies, StoreFault};
 use crate::ldmsd::status::SetAccess;
 use crate::report::Condition;
 use crate::report::catalog::metric_sets::{
-    AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPermitted, SetsNotPulled, SetsNotReady, SetsStale,
+    AffectedSets, SetMemoryFull, SetNameConflict, SetsNotDelivered, SetsNotPermitted, SetsNotPulled, SetsNotReady,
+    SetsStale,
 };
 use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
 use crate::report::catalog::storage::{
@@ -54,10 +55,13 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
         Cause::NotFetched { policy } => SetsNotPulled { group, policy, sets }.into(),
         Cause::NoMemory { aggregator } => {
             let copies = aggregators.iter().find(|(name, _)| **name == aggregator).map(|(_, copies)| *copies);
-            full_memory(group, aggregator, copies, sets)
+            full_memory(group, aggregator, copies, sets, missing.iter().map(|missing| missing.size_bytes).sum())
         }
         Cause::NotReady { aggregator } => SetsNotReady { group, aggregator, sets }.into(),
         Cause::NotFresh { aggregator } => SetsStale { group, aggregator, sets }.into(),
+        Cause::NotDelivered { aggregator, is_selected } => {
+            SetsNotDelivered { group, aggregator, is_selected, sets }.into()
+        }
         Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets),
         Cause::NotStored { aggregator, by, fault } => {
             store_fault(fault, StoreSite { group, aggregator, store: by }, sets)
@@ -83,11 +87,19 @@ fn count_distinct(sets: &[Missing]) -> usize {
 }
 
 /// Describes an aggregator without free memory, and extrapolates how much memory all offered sets would need.
-fn full_memory(group: Name, aggregator: Name, copies: Option<&SetCopies>, sets: AffectedSets) -> Condition {
+/// `missing_bytes` is the total size of those missing sets whose size is known.
+fn full_memory(
+    group: Name,
+    aggregator: Name,
+    copies: Option<&SetCopies>,
+    sets: AffectedSets,
+    missing_bytes: u64,
+) -> Condition {
     let offered = copies.map_or(0, |copies| copies.sets.len());
     let memory = copies.and_then(|copies| copies.memory).unwrap_or_default();
+    let used_kb = memory.total_kb - memory.free_kb;
     #[expect(clippy::cast_precision_loss, reason = "an estimate")]
-    let needed_kb = (memory.total_kb - memory.free_kb) * offered as f64 / memory.sets.max(1) as f64;
+    let needed_kb = (used_kb * offered as f64 / memory.sets.max(1) as f64).max(used_kb + missing_bytes as f64 / 1024.0);
     SetMemoryFull { group, aggregator, sets, offered, total_kb: memory.total_kb, needed_kb }.into()
 }
 

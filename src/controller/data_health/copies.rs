@@ -8,11 +8,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::policy_filter::PolicyFilter;
 use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use crate::agent::Collected;
-use crate::config::model::Ticks;
+use crate::config::model::{PolicyFilter, Ticks};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory, SetState, StoredSet};
 use crate::util::Name;

@@ -20,8 +20,6 @@ pub type Decompositions = BTreeMap<String, BTreeSet<u64>>;
 pub(crate) struct Level<'a> {
     pub cluster: &'a Cluster,
     pub group: &'a AggregatorGroup,
-    /// The daemon behind each advertised producer, by producer name, where it is known.
-    pub advertisers: &'a BTreeMap<&'a Name, &'a Name>,
     /// The members that have been polled, each with its metric sets.
     pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
     /// Takes an aggregator and a producer, and returns whether the aggregator should collect the producer.
@@ -40,6 +38,8 @@ pub(crate) struct Level<'a> {
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
     pub metrics_digest: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    /// Takes a sampler and a set name, and returns the memory that a copy of the set needs if that is known.
+    pub size_bytes: &'a dyn Fn(&Name, &str) -> Option<u64>,
     pub decompositions: &'a Decompositions,
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,
@@ -59,16 +59,8 @@ impl Level<'_> {
 
     /// Describes a missing metric set, using the schema and the times of one of its copies.
     pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &SetCopy, sampler: Name) -> Missing {
-        let interval = (self.sampling_interval)(&sampler, set, &copy.schema).filter(|interval| !interval.is_zero());
-        Missing {
-            cause,
-            set: Arc::clone(set),
-            schema: Arc::clone(&copy.schema),
-            sampler,
-            policy: None,
-            sampled: interval.map(|interval| copy.ticks(interval)),
-            since: copy.since,
-        }
+        let interval = (self.sampling_interval)(&sampler, set, &copy.schema);
+        Missing::of(cause, set, copy, sampler, interval)
     }
 }
 
@@ -94,4 +86,28 @@ pub(crate) struct Missing {
     pub sampled: Option<Ticks>,
     /// Since when polls have shown no change in the set.
     pub since: MonoTime,
+    /// The memory that a copy of the set needs; 0 unless a lack of memory is the cause and the size is known.
+    pub size_bytes: u64,
+}
+
+impl Missing {
+    /// Describes a missing metric set by one of its copies and its sampling interval.
+    pub(crate) fn of(
+        cause: Cause,
+        set: &Arc<str>,
+        copy: &SetCopy,
+        sampler: Name,
+        interval: Option<Duration>,
+    ) -> Missing {
+        Missing {
+            cause,
+            set: Arc::clone(set),
+            schema: Arc::clone(&copy.schema),
+            sampler,
+            policy: None,
+            sampled: interval.filter(|interval| !interval.is_zero()).map(|interval| copy.ticks(interval)),
+            since: copy.since,
+            size_bytes: 0,
+        }
+    }
 }

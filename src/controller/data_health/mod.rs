@@ -16,7 +16,6 @@ mod level;
 mod loss_estimate;
 mod memory;
 mod plugin_stats;
-mod policy_filter;
 mod sampling;
 mod sender_progress;
 mod storage;
@@ -39,7 +38,6 @@ pub(crate) use level::{Arrived, Columns, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
 pub(crate) use memory::{memory_warning, producer_limits};
 pub(crate) use plugin_stats::{NewSample, PluginStats};
-pub(crate) use policy_filter::schema_matcher;
 pub(crate) use sampling::Restart;
 pub(crate) use sampling::{OverduePlugin, SamplingTracker};
 

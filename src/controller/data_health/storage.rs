@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::columns::mismatched_sets;
-use super::policy_filter::PolicyFilter;
 use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy, StoreFault};
-use crate::config::model::StoragePolicy;
+use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 

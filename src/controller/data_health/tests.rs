@@ -87,7 +87,6 @@ impl Fixture {
             let (missing, arrived) = find_missing_sets(&Level {
                 cluster: &self.cluster,
                 group,
-                advertisers: &BTreeMap::new(),
                 decompositions: &BTreeMap::new(),
                 columns: BTreeMap::new(),
                 aggregators: aggregators.clone(),
@@ -98,6 +97,7 @@ impl Fixture {
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
                 metrics_digest,
+                size_bytes: &|_, _| None,
                 starved_policy_for_schema: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
             });
             problems.extend(group_by_cause(&name, missing, &aggregators));

@@ -18,8 +18,9 @@ struct Location<'a> {
 
 /// Sets the owners and standbys from the producers that are running.
 ///
-/// The homes (preferred aggregators) come from the checkpoint. Without a checkpoint they are inferred, except in a
-/// group that is balanced by metric sets: there the balancer assumes that each producer's home is where it runs.
+/// The homes (preferred aggregators) come from the checkpoint. Without a checkpoint they are inferred from the
+/// blocks of the configured producers. A group that is balanced by metric sets or accepts advertisements may have no
+/// such blocks, so there the balancer assumes that each producer's home is where it runs.
 pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
     let has_standbys = standbys::are_enabled(context);
     let mut views = context.up().flat_map(|(_, daemon)| daemon.producers.values());
@@ -40,8 +41,21 @@ pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
             state.standbys.insert(producer.clone(), standby.aggregator.clone());
         }
     }
-    if state.homes.is_empty() && !state.owners.is_empty() && !context.is_weighed {
+    if state.homes.is_empty() && !state.owners.is_empty() && !context.is_weighed && context.group.listeners.is_empty() {
         state.homes = infer_homes(&state.owners, context);
+    }
+}
+
+/// Leaves each new advertised producer where it is already running. An aggregator that was down at the first plan may
+/// have started it.
+pub(super) fn adopt_advertised(state: &mut GroupState, context: PlanContext<'_>) {
+    for producer in context.group.advertised().map(|producer| &producer.name) {
+        if !state.owners.contains_key(producer)
+            && let Some((owner, _)) =
+                context.up().find(|(aggregator, _)| context.views.running(aggregator, producer).is_some())
+        {
+            state.owners.insert(producer.clone(), owner.clone());
+        }
     }
 }
 

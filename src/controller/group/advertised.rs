@@ -1,103 +1,218 @@
-//! Tracks the producers that advertise themselves to the aggregators of a group.
+//! Decides which advertised producers belong to a group, and for which daemons they stand.
 //!
-//! Such a producer appears connected but not started (STANDBY) on each aggregator to which it advertises, under the
-//! same name on all of them. To take it over, an aggregator only has to start it. When it is stopped, it reconnects and
-//! waits ([`crate::ldmsd::operations::advertising`]).
+//! The controller adds these producers to the cluster in effect, where they are like configured ones. A producer of a
+//! configured daemon stays as long as the daemon is configured to advertise itself, or until another producer turns
+//! out to be that daemon. Any other producer is a sampler that the YAML does not list, and stays while an aggregator
+//! has it.
+//!
+//! No aggregator can delete an advertised producer ([`crate::ldmsd::operations::advertising`]). The producer of a daemon
+//! that has left the configuration is therefore *retired*: it is kept stopped.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::state::GroupState;
-use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::controller::view::{DaemonView, ProducerView};
-use crate::placement::{Advertised, Candidate};
-use crate::util::Name;
+use super::GroupPlanner;
+use super::identification::{Sighting, identify};
+use crate::config::model::{AdvertisedDaemons, Cluster, Daemon, Producer};
+use crate::controller::plan::PlanContext;
+use crate::controller::view::DaemonView;
+use crate::desired::IndexedCluster;
+use crate::util::{MonoTime, Name, NameSet, Now};
 
-/// How long a new producer is given to appear on all aggregators. Advertisers connect at random moments within their
-/// first second, so a producer that is placed earlier would only move again.
+/// How long a new producer waits for more connections and for more producers. Advertisers connect at random moments
+/// within their first second, so a producer that is placed earlier would only move again.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Records the advertised producers that have appeared or disappeared. One that is already running is adopted.
-pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
-    if context.group.listeners.is_empty() && state.advertised.is_empty() {
-        return;
-    }
-    let visible = visible_producers(context);
-    // A producer whose owner is down is not gone: it will appear on the other aggregators.
-    let is_gone = |producer: &&Name| {
-        !visible.contains_key(producer) && state.owners.get(*producer).is_none_or(|owner| context.views.is_up(owner))
-    };
-    let gone: Vec<Name> = state.advertised.keys().filter(is_gone).cloned().collect();
-    for producer in gone {
-        state.advertised.remove(&producer);
-        state.owners.remove(&producer);
-        state.handovers.retain(|key, _| key.producer != producer);
-    }
-    for (producer, started_on) in visible {
-        state.advertised.entry(producer.clone()).or_insert(context.now.mono);
-        if let Some(aggregator) = started_on {
-            state.owners.entry(producer.clone()).or_insert_with(|| aggregator.clone());
-        }
-    }
-    let unowned = state.advertised.iter().filter(|(producer, _)| !state.owners.contains_key(*producer));
-    let deadlines = unowned.map(|(_, first_seen)| *first_seen + DISCOVERY_TIMEOUT);
-    outcome.requeue_by(deadlines.filter(|deadline| *deadline > context.now.mono).min());
+/// How long after an aggregator has begun to listen all running daemons should have advertised themselves to it.
+const RECEPTION_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The advertised producers of one group.
+#[derive(Debug, Default)]
+pub(super) struct Roster {
+    /// Includes the retired producers.
+    pub(super) daemons: AdvertisedDaemons,
+    /// The producers that are not in `daemons` yet, and when each was first seen.
+    newcomers: BTreeMap<Name, MonoTime>,
 }
 
-/// Returns the advertised producers that the aggregators report, each with the first aggregator that has started it.
-fn visible_producers(context: PlanContext<'_>) -> BTreeMap<&Name, Option<&Name>> {
-    let retired = context.checkpoint.retired(context.name);
-    let mut visible: BTreeMap<&Name, Option<&Name>> = BTreeMap::new();
+impl Roster {
+    /// Returns when the next newcomer stops waiting.
+    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+        self.newcomers.values().min().map(|first_seen| *first_seen + DISCOVERY_TIMEOUT)
+    }
+
+    /// Removes the new producers that must still wait from `daemons`. They join together if possible, so that they are
+    /// placed in blocks.
+    fn hold_back_newcomers(
+        &mut self,
+        daemons: &mut AdvertisedDaemons,
+        sightings: &BTreeMap<&Name, Sighting<'_>>,
+        context: PlanContext<'_>,
+    ) {
+        let now = context.now.mono;
+        let is_new = |producer: &Name| !self.daemons.contains_key(producer) && !sightings[producer].is_started;
+        let first_seen = |producer: &Name| self.newcomers.get(producer).copied().unwrap_or(now);
+        let new: BTreeMap<Name, MonoTime> = daemons
+            .keys()
+            .filter(|producer| is_new(producer))
+            .map(|producer| (producer.clone(), first_seen(producer)))
+            .collect();
+        self.newcomers = new;
+        if self.newcomers.is_empty() {
+            return;
+        }
+        let aggregators = context.up().count();
+        let is_connected_to_all = |producer: &Name| sightings[producer].connections == aggregators;
+        let expected = context.site.relations.daemons_advertising_to(context.name);
+        let are_all_there = daemons.len() >= expected.filter(|daemon| context.views.may_be_up(daemon)).count()
+            && self.newcomers.keys().all(is_connected_to_all);
+        if are_all_there || self.next_deadline().is_some_and(|deadline| deadline <= now) {
+            self.newcomers
+                .retain(|producer, first_seen| !is_connected_to_all(producer) && now < *first_seen + DISCOVERY_TIMEOUT);
+        }
+        daemons.retain(|producer, _| !self.newcomers.contains_key(producer));
+    }
+}
+
+impl GroupPlanner {
+    /// Catches up with the advertised producers that the aggregators report. Returns whether the cluster in effect
+    /// must be updated before the next plan.
+    #[must_use]
+    pub(in crate::controller) fn discover(&mut self, context: PlanContext<'_>) -> bool {
+        let listens = !context.group.listeners.is_empty();
+        if !listens && self.roster.daemons.is_empty() {
+            return false;
+        }
+        let known = self.roster.daemons.clone();
+        let mut sightings = sightings(context);
+        let are_all_up = context.up().count() == context.group.aggregators.len();
+        let gone: BTreeSet<&Name> =
+            known.keys().filter(|producer| are_all_up && !sightings.contains_key(producer)).collect();
+        for producer in known.keys() {
+            sightings.entry(producer).or_default();
+        }
+        let identified = identify(context, &sightings, &known);
+
+        let mut daemons = AdvertisedDaemons::new();
+        for (&producer, sighting) in &sightings {
+            let previous = known.get(producer);
+            let has_left =
+                |daemon: &&Name| *daemon != producer && !context.site.relations.is_advertising(daemon, context.name);
+            let is_unlisted = listens && (sighting.connections > 0 || previous == Some(producer));
+            let unidentified =
+                previous.filter(has_left).or(is_unlisted.then_some(producer)).filter(|_| !gone.contains(producer));
+            if let Some(daemon) = identified.get(producer).copied().or(unidentified) {
+                daemons.insert(producer.clone(), daemon.clone());
+            }
+        }
+        self.roster.hold_back_newcomers(&mut daemons, &sightings, context);
+        if daemons == known {
+            return false;
+        }
+        self.pass_on_homes(&daemons);
+        self.roster.daemons = daemons;
+        self.homes_changed = true;
+        true
+    }
+
+    /// Keeps the producers of daemons to which a new configuration only gives another name.
+    pub(in crate::controller) fn follow_renames(&mut self, previous: &Cluster, current: &Cluster) {
+        let address = |daemon: &Daemon| Some((daemon.host.clone(), daemon.endpoints.first()?.port));
+        let new_names = LazyCell::new(|| {
+            let new = current.daemons.values().filter(|daemon| !previous.daemons.contains_key(&daemon.name));
+            new.filter_map(|daemon| Some((address(daemon)?, &daemon.name))).collect::<BTreeMap<_, _>>()
+        });
+        for daemon in self.roster.daemons.values_mut().filter(|daemon| !current.daemons.contains_key(*daemon)) {
+            if let Some(name) =
+                previous.daemons.get(daemon).and_then(address).and_then(|address| new_names.get(&address))
+            {
+                daemon.clone_from(name);
+                self.homes_changed = true;
+            }
+        }
+    }
+
+    /// Gives the new producer of a daemon the preferred aggregator of its previous producer.
+    fn pass_on_homes(&mut self, daemons: &AdvertisedDaemons) {
+        let previous: BTreeMap<&Name, &Name> =
+            self.roster.daemons.iter().map(|(producer, daemon)| (daemon, producer)).collect();
+        for (producer, daemon) in daemons {
+            if let Some(previous) = previous.get(daemon).filter(|previous| **previous != producer)
+                && let Some(home) = self.state.homes.get(*previous).cloned()
+            {
+                self.state.homes.insert(producer.clone(), home);
+            }
+        }
+    }
+
+    /// Returns the daemon of each advertised producer, including the retired ones, for the checkpoint.
+    pub(in crate::controller) fn roster(&self) -> &AdvertisedDaemons {
+        &self.roster.daemons
+    }
+
+    /// Returns the advertised producers that belong in the cluster in effect, each with its daemon.
+    pub(in crate::controller) fn advertised(&self, site: &IndexedCluster, group: &Name) -> AdvertisedDaemons {
+        let listens = site.cluster.groups.get(group).is_some_and(|group| !group.listeners.is_empty());
+        let current = self.roster.daemons.iter();
+        let current = current.filter(|(producer, daemon)| {
+            listens && (producer == daemon || site.relations.is_advertising(daemon, group))
+        });
+        current.map(|(producer, daemon)| (producer.clone(), daemon.clone())).collect()
+    }
+}
+
+/// Returns the advertised producers that the aggregators report.
+fn sightings(context: PlanContext<'_>) -> BTreeMap<&Name, Sighting<'_>> {
+    let mut sightings: BTreeMap<&Name, Sighting<'_>> = BTreeMap::new();
     for (aggregator, daemon) in context.up() {
-        for (producer, view) in &daemon.producers {
-            if !view.is_advertised || context.group.producers.contains_key(producer) {
-                continue;
-            }
-            if view.is_connected || view.is_waiting || !retired.contains(producer) {
-                let started_on = visible.entry(producer).or_default();
-                if view.is_started && started_on.is_none() {
-                    *started_on = Some(aggregator);
-                }
+        let observed = context.views.observed(aggregator);
+        for (producer, view) in daemon.producers.iter().filter(|(_, view)| view.is_advertised) {
+            let sighting = sightings.entry(producer).or_default();
+            sighting.connections += usize::from(view.is_advertising());
+            sighting.is_started |= view.is_started;
+            if view.offered > 0 {
+                let set = observed.and_then(|observed| observed.producers.get(producer)?.sets.first());
+                sighting.set = set.map(|set| set.instance.as_str());
             }
         }
     }
-    visible
+    sightings
 }
 
-/// Returns the advertised producers that can be placed now. A new producer is placed when it has connected to all
-/// aggregators that are up, or has had the time to do so.
-pub(super) fn placeable(
-    state: &GroupState,
-    context: PlanContext<'_>,
-    candidates: &[Candidate],
-) -> BTreeMap<Name, Advertised> {
-    let indexed = || (0_u16..).zip(candidates);
-    let index_of = |name: &Name| indexed().find(|(_, candidate)| candidate.name == *name).map(|(index, _)| index);
-    let up: Vec<(u16, &DaemonView)> =
-        indexed().filter_map(|(index, candidate)| Some((index, context.views.up(&candidate.name)?))).collect();
-    let mut placeable = BTreeMap::new();
-    for (producer, first_seen) in &state.advertised {
-        let listed: Vec<(u16, &ProducerView)> =
-            up.iter().filter_map(|(index, view)| Some((*index, view.producers.get(producer)?))).collect();
-        let is_still_connecting = listed.len() < up.len() && context.now.mono < *first_seen + DISCOVERY_TIMEOUT;
-        let owner = state.owners.get(producer).and_then(index_of);
-        if owner.is_some() || !is_still_connecting {
-            let connected_to = possible_owners(&listed, owner, candidates);
-            placeable.insert(producer.clone(), Advertised { owner, connected_to });
-        }
-    }
-    placeable
+/// Returns the daemons that should advertise themselves to a group, and that have no producer in it.
+pub(super) fn absent_daemons(context: PlanContext<'_>) -> impl Iterator<Item = &Name> {
+    let relations = &context.site.relations;
+    let has_producer =
+        move |daemon: &Name| relations.collected_by(daemon).iter().any(|(group, _)| group == context.name);
+    relations.daemons_advertising_to(context.name).filter(move |daemon| !has_producer(daemon))
 }
 
-/// Returns the aggregators that may collect a producer, out of those that list it.
-///
-/// An aggregator still lists a producer whose connection has ended, but cannot collect it until the sampler reconnects.
-/// Such an aggregator counts only if it is the owner, or if no available aggregator has a connection.
-fn possible_owners(listed: &[(u16, &ProducerView)], owner: Option<u16>, candidates: &[Candidate]) -> BTreeSet<u16> {
-    let is_connected = |view: &ProducerView| view.is_connected || view.is_waiting;
-    let is_available =
-        |index: u16| candidates.get(usize::from(index)).is_some_and(|candidate| candidate.readiness().is_available());
-    let has_connection = listed.iter().any(|(index, view)| is_connected(view) && is_available(*index));
-    let possible = listed.iter().filter(|(index, view)| is_connected(view) || owner == Some(*index) || !has_connection);
-    possible.map(|(index, _)| *index).collect()
+/// Returns the daemons that have advertised themselves to an aggregator's group, and to which the aggregator has no
+/// connection now. An aggregator that was busy when a daemon advertised itself does not even list that producer.
+pub(in crate::controller) fn disconnected_advertisers(
+    site: &IndexedCluster,
+    aggregator: &Name,
+    view: &DaemonView,
+    now: Now,
+) -> NameSet {
+    let is_overdue = reception_deadline(view, now).is_none() && view.source.is_configured;
+    let is_disconnected = |producer: &&Producer| match view.producers.get(&producer.name) {
+        Some(found) => !found.is_advertising(),
+        None => is_overdue && site.advertised_to(&producer.daemon).any(|target| target == aggregator),
+    };
+    let advertised = site.group_of(aggregator).into_iter().flat_map(|group| group.advertised());
+    let daemons = advertised.filter(is_disconnected).map(|producer| &producer.daemon);
+    daemons.filter(|daemon| site.cluster.is_managed(daemon)).cloned().collect()
+}
+
+/// Returns when the next aggregator of a group should have received all advertisements.
+pub(super) fn next_reception_deadline(context: PlanContext<'_>) -> Option<MonoTime> {
+    context.up().filter_map(|(_, view)| reception_deadline(view, context.now)).min()
+}
+
+/// Returns `None` if the deadline has passed.
+fn reception_deadline(aggregator: &DaemonView, now: Now) -> Option<MonoTime> {
+    let deadline = aggregator.source.listening_since? + RECEPTION_TIMEOUT;
+    (now.wall < deadline).then(|| now.mono + (deadline - now.wall))
 }

@@ -1,13 +1,15 @@
 //! Turns the state of a group into one [`Assignment`] per aggregator: the producers to start, keep and stop.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::advertised::{Roster, absent_daemons};
 use super::standbys;
 use super::state::{GroupState, HandoverKey};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, Health, ProducerView};
-use crate::desired::{Assignment, is_shared};
+use crate::desired::Assignment;
 use crate::util::{MonoTime, Name};
 
 /// In a group of up to this size, every producer is added to every aggregator, running or not, as in the Python
@@ -23,6 +25,7 @@ pub(super) type Assignments = BTreeMap<Name, Assignment>;
 /// Returns the assignments of all aggregators of the group.
 pub(super) fn build(
     state: &GroupState,
+    roster: &Roster,
     context: PlanContext<'_>,
     placed_at: MonoTime,
     outcome: &mut PlanOutcome,
@@ -37,7 +40,7 @@ pub(super) fn build(
         assignment.started.extend(context.group.bridges().map(|bridge| bridge.name.clone()));
     }
     stop_disconnected(&mut assignments, context);
-    stop_former_advertisers(&mut assignments, context);
+    stop_retired(&mut assignments, roster, context);
     assignments
 }
 
@@ -51,7 +54,7 @@ fn empty_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignment
     };
     let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
     let empty = || Assignment {
-        advertised: state.advertised.keys().cloned().collect(),
+        advertised: context.group.advertised().map(|producer| producer.name.clone()).collect(),
         has_all: context.group.aggregators.len() <= MAX_AGGREGATORS_WITH_ALL_PRODUCERS,
         names_producers,
         ..Assignment::default()
@@ -131,24 +134,29 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
     }
 }
 
-/// Stops the advertised producers of daemons that the group now lists under `peers`. They hold the metric sets that the
-/// configured producers need.
-fn stop_former_advertisers(assignments: &mut Assignments, context: PlanContext<'_>) {
-    if !context.group.listeners.is_empty() {
-        return;
-    }
+/// Stops the advertised producers of daemons that have left the group, or that it now lists under `peers`. The latter
+/// hold the metric sets that the configured producers need.
+fn stop_retired(assignments: &mut Assignments, roster: &Roster, context: PlanContext<'_>) {
+    // A daemon that was renamed while no maestro ran is absent until its producer is identified again.
+    let may_be_renamed = LazyCell::new(|| absent_daemons(context).any(|daemon| context.views.may_be_up(daemon)));
     for (aggregator, assignment) in assignments {
-        // On a shared aggregator, the producer may belong to the other cluster.
-        let Some(observed) = context.views.observed(aggregator).filter(|observed| !is_shared(observed)) else {
+        let Some((view, observed)) = context.views.up(aggregator).zip(context.views.observed(aggregator)) else {
             continue;
         };
-        let producers = context.views.up(aggregator).into_iter().flat_map(|view| &view.producers);
-        for (name, _) in producers.filter(|(_, view)| view.is_advertised && view.is_started) {
-            if observed
-                .producers
-                .get(name)
-                .is_some_and(|producer| context.site.is_former_advertiser(aggregator, producer))
-            {
+        let running = view.producers.iter().filter(|(_, view)| view.is_advertised && view.is_started);
+        for (name, producer) in running.filter(|(name, _)| !context.group.producers.contains_key(*name)) {
+            // Without a checkpoint, only the sets show the daemon. On a shared aggregator, they may be another cluster's.
+            let is_peer = || {
+                observed.producers.get(name).is_some_and(|found| context.site.is_former_advertiser(aggregator, found))
+                    && !context.site.is_shared(aggregator, observed)
+            };
+            // The daemon has returned under another host name. Should it advertise this one again, it is discovered anew.
+            let is_abandoned = || {
+                !producer.is_connected
+                    && !context.group.listeners.is_empty()
+                    && !context.site.is_shared(aggregator, observed)
+            };
+            if (roster.daemons.contains_key(name) && !*may_be_renamed) || is_abandoned() || is_peer() {
                 assignment.advertised.insert(name.clone());
                 assignment.stopped.insert(name.clone());
             }

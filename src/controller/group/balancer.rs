@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use super::state::GroupState;
-use super::{GroupPlanner, advertised};
+use super::{GroupPlanner, reach};
+use crate::config::model::Producer;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
 use crate::placement::{Load, PlacementInput, Role, Tolerance, Unit, Weight};
@@ -17,37 +18,45 @@ const WEIGHTS_TIMEOUT: Duration = Duration::from_secs(60);
 const WEIGHTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the group is planned while an aggregator waits for a downstream connection.
 const DOWNSTREAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A load tolerance so wide that only producers without an aggregator are placed.
-const NO_BALANCING: Tolerance = Tolerance { percent: 10_000 };
 
 impl GroupPlanner {
+    /// Returns whether all samplers have reported the weights of their metric sets, or have had the time to do so.
+    pub(in crate::controller) fn has_weights(&self, context: PlanContext<'_>) -> bool {
+        // Another maestro instance may not have published the weights of its samplers yet.
+        let is_awaited = |daemon: &Name| context.views.of(daemon).is_none() && context.site.cluster.is_managed(daemon);
+        let mut samplers = context.group.producers.values().map(|producer| &producer.daemon);
+        self.placed_at.is_some_and(|placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT)
+            || (are_weights_known(context) && !samplers.any(is_awaited))
+    }
+
     /// Returns the input of the placement algorithm.
     pub(in crate::controller) fn situation(&self, context: PlanContext<'_>) -> PlacementInput {
         let producers = placeable_producers(context);
         let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
-        let has_weights = |placed_at| context.now.mono >= placed_at + WEIGHTS_TIMEOUT || are_weights_known(context);
-        let may_balance = !context.is_weighed || self.placed_at.is_some_and(has_weights);
+        let may_balance = !context.is_weighed || (self.is_placed() && self.has_weights(context));
+        let is_weight_known = |producer: &Producer| context.views.load_of(producer).is_some();
         PlacementInput {
             units: units(&self.state, context, &producers),
             producers: producers.into_iter().cloned().collect(),
-            is_weighed: context.is_weighed,
-            band: if may_balance { context.settings.band } else { NO_BALANCING },
-            advertised: advertised::placeable(&self.state, context, &candidates),
+            is_weighed: context.is_weighed && context.group.producers.values().any(is_weight_known),
+            band: if may_balance { context.settings.band } else { Tolerance::NO_BALANCING },
+            advertised: reach::of_advertised(&self.state, context, &candidates),
+            advertisers: advertisers(context).into_iter().filter(|(daemon, producer)| daemon != producer).collect(),
             is_placed: self.is_placed(),
             candidates,
         }
     }
 }
 
-/// Runs the placement algorithm, and records the preferred aggregators. Returns the owner that it has chosen for each
-/// advertised producer, and for each configured producer that should move.
+/// Runs the placement algorithm, and records the preferred aggregators. Returns the new owner of each producer that
+/// should move.
 pub(super) fn choose_owners(
     state: &mut GroupState,
     situation: &PlacementInput,
     now: Now,
     outcome: &mut PlanOutcome,
 ) -> BTreeMap<Name, Name> {
-    if situation.band == NO_BALANCING {
+    if situation.band == Tolerance::NO_BALANCING {
         outcome.requeue_by(now.mono + WEIGHTS_POLL_INTERVAL);
     }
     let mut roles = situation.candidates.iter().zip(situation.roles());
@@ -55,8 +64,8 @@ pub(super) fn choose_owners(
         outcome.requeue_by(now.mono + DOWNSTREAM_POLL_INTERVAL);
     }
     let placement = situation.place();
-    let configured = || situation.producers.iter().zip(&situation.units);
-    for ((producer, unit), home) in configured().zip(&placement.homes) {
+    let units = || situation.producers.iter().zip(&situation.units);
+    for ((producer, unit), home) in units().zip(&placement.homes) {
         if unit.home != *home
             && let Some(home) = situation.name_of(*home)
         {
@@ -65,25 +74,31 @@ pub(super) fn choose_owners(
         }
     }
     let mut new_owners = BTreeMap::new();
-    for ((producer, unit), owner) in configured().zip(&placement.owners) {
+    for ((producer, unit), owner) in units().zip(&placement.owners) {
         if unit.owner != *owner
             && let Some(owner) = situation.name_of(*owner)
         {
             new_owners.insert(producer.clone(), owner.clone());
         }
     }
-    for (producer, owner) in situation.advertised.keys().zip(situation.place_advertised(&placement)) {
-        if let Some(owner) = situation.name_of(owner) {
-            new_owners.insert(producer.clone(), owner.clone());
-        }
-    }
     new_owners
 }
 
-/// Returns the total load of those `producers` whose load is known.
-pub(super) fn load_of<'a>(context: PlanContext<'_>, producers: impl IntoIterator<Item = &'a Name>) -> Load {
-    let loads = producers.into_iter().filter_map(|name| context.views.load_of(context.group.producers.get(name)?));
-    loads.fold(Load::default(), Load::and)
+/// Returns the advertised producer of each daemon, by daemon name.
+pub(super) fn advertisers(context: PlanContext<'_>) -> BTreeMap<Name, Name> {
+    context.group.advertised().map(|producer| (producer.daemon.clone(), producer.name.clone())).collect()
+}
+
+/// Returns the total load of some producers; `None` if the group is not balanced by metric sets, or if the load of a
+/// producer is unknown although its daemon is not down.
+pub(super) fn load_of<'a>(context: PlanContext<'_>, producers: impl IntoIterator<Item = &'a Name>) -> Option<Load> {
+    if !context.is_weighed {
+        return None;
+    }
+    producers.into_iter().try_fold(Load::default(), |total, name| {
+        let load = context.views.load_of(context.group.producers.get(name)?);
+        Some(total.and(load.or_else(|| context.is_down(name).then(Load::default))?))
+    })
 }
 
 /// Returns whether the balancer has all the weights that it needs. A group that is balanced by metric sets needs those
@@ -93,7 +108,7 @@ pub(super) fn are_weights_known(context: PlanContext<'_>) -> bool {
     !context.is_weighed || samplers.all(|view| view.source.sets.is_some() || view.health == Health::Down)
 }
 
-/// Returns the configured producers that need an owner, in order: all except bridges and split producers, whose parts
+/// Returns the producers that need an owner, in order: all except bridges and split producers, whose parts
 /// (shares) are listed instead.
 pub(super) fn placeable_producers(context: PlanContext<'_>) -> Vec<&Name> {
     let split: BTreeSet<&Name> =
@@ -128,7 +143,7 @@ fn look_up_sorted<'m>(keys: &[&Name], map: &'m BTreeMap<Name, Name>) -> impl Ite
 
 /// Returns the weight of each producer: that of its metric sets, or the same for all. A sampler with unknown sets gets
 /// the average weight, so that many samplers that are down do not all end up on one aggregator.
-fn weights(context: PlanContext<'_>, producers: &[&Name]) -> Vec<Weight> {
+pub(in crate::controller) fn weights(context: PlanContext<'_>, producers: &[&Name]) -> Vec<Weight> {
     if !context.is_weighed {
         return vec![Weight::unit(); producers.len()];
     }

@@ -2,17 +2,17 @@
 //!
 //! A producer has no problem if it has no sets to collect, or if no updater matches its sets.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use super::GroupPlanner;
-use super::advertisers::endpoint_aliases;
-use crate::config::model::{Daemon, Producer, ProducerKind};
+use super::advertised::absent_daemons;
+use super::identification::endpoint_aliases;
+use crate::config::model::{Coverage, Daemon, Producer, ProducerKind};
 use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::update_schedule::fetch_interval;
 use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView};
-use crate::desired::Coverage;
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::status::UncollectedReason;
 use crate::util::{MonoTime, Name, address};
@@ -22,6 +22,8 @@ const FIRST_FETCH_DELAY: Duration = Duration::from_secs(3);
 /// How long a group that has just started waits for the first sample of each producer, unless two update intervals are
 /// longer. Also how long a connection may be missing before the network is suspected.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a daemon that is up may take to advertise itself, and its aggregator to start the producer.
+const ADVERTISEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The reason why a producer is not being collected.
 pub(super) struct Problem<'a> {
@@ -29,15 +31,6 @@ pub(super) struct Problem<'a> {
     /// The aggregator that should collect the producer, if there is one.
     pub(super) aggregator: Option<&'a Name>,
     pub(super) since: MonoTime,
-}
-
-/// The daemons that should advertise themselves to a group, and that maestro cannot match to any advertised producer.
-#[derive(Default)]
-pub(super) struct AbsentAdvertisers<'a> {
-    pub(super) daemons: Vec<&'a Name>,
-    /// Disconnected advertised producers that match no known daemon, and are assumed to belong to `daemons`. The status
-    /// lists `daemons` instead of these producers.
-    pub(super) producers: BTreeSet<&'a Name>,
 }
 
 /// Everything that is needed to diagnose the producers of one group at one moment.
@@ -49,8 +42,6 @@ pub(super) struct Diagnosis<'a> {
     failure_detector: &'a FailureDetector,
     /// The producers and sets that each updater matches; `None` if only the daemon can evaluate the updater.
     coverage: Vec<Option<Coverage>>,
-    /// The daemon behind each advertised producer.
-    daemon_by_producer: BTreeMap<&'a Name, &'a Name>,
     /// The producers that some aggregator is collecting.
     collected: HashSet<&'a Name>,
 }
@@ -62,14 +53,12 @@ impl<'a> Diagnosis<'a> {
         planners: &'a BTreeMap<Name, GroupPlanner>,
         failure_detector: &'a FailureDetector,
     ) -> Diagnosis<'a> {
-        let advertisers = planner.advertisers(context.site, context.name, context.views);
         Diagnosis {
             planner,
             context,
             planners,
             failure_detector,
             coverage: context.group.updaters.iter().map(Coverage::of).collect(),
-            daemon_by_producer: advertisers.into_iter().map(|(daemon, producer)| (producer, daemon)).collect(),
             collected: collected_producers(context, failure_detector),
         }
     }
@@ -79,9 +68,21 @@ impl<'a> Diagnosis<'a> {
         self.planner.placed_at.unwrap_or(self.planner.known_since)
     }
 
+    /// Returns since when the group should have been collecting a daemon.
+    fn expected_since(&self, daemon: Option<&Name>) -> MonoTime {
+        daemon.and_then(|daemon| self.planner.added_at.get(daemon)).copied().unwrap_or(self.group_since())
+    }
+
     /// Returns why a producer is not being collected; `None` if nothing is missing.
     pub(super) fn problem_of(&self, name: &Name) -> Option<Problem<'a>> {
         let context = self.context;
+        if let Some(since) = self.planner.restarts.since(name) {
+            return Some(Problem {
+                why: UncollectedReason::Stale,
+                aggregator: self.planner.state.owners.get(name),
+                since,
+            });
+        }
         if self.is_collected(name) || self.has_nothing_to_collect(name) {
             return None;
         }
@@ -92,7 +93,7 @@ impl<'a> Diagnosis<'a> {
             return Some(Problem { why: UncollectedReason::NoAggregator, aggregator: None, since });
         }
         let Some(owner) = self.planner.state.owners.get(name).filter(|owner| context.views.is_up(owner)) else {
-            let since = self.planner.takeovers.failed_at(name).unwrap_or(self.group_since());
+            let since = self.planner.takeovers.failed_at(name).unwrap_or(self.expected_since(context.daemon_of(name)));
             return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
         if let Some(since) = self.failure_detector.timed_out_without_proof_since(owner) {
@@ -107,7 +108,7 @@ impl<'a> Diagnosis<'a> {
         // A source that has always been available gets the same time for its first fetch, from the start of the
         // process.
         let available_since =
-            self.daemon_of(name).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN);
+            self.context.daemon_of(name).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN);
         if context.now.mono < available_since + fetch_interval(context.group).unwrap_or_default() + FIRST_FETCH_DELAY {
             return None;
         }
@@ -123,15 +124,13 @@ impl<'a> Diagnosis<'a> {
 
     /// Translates the state of a producer on its owner into a reason; `None` if that state is correct.
     fn classify(&self, name: &Name, owner: &Name, state: CollectionState) -> Option<UncollectedReason> {
-        let down_or =
-            |why: UncollectedReason| self.daemon_of(name).and_then(|daemon| self.down_reason(daemon)).unwrap_or(why);
+        let down_or = |why: UncollectedReason| {
+            self.context.daemon_of(name).and_then(|daemon| self.down_reason(daemon)).unwrap_or(why)
+        };
         match state {
             CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false } => None,
             CollectionState::NoSets => {
-                let producer = self.context.group.producers.get(name);
-                producer
-                    .is_none_or(|producer| self.should_have_sets(&producer.daemon))
-                    .then_some(UncollectedReason::NoSets)
+                self.should_have_sets(self.context.daemon_of(name)?).then_some(UncollectedReason::NoSets)
             }
             CollectionState::NotReady | CollectionState::StandsBy if !self.is_matched_by_updater(owner, name) => None,
             CollectionState::NotReady => Some(UncollectedReason::NotReady),
@@ -145,7 +144,7 @@ impl<'a> Diagnosis<'a> {
 
     /// Returns since when a producer has had no ready sets for its current reason.
     fn unready_since(&self, name: &Name, view: Option<&ProducerView>) -> MonoTime {
-        let unready_since = view.map_or(self.group_since(), |view| view.unready_since);
+        let unready_since = view.map_or(self.expected_since(self.context.daemon_of(name)), |view| view.unready_since);
         // While the source was down, that was its only problem. Its owner may be the first to see that it is back, and
         // for most sources of other instances there is no other evidence.
         let connected_at = view.filter(|view| view.is_connected).and_then(|view| view.connection_since);
@@ -172,15 +171,25 @@ impl<'a> Diagnosis<'a> {
         let is_collected = |daemon: &Name| self.producers_of(daemon).any(|producer| self.collected.contains(producer));
         let is_lasting = context.now.mono >= problem.since + STARTUP_TIMEOUT;
         let is_visible = || context.up().any(|(_, view)| view.producers.contains_key(name));
-        let is_paused = || self.daemon_of(name).is_some_and(|daemon| context.drains.is_paused(daemon));
-        let is_being_taken_over =
-            || self.planner.takeovers.failed_at(name).is_some_and(|at| context.now.mono < at + FIRST_FETCH_DELAY);
+        let is_paused = || self.context.daemon_of(name).is_some_and(|daemon| context.drains.is_paused(daemon));
+        let is_overdue = context.now.mono >= problem.since + ADVERTISEMENT_TIMEOUT;
+        // ldmsd accepts the command that starts the producer, and only logs that it has failed.
+        let stays_in_standby = || {
+            let owner = problem.aggregator.filter(|owner| !context.drains.is_paused(owner));
+            owner.and_then(|owner| context.views.up(owner)?.producers.get(name)).is_some_and(|view| view.is_waiting)
+        };
         match (context.group.producers.get(name), &problem.why) {
-            (None, UncollectedReason::NotPlanned) if !is_visible() => {
-                Some(CollectionObstacle::NotAdvertisedToLiveAggregator)
+            _ if self.planner.restarts.since(name).is_some() => Some(CollectionObstacle::KeepsRestarting),
+            (Some(Producer { kind: ProducerKind::Advertised, .. }), UncollectedReason::NotPlanned) => {
+                (self.planner.is_placed() && !is_visible()).then_some(CollectionObstacle::NotAdvertisedToLiveAggregator)
             }
-            (None, UncollectedReason::NotConnected) if !is_being_taken_over() => {
-                Some(CollectionObstacle::MustAdvertiseAgain)
+            (Some(Producer { kind: ProducerKind::Advertised, daemon, .. }), UncollectedReason::NotConnected) => {
+                if is_overdue && stays_in_standby() {
+                    Some(CollectionObstacle::HostNameNotResolved)
+                } else {
+                    (is_overdue && context.site.cluster.is_managed(daemon))
+                        .then_some(CollectionObstacle::MustAdvertiseAgain)
+                }
             }
             // The shares of one producer also have the same daemon, but each has its own sets.
             (Some(Producer { share: None, daemon, .. }), UncollectedReason::NotReady | UncollectedReason::NoSets)
@@ -203,45 +212,24 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Daemons that may be
-    /// behind an unidentified producer (an advertised producer that matches no known daemon) are left out, unless such
-    /// producers are [abandoned](Self::is_abandoned).
-    ///
-    /// An abandoned producer has no metric sets that could identify its daemon. It need not be matched to one daemon
-    /// either: if there are enough missing daemons for all abandoned producers, these daemons are reported by name.
-    pub(super) fn absent_advertisers(&self) -> AbsentAdvertisers<'a> {
+    /// Returns the daemons that should advertise themselves to the group, but have not been seen. Those that are up are
+    /// left out if there are enough unidentified producers for all of them.
+    pub(super) fn absent_advertisers(&self) -> Vec<&'a Name> {
         let context = self.context;
         if context.group.listeners.is_empty() {
-            return AbsentAdvertisers::default();
+            return Vec::new();
         }
-        let identified: BTreeSet<&Name> = self.daemon_by_producer.values().copied().collect();
-        let is_absent = |daemon: &&Name| !identified.contains(*daemon) && self.producers_of(daemon).next().is_none();
-        let absent: Vec<&Name> =
-            context.site.relations.daemons_advertising_to(context.name).filter(is_absent).collect();
-        let advertised = self.planner.state.advertised.keys();
-        let unidentified: Vec<&Name> = advertised.filter(|name| !self.daemon_by_producer.contains_key(name)).collect();
-        let abandoned: BTreeSet<&Name> = unidentified.iter().copied().filter(|name| self.is_abandoned(name)).collect();
-        // Any daemon that is running may be behind an unidentified producer that is not abandoned.
-        let is_missing = |daemon: &&Name| abandoned.len() == unidentified.len() || self.is_presumed_down(daemon);
-        let missing: Vec<&Name> = absent.iter().copied().filter(is_missing).collect();
-
-        let producers = if abandoned.len() <= missing.len() { abandoned } else { BTreeSet::new() };
-        let daemons = if unidentified.len() < absent.len() {
-            absent
-        } else if producers.is_empty() {
-            Vec::new()
-        } else {
-            missing
-        };
-        AbsentAdvertisers { daemons, producers }
-    }
-
-    /// Returns whether aggregators list an advertised producer that this maestro instance has never seen connected. Its
-    /// daemon went down before this instance began to manage the group.
-    fn is_abandoned(&self, producer: &Name) -> bool {
-        let mut views = self.context.up().filter_map(|(_, daemon)| daemon.producers.get(producer)).peekable();
-        views.peek().is_some()
-            && views.all(|view| !view.is_connected && !view.is_waiting && view.connection_since.is_none())
+        let (mut absent, up): (Vec<&Name>, Vec<&Name>) =
+            absent_daemons(context).partition(|daemon| self.is_presumed_down(daemon));
+        // Its metric sets show that a producer is none of the daemons that this maestro instance observes.
+        let are_observed = up.iter().all(|daemon| context.views.observed(daemon).is_some());
+        let has_sets =
+            |name: &Name| context.up().any(|(_, view)| view.producers.get(name).is_some_and(|view| view.offered > 0));
+        let unidentified = context.group.advertised().filter(|producer| producer.daemon == producer.name);
+        if unidentified.filter(|producer| !(are_observed && has_sets(&producer.name))).count() < up.len() {
+            absent.extend(up);
+        }
+        absent
     }
 
     /// Returns whether a daemon is down. A drained daemon counts as down if its health is unknown, as it usually is for
@@ -253,31 +241,33 @@ impl<'a> Diagnosis<'a> {
     /// Returns the problem of a daemon that has not advertised itself.
     pub(super) fn problem_of_absent(&self, daemon: &Name) -> Problem<'a> {
         let health_since = self.context.views.of(daemon).and_then(|view| view.since);
-        let failed_at = self.planner.takeovers.failed_at_for_advertiser(daemon);
         Problem {
             why: self.down_reason(daemon).unwrap_or(UncollectedReason::NotConnected),
             aggregator: None,
-            since: health_since.max(failed_at).unwrap_or(self.group_since()),
+            since: health_since.unwrap_or_default().max(self.expected_since(Some(daemon))),
         }
     }
 
     /// Returns the likely cause for which a daemon that is not down has not advertised itself.
-    pub(super) fn explain_absent(&self, daemon: &Name) -> CollectionObstacle {
-        let group = self.context.name;
-        let daemon = self.context.site.cluster.daemons.get(daemon);
-        match daemon.and_then(|daemon| find_name_conflict(daemon, &self.daemon_by_producer)) {
+    pub(super) fn explain_absent(&self, daemon: &Name, problem: &Problem<'_>) -> Option<CollectionObstacle> {
+        let context = self.context;
+        if problem.why != UncollectedReason::NotConnected || context.now.mono < problem.since + ADVERTISEMENT_TIMEOUT {
+            return None;
+        }
+        let daemon = context.site.cluster.daemons.get(daemon)?;
+        Some(match find_name_conflict(daemon, context.group.advertised()) {
             Some((other, host)) => CollectionObstacle::HostNameConflict {
-                group: group.clone(),
+                group: context.name.clone(),
                 other: other.clone(),
                 host: host.to_owned(),
             },
-            None => explain_missing_advertisement(self.context),
-        }
+            None => explain_missing_advertisement(context),
+        })
     }
 
     /// Returns whether an operator has drained the daemon behind a producer. `name` may also be a daemon's name.
     pub(super) fn is_drained(&self, name: &Name) -> bool {
-        self.context.drains.commanded_drain(self.daemon_of(name).unwrap_or(name)).is_some()
+        self.context.drains.commanded_drain(self.context.daemon_of(name).unwrap_or(name)).is_some()
     }
 
     /// Returns whether a producer is being collected. A share (one part of a split producer) also counts while the
@@ -287,7 +277,7 @@ impl<'a> Diagnosis<'a> {
             || self.context.share(name).is_some_and(|share| self.collected.contains(&share.of))
     }
 
-    /// Returns whether a configured producer cannot have metric sets.
+    /// Returns whether a producer cannot have metric sets.
     fn has_nothing_to_collect(&self, name: &Name) -> bool {
         let Some(producer) = self.context.group.producers.get(name) else { return false };
         !self.should_have_sets(&producer.daemon) && !self.context.site.may_sample(&producer.daemon)
@@ -295,7 +285,7 @@ impl<'a> Diagnosis<'a> {
 
     /// Returns whether a daemon should have metric sets, because it samples them or collects them.
     fn should_have_sets(&self, daemon: &Name) -> bool {
-        let has_collected = |view: &DaemonView| view.producers.values().any(|producer| producer.state().has_sets());
+        let has_collected = |view: &DaemonView| view.producers.values().any(|producer| producer.state().is_ready());
         self.context.site.should_sample(daemon)
             || (self.works_since(daemon).is_some() && self.context.views.up(daemon).is_none_or(has_collected))
     }
@@ -315,20 +305,16 @@ impl<'a> Diagnosis<'a> {
     /// are expected never to become ready, or never to change.
     fn is_matched_by_updater(&self, aggregator: &Name, producer: &Name) -> bool {
         let observed = self.context.views.observed(aggregator).and_then(|daemon| daemon.producers.get(producer));
+        let share = self.context.share(producer);
         let matches = |coverage: &Coverage| {
-            let mut offered = observed.into_iter().flat_map(|observed| &observed.sets);
+            let offered = observed.into_iter().flat_map(|observed| &observed.sets);
+            let mut offered = offered.filter(|set| share.is_none_or(|share| share.sets.contains_key(&set.instance)));
             coverage.has(producer) && offered.any(|set| coverage.fetches(set))
         };
         self.coverage.iter().any(|coverage| coverage.as_ref().is_none_or(matches))
     }
 
-    /// Returns the daemon behind a configured or advertised producer.
-    fn daemon_of(&self, producer: &Name) -> Option<&'a Name> {
-        let configured = self.context.group.producers.get(producer).map(|producer| &producer.daemon);
-        configured.or_else(|| self.daemon_by_producer.get(producer).copied())
-    }
-
-    /// Returns the group's configured producers for a daemon.
+    /// Returns the group's producers for a daemon.
     fn producers_of(&self, daemon: &Name) -> impl Iterator<Item = &'a Name> {
         let in_all_groups = self.context.site.relations.collected_by(daemon).iter();
         in_all_groups.filter(|(group, _)| group == self.context.name).map(|(_, producer)| producer)
@@ -366,15 +352,15 @@ fn explain_missing_advertisement(context: PlanContext<'_>) -> CollectionObstacle
 
 /// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together with
 /// that host name. An aggregator rejects the second advertiser of a name.
-fn find_name_conflict<'n>(
+fn find_name_conflict<'p>(
     daemon: &Daemon,
-    daemon_by_producer: &BTreeMap<&'n Name, &'n Name>,
-) -> Option<(&'n Name, &'n str)> {
+    mut advertised: impl Iterator<Item = &'p Producer>,
+) -> Option<(&'p Name, &'p str)> {
     let aliases: Vec<String> = endpoint_aliases(daemon).collect();
-    daemon_by_producer.iter().find_map(|(producer, other)| {
-        let (host, _) = producer.rsplit_once(':')?;
+    advertised.find_map(|producer| {
+        let (host, _) = producer.name.rsplit_once(':')?;
         let conflicts = address::is_localhost(host) || aliases.contains(&host.to_ascii_lowercase());
-        conflicts.then_some((*other, host))
+        conflicts.then_some((&producer.daemon, host))
     })
 }
 
@@ -391,9 +377,9 @@ mod tests {
         for (producer, expected) in
             [("Node-2:411", Some("Node-2")), ("localhost:411", Some("localhost")), ("node-1:411", None)]
         {
-            let producer = Name::from(producer);
-            let advertisers = BTreeMap::from([(&producer, &other)]);
-            assert_eq!(find_name_conflict(&daemon, &advertisers), expected.map(|host| (&other, host)), "{producer}");
+            let advertised = Producer::advertised(&producer.into(), &other);
+            let conflict = find_name_conflict(&daemon, [&advertised].into_iter());
+            assert_eq!(conflict, expected.map(|host| (&other, host)), "{producer}");
         }
     }
 }

@@ -28,15 +28,13 @@ pub(super) fn report(
 
 /// Returns the event for a failure that leaves no aggregator of the group up.
 fn group_down_event(state: &GroupState, context: PlanContext<'_>, failure: &Failure) -> ClusterEvent {
-    // An advertised producer may be unknown to the configuration.
-    let source_of =
-        |producer: &Name| context.group.producers.get(producer).map_or(producer, |known| &known.daemon).clone();
+    let source_of = |producer: &Name| context.daemon_of(producer).cloned();
     LastAggregatorFailed {
         group: context.name.clone(),
         aggregator: failure.aggregator.clone(),
         reason: failure.reason.to_string(),
         producers: state.owners.keys().cloned().collect(),
-        sources: state.owners.keys().map(source_of).collect(),
+        sources: state.owners.keys().filter_map(source_of).collect(),
         is_only_aggregator: context.group.aggregators.len() == 1,
     }
     .into()

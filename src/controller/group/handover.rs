@@ -23,6 +23,7 @@ use crate::controller::daemons::collectors;
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};
+use crate::controller::view::ProducerView;
 use crate::report::catalog::events::balancing::{HandoverCause, HandoverStarted};
 use crate::report::{ClusterEvent, Moving};
 use crate::util::{MonoTime, Name, Now};
@@ -202,11 +203,12 @@ pub(super) fn awaits_paused_downstream(
 }
 
 /// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
-/// started there. Moving a producer that has just been taken over would lose as many samples again.
+/// started or connected there. Moving a producer that has just been taken over would lose as many samples again.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
     let pinned_until = state.pinned.get(producer).copied();
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
-    let ready_deadline = unready.map(|view| view.unready_since + READY_TIMEOUT);
+    let connected_at = |view: &ProducerView| view.connection_since.filter(|_| view.is_connected).unwrap_or_default();
+    let ready_deadline = unready.map(|view| view.unready_since.max(connected_at(view)) + READY_TIMEOUT);
     pinned_until.max(ready_deadline).filter(|until| context.now.mono < *until)
 }
 
@@ -248,7 +250,7 @@ fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) 
         group: context.name.clone(),
         moving: moving.clone(),
         cause: cause_of(state, context, moving),
-        load: context.is_weighed.then(|| load_of(context, &moving.producers)),
+        load: load_of(context, &moving.producers),
         is_paused: context.drains.is_paused(&moving.to),
         has_subscriptions: !context.group.subscriptions.is_empty(),
     }

@@ -212,7 +212,9 @@ impl PendingHandover<'_> {
             Some(share) if owner == from || (owner < from && context.views.running(owner, &share.of).is_some()) => {
                 (view.offered > 0).then_some(MonoTime::ORIGIN)
             }
-            Some(_) => (view.ready >= load_of(context, [successor]).sets).then_some(view.ready_since),
+            Some(_) => {
+                (view.ready >= load_of(context, [successor]).unwrap_or_default().sets).then_some(view.ready_since)
+            }
             None => (view.ready >= self.previous.ready).then_some(view.ready_since),
         }
     }

@@ -155,15 +155,14 @@ fn loads(state: &GroupState, context: PlanContext<'_>) -> Vec<AggregatorLoad> {
         aggregator: aggregator.clone(),
         producers: state.owned_by(aggregator).count(),
         down: state.owned_by(aggregator).filter(|producer| context.is_down(producer)).count(),
-        load: context.is_weighed.then(|| balancer::load_of(context, state.owned_by(aggregator))),
+        load: balancer::load_of(context, state.owned_by(aggregator)),
     };
     context.up().map(|(aggregator, _)| load(aggregator)).collect()
 }
 
-/// Returns whether a producer should have metric sets. An advertised producer, which may be unknown to the
-/// configuration, is assumed to have sets.
+/// Returns whether a producer should have metric sets.
 pub(super) fn should_deliver(context: PlanContext<'_>, producer: &Name) -> bool {
-    let Some(producer) = context.group.producers.get(producer) else { return true };
+    let Some(producer) = context.group.producers.get(producer) else { return false };
     let daemon = &producer.daemon;
     let is_aggregator_with_sets = || {
         context.site.relations.group_of(daemon).is_some()

@@ -30,9 +30,10 @@ impl GroupPlanner {
     }
 }
 
-/// Returns the standby aggregator of each producer.
+/// Returns the standby aggregator of each producer. An advertised producer needs none, because it is connected to all.
 fn place(situation: &PlacementInput) -> BTreeMap<Name, Name> {
     let placed = situation.producers.iter().zip(situation.standbys());
+    let placed = placed.filter(|(producer, _)| !situation.advertised.contains_key(*producer));
     placed.filter_map(|(producer, standby)| Some((producer.clone(), situation.name_of(standby)?.clone()))).collect()
 }
 

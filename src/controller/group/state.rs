@@ -11,7 +11,7 @@ use crate::util::{MonoTime, Name, NameSet, Now};
 pub(super) struct GroupState {
     /// The aggregator that should collect each producer from now on.
     pub(super) owners: BTreeMap<Name, Name>,
-    /// The preferred aggregator of each configured producer.
+    /// The preferred aggregator of each producer.
     pub(super) homes: BTreeMap<Name, Name>,
     /// The producers that still run on an aggregator other than their owner.
     pub(super) handovers: BTreeMap<HandoverKey, Handover>,
@@ -21,10 +21,6 @@ pub(super) struct GroupState {
     pub(super) pinned: BTreeMap<Name, MonoTime>,
     /// The aggregators that have failed to collect a producer after a failover, and until when balancing avoids them.
     pub(super) avoided: BTreeMap<Name, MonoTime>,
-    /// The producers that have advertised themselves, and when each was first seen.
-    pub(super) advertised: BTreeMap<Name, MonoTime>,
-    /// The advertised producer of each daemon, by daemon name, if maestro could match the two.
-    pub(super) advertisers: BTreeMap<Name, Name>,
     /// The aggregators that are back from an outage or a drain, and may not have all their producers yet.
     pub(super) returned: BTreeSet<Name>,
     /// The producers that have just moved, and until when temporary updaters may be fetching their sets downstream.
@@ -77,18 +73,16 @@ impl Handover {
 impl GroupState {
     /// Forgets the producers that have been removed or split, and the aggregators that have left the group.
     pub(super) fn retain_configured(&mut self, group: &AggregatorGroup) {
-        let GroupState { owners, homes, handovers, standbys, pinned, advertised, returned, .. } = self;
+        let GroupState { owners, homes, handovers, standbys, pinned, returned, .. } = self;
         let is_member = |aggregator: &Name| group.aggregators.binary_search(aggregator).is_ok();
-        let is_configured = |producer: &Name| group.producers.contains_key(producer);
-        let exists = |producer: &Name| is_configured(producer) || advertised.contains_key(producer);
-        let needs_home = |producer: &Name| is_configured(producer) && !is_split(group, producer);
-        let needs_owner = |producer: &Name| needs_home(producer) || advertised.contains_key(producer);
+        let exists = |producer: &Name| group.producers.contains_key(producer);
         returned.retain(is_member);
-        owners.retain(|producer, owner| needs_owner(producer) && is_member(owner));
-        homes.retain(|producer, home| needs_home(producer) && is_member(home));
-        standbys.retain(|producer, standby| needs_owner(producer) && is_member(standby));
+        for places in [owners, homes, standbys] {
+            places
+                .retain(|producer, aggregator| exists(producer) && !is_split(group, producer) && is_member(aggregator));
+        }
         handovers.retain(|key, _| exists(&key.producer) && is_member(&key.from));
-        pinned.retain(|producer, _| is_configured(producer));
+        pinned.retain(|producer, _| exists(producer));
     }
 
     /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.

@@ -28,10 +28,8 @@ impl GroupPlanner {
         planners: &BTreeMap<Name, GroupPlanner>,
         failure_detector: &FailureDetector,
     ) -> Group {
-        let advertisers = self.advertisers(context.site, context.name, context.views).into_iter();
         let pinned = self.state.pinned.iter().filter(|(_, until)| context.now.mono < **until);
-        let mut summary =
-            uncollected::summarize(&self.state, context, &Diagnosis::new(self, context, planners, failure_detector));
+        let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners, failure_detector));
         self.explain_pause(context, &mut summary.uncollected);
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
@@ -56,7 +54,7 @@ impl GroupPlanner {
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && !can_verify_stores,
             sends_rows: libraries().any(|library| library.has(PluginProperty::SendsRows)),
-            advertised: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
+            advertised: balancer::advertisers(context),
         }
     }
 
@@ -92,6 +90,7 @@ impl GroupPlanner {
             Some((reason, since)) => (DaemonState::Down { reason }, Some(context.now.wall_at(since).as_millis())),
             None => (self.daemon_state(context, name), view.and_then(|view| health_since_ms(view, context.now))),
         };
+        let load = balancer::load_of(context, self.state.owned_by(name));
         let to_status = |(age, producer): (Duration, &Name)| Newest { producer: producer.clone(), age_ms: millis(age) };
         Aggregator {
             name: name.clone(),
@@ -100,8 +99,7 @@ impl GroupPlanner {
             drained: self.drain_status(context, name),
             weight_percent: context.site.cluster.workload_of(name).weight.percent(),
             sets: view.map_or(0, |view| count_sets(context, view)),
-            load_bytes_per_s: (context.is_weighed && context.views.is_up(name))
-                .then(|| balancer::load_of(context, self.state.owned_by(name)).weight.bytes_per_s()),
+            load_bytes_per_s: load.filter(|_| context.views.is_up(name)).map(|load| load.weight.bytes_per_s()),
             producers: self.state.owned_by(name).cloned().collect(),
             newest: view.and_then(|view| sample_ages(view).min()).map(to_status),
             stalest: view.and_then(|view| sample_ages(view).max()).map(to_status),

@@ -8,7 +8,6 @@ use super::readiness::should_deliver;
 use super::state::GroupState;
 use super::takeover_retry::Attempts;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
-use crate::controller::view::Health;
 use crate::placement::Candidate;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::FailoverIncomplete;
@@ -27,9 +26,6 @@ struct Takeover {
     aggregator: Name,
     failed_at: MonoTime,
     producers: BTreeSet<Name>,
-    /// The advertised producer of each daemon, as identified at the failure. A restarted aggregator has forgotten its
-    /// advertised producers until they connect again.
-    advertisers: BTreeMap<Name, Name>,
     attempts: Attempts,
     /// [`TAKEOVER_TIMEOUT`] has passed, and that has been reported.
     is_overdue: bool,
@@ -58,11 +54,9 @@ impl Takeovers {
             return;
         }
         self.0.retain(|takeover| takeover.aggregator != *aggregator);
-        let advertisers = state.advertisers.iter().filter(|(_, producer)| producers.contains(*producer));
         self.0.push(Takeover {
             aggregator: aggregator.clone(),
             failed_at: context.now.mono,
-            advertisers: advertisers.map(|(daemon, producer)| (daemon.clone(), producer.clone())).collect(),
             attempts: Attempts::new(aggregator, &producers, context),
             producers,
             is_overdue: false,
@@ -107,11 +101,6 @@ impl Takeovers {
     pub(super) fn failed_at(&self, producer: &Name) -> Option<MonoTime> {
         self.0.iter().filter(|takeover| takeover.producers.contains(producer)).map(|takeover| takeover.failed_at).max()
     }
-
-    /// Returns when the aggregator of an advertising daemon failed, if that takeover is still in progress.
-    pub(super) fn failed_at_for_advertiser(&self, daemon: &Name) -> Option<MonoTime> {
-        self.0.iter().filter_map(|takeover| self.failed_at(takeover.advertisers.get(daemon)?)).max()
-    }
 }
 
 impl Takeover {
@@ -153,19 +142,8 @@ impl Takeover {
 
     /// Stops waiting for the producers that have been removed, or whose daemon cannot deliver.
     fn retain_expected(&mut self, state: &GroupState, context: PlanContext<'_>) {
-        let daemons: BTreeMap<&Name, &Name> =
-            self.advertisers.iter().map(|(daemon, producer)| (producer, daemon)).collect();
         self.producers.retain(|producer| {
-            if context.group.producers.contains_key(producer) {
-                state.owners.contains_key(producer) && !context.is_down(producer) && should_deliver(context, producer)
-            } else if let Some(daemon) = daemons.get(producer) {
-                let is_renamed = state.advertisers.get(*daemon).is_some_and(|current| current != producer);
-                !is_renamed && should_advertise_sets(context, daemon)
-            } else {
-                // The daemon behind this producer is unknown, so only a connection shows that it is running.
-                let mut views = context.up().filter_map(|(_, aggregator)| aggregator.producers.get(producer));
-                state.owners.contains_key(producer) && views.any(|view| view.is_connected || view.is_waiting)
-            }
+            state.owners.contains_key(producer) && !context.is_down(producer) && should_deliver(context, producer)
         });
     }
 
@@ -194,13 +172,4 @@ impl Takeover {
         }
         .into()
     }
-}
-
-/// Returns whether a daemon should advertise itself to the group and have metric sets, and is not known to be down.
-fn should_advertise_sets(context: PlanContext<'_>, daemon: &Name) -> bool {
-    let view = context.views.of(daemon);
-    let has_collected = || view.is_some_and(|view| view.producers.values().any(|view| view.state().has_sets()));
-    context.site.relations.advertises_to(daemon).any(|group| group == context.name)
-        && view.is_none_or(|view| view.health != Health::Down)
-        && (context.site.should_sample(daemon) || has_collected())
 }

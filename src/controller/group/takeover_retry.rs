@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::reach::can_connect;
 use super::state::{GroupState, Handover, HandoverKey, Moves};
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::slowest_interval;
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::view::CollectionState;
 use crate::placement::Candidate;
 use crate::report::Moving;
 use crate::report::catalog::events::failover::{FailoverRetried, Stall};
@@ -187,14 +188,13 @@ fn next_owner<'c>(
     state: &GroupState,
     context: PlanContext<'_>,
 ) -> Option<&'c Name> {
-    let is_advertising = |view: &ProducerView| view.is_waiting || view.is_connected;
-    let can_connect = |name: &Name| {
-        context.group.producers.contains_key(producer)
-            || context.views.up(name).and_then(|view| view.producers.get(producer)).is_some_and(is_advertising)
-    };
     let untried = candidates.iter().filter(|each| !tried.contains(&each.name) && each.readiness().is_available());
     let rank = |each: &&Candidate| (each.readiness(), state.avoided.contains_key(&each.name), loads.get(&each.name));
     let has_memory =
         |each: &&Candidate| each.most_producers.is_none_or(|most| loads.get(&each.name) < Some(&(most as usize)));
-    untried.filter(has_memory).filter(|each| can_connect(&each.name)).min_by_key(rank).map(|each| &each.name)
+    untried
+        .filter(has_memory)
+        .filter(|each| can_connect(context, &each.name, producer))
+        .min_by_key(rank)
+        .map(|each| &each.name)
 }

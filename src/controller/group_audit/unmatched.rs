@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::model::{AggregatorGroup, MatchField, StoragePolicy, Updater};
+use crate::config::model::{AggregatorGroup, Coverage, MatchField, StoragePolicy, Updater, schema_matcher};
 use crate::config::yaml::diagnostic::nearest;
-use crate::controller::data_health::schema_matcher;
 use crate::controller::finding::Finding;
-use crate::desired::Coverage;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
 use crate::report::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
@@ -40,8 +38,7 @@ pub(super) fn find(
 
     let mut findings = Vec::new();
     for policy in group.stores.values() {
-        let mismatch =
-            missing_producers(policy, group, &producers).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
+        let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
         let Some(mismatch) = mismatch else { continue };
         let unstored_sets = match (mismatch.field, mismatch.suggestion.as_deref()) {
             (MatchedField::Schema, Some(schema))
@@ -76,14 +73,9 @@ pub(super) fn find(
 ///
 /// A producer of any name may still advertise itself. But an expression that ldmsd misreads, and that matches no current
 /// producer, is not waiting for one.
-fn missing_producers(
-    policy: &StoragePolicy,
-    group: &AggregatorGroup,
-    collected: &[(&Name, &ObservedProducer)],
-) -> Option<Mismatch> {
+fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<Mismatch> {
     let first_pattern = policy.producers.first()?;
-    let advertised = collected.iter().map(|(name, _)| *name).filter(|_| !group.listeners.is_empty());
-    let names = group.producers.keys().chain(advertised.filter(|name| !group.producers.contains_key(*name)));
+    let names = group.producers.keys();
     let may_match = |pattern: &String| {
         (!group.listeners.is_empty() && regex::warnings(pattern).is_empty()) || matches_any(pattern, names.clone())
     };

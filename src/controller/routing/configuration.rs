@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use crate::agent::{Message, Target};
 use crate::config::model::{Cluster, Exemptions, Relations};
-use crate::controller::conditions::Location;
 use crate::controller::configuration::{ConfigChange, removal_event};
 use crate::controller::daemon::Reconciler;
 use crate::controller::effective::{self, EffectiveCluster, match_renamed_groups};
 use crate::controller::group::GroupPlanner;
+use crate::controller::state::ClusterState;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::{Action, CheckpointEntries, Controller, Shard, exemptions, targets};
 use crate::desired::IndexedCluster;
@@ -32,7 +32,7 @@ impl Controller {
         let collisions = cluster.collisions(&Relations::of(&cluster));
         match self.configuration.replace(&self.state, cluster, now.mono) {
             ConfigChange::Plugins { daemons, event } => {
-                self.state.site.reschedule(Arc::clone(self.configuration.cluster()));
+                self.state.site.reschedule(self.configuration.cluster());
                 for daemon in &daemons {
                     if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
                         reconciler.on_plugins_changed();
@@ -64,12 +64,9 @@ impl Controller {
         let previous = std::mem::replace(&mut state.site, IndexedCluster::of(cluster));
         state.schedule = UpdateSchedule::of(&state.site);
         state.drains.set_configured(&previous.cluster, &state.site.cluster, &removed, now.wall);
-        state.daemons.reconfigure(&previous, &state.site);
 
         self.sync_planners(&previous.cluster, now);
-        for (group, producers) in effective::removed_advertisers(&self.state, &previous) {
-            self.checkpoint.retire(&self.state.site, &self.state.daemons, &group, &producers);
-        }
+        self.state.daemons.reconfigure(&previous, &self.state.site);
         self.forget_removed_daemons(&previous, now);
         self.sync_daemons(now);
         self.checkpoint.retire_removed_groups(&self.state.site, &self.state.daemons);
@@ -94,15 +91,23 @@ impl Controller {
                 continue;
             }
             let inherited = predecessors.get(name).and_then(|predecessor| unused.remove(*predecessor));
-            let mut planner = inherited.unwrap_or_else(|| GroupPlanner::new(now));
-            planner.configure(group, || self.checkpoint.homes(name));
+            let mut planner = inherited.unwrap_or_else(|| GroupPlanner::new(self.checkpoint.advertised(name), now));
+            planner.follow_renames(previous, &cluster);
             self.state.planners.insert(name.clone(), planner);
             self.scheduler.plan_now(&self.state, name, RECONFIGURED, now.mono);
         }
-        for name in unused.into_keys().filter(|name| !self.state.planners.contains_key(name)) {
-            self.conditions.forget(&Location::Group(name));
+        let groups: Vec<Name> = self.state.planners.keys().cloned().collect();
+        self.apply_advertised(&groups, now);
+    }
+
+    /// Adds the advertised producers to the cluster in effect, and passes it to the planners of the `changed` groups.
+    pub(super) fn apply_advertised(&mut self, changed: &[Name], now: Now) {
+        let ClusterState { site, planners, .. } = &mut self.state;
+        let advertised = planners.iter().map(|(group, planner)| (group.clone(), planner.advertised(site, group)));
+        site.set_advertised(&advertised.collect());
+        for (group, planner) in planners.iter_mut().filter(|(group, _)| changed.contains(group)) {
+            planner.configure(site, group, || self.checkpoint.homes(group), now.mono);
         }
-        self.scheduler.retain_groups(&self.state);
     }
 
     /// Connects to the daemons that this maestro instance now manages and queues them, and releases the others.
@@ -111,8 +116,10 @@ impl Controller {
         let released: Vec<Name> =
             self.state.daemons.names().filter(|name| !targets.contains_key(*name)).cloned().collect();
         for name in released {
-            self.release_daemon(name);
+            self.state.daemons.release(&name, &self.state.site);
+            self.actions.push(Action::Forget(name));
         }
+        self.forget_departed();
         for (name, target) in targets::in_connection_order(targets) {
             self.set_target(&name, target);
             let assignment = self.state.assignment_of(&name);
@@ -123,14 +130,45 @@ impl Controller {
         }
     }
 
-    fn release_daemon(&mut self, name: Name) {
-        self.state.daemons.release(&name, &self.state.site);
-        self.scheduler.forget_daemon(&name);
-        self.failure_detector.forget(&name);
-        self.crash_loops.forget(&name);
-        self.conditions.forget(&Location::Daemon(name.clone()));
-        self.actions.extend(self.source_publisher.withdraw(&name));
-        self.actions.push(Action::Forget(name));
+    /// Makes every component forget the daemons and groups that have left their roles, or this maestro instance.
+    fn forget_departed(&mut self) {
+        // All fields are named, so that a new component does not compile until it is listed here.
+        let Controller {
+            state,
+            scheduler,
+            failure_detector,
+            replaced,
+            crash_loops,
+            store_failover,
+            connection_repair,
+            deletion_guard,
+            arrival_monitor,
+            gap_tracker,
+            takeover_arrivals,
+            group_audit,
+            conditions,
+            source_publisher,
+            actions,
+            // These outlast a role on purpose, or hold nothing about daemons.
+            checkpoint: _,
+            splits: _,
+            configuration: _,
+            assigned_shard: _,
+            health_events: _,
+        } = self;
+        scheduler.retain(state);
+        failure_detector.retain(state);
+        replaced.retain(state);
+        crash_loops.retain(state);
+        store_failover.retain(state);
+        connection_repair.retain(state);
+        deletion_guard.retain(state);
+        arrival_monitor.retain(state);
+        gap_tracker.retain(state);
+        takeover_arrivals.retain(state);
+        group_audit.retain(state);
+        conditions.retain(state);
+        actions.extend(source_publisher.retain(state));
     }
 
     fn set_target(&mut self, name: &Name, target: Shared<Target>) {

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::agent::Message;
+use crate::controller::advertisements::Reception;
 use crate::controller::boosting::{self, BoostRequest};
 use crate::controller::connection_repair::Repair;
 use crate::controller::daemons::collectors;
 use crate::controller::deletion_guard::Transition;
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, subscriptions};
-use crate::util::{Name, NameSet, Now};
+use crate::util::{Name, Now};
 
 /// How long an aggregator's reconciliation waits after a daemon has returned, so that it handles many returns at once.
 const RETURN_BATCH_DELAY: Duration = Duration::from_millis(100);
@@ -195,10 +196,10 @@ impl Controller {
         }
     }
 
-    /// Queues the daemons whose advertisements an aggregator has lost since it reported the list `before`.
-    pub(super) fn queue_disconnected_advertisers(&mut self, aggregator: &Name, before: &NameSet, now: Now) {
-        for daemon in advertisements::newly_disconnected(&self.state, aggregator, before) {
-            self.scheduler.reconcile_by(daemon, now.mono, (aggregator, "has no connection to it"));
+    /// Queues the advertising daemons that are affected by what an aggregator has published since `before`.
+    pub(super) fn queue_advertisers(&mut self, aggregator: &Name, before: &Reception, now: Now) {
+        for daemon in advertisements::affected_daemons(&self.state, aggregator, before) {
+            self.scheduler.reconcile_by(daemon, now.mono, (aggregator, "has other advertisers or fellow members"));
         }
     }
 

@@ -1,10 +1,9 @@
 //! Runs the planners of the groups that are due, and distributes the results.
 
-use std::collections::BTreeSet;
-
 use super::plan_inputs;
+use crate::controller::advertisements::Reception;
 use crate::controller::plan::PlanOutcome;
-use crate::controller::{Controller, advertisements, boosting, effective, plan_context};
+use crate::controller::{Controller, boosting, effective, plan_context};
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -15,6 +14,10 @@ impl Controller {
             return;
         }
         for group in &due {
+            if self.discover_advertised(group, now) {
+                self.apply_advertised(std::slice::from_ref(group), now);
+                self.splits.on_weights_changed(group);
+            }
             if self.update_splits(group, now) {
                 // This queues the group again.
                 self.apply_config(now);
@@ -25,6 +28,15 @@ impl Controller {
         if effective::has_finished_removal(&self.state) || self.splits.has_finished_split(&self.state) {
             self.apply_config(now);
         }
+    }
+
+    /// Returns whether the advertised producers of a group have changed.
+    fn discover_advertised(&mut self, group: &Name, now: Now) -> bool {
+        let Some(mut planner) = self.state.planners.remove(group) else { return false };
+        let context = plan_context::for_group(&self.state, self.plan_inputs(), group, now);
+        let has_changed = context.is_some_and(|context| planner.discover(context));
+        self.state.planners.insert(group.clone(), planner);
+        has_changed
     }
 
     /// Returns whether the split producers of a group have changed.
@@ -52,7 +64,7 @@ impl Controller {
                 &self.state.daemons,
                 group,
                 planner.homes(),
-                &BTreeSet::new(),
+                planner.roster(),
             );
         }
         if planner.is_reported_balanced() && !was_balanced {
@@ -77,16 +89,16 @@ impl Controller {
         }
     }
 
-    /// Tells the aggregators of a group whether the plan waits for metric sets, and which advertisers they have lost.
+    /// Tells the aggregators of a group whether the plan waits for metric sets, and what to tell their advertisers.
     fn update_member_reconcilers(&mut self, group: &Name, awaits_sets: bool, now: Now) {
         for aggregator in self.state.members(group).to_vec() {
-            let disconnected = advertisements::disconnected_advertisers_of(&self.state, &aggregator);
+            let reception = Reception::of(&self.state, &aggregator, now);
             let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
             if reconciler.set_awaits_sets(awaits_sets) {
                 self.scheduler.reconcile_by(&aggregator, now.mono, (group, "is waiting for metric sets"));
             }
-            if let Some(previous) = reconciler.replace_disconnected_advertisers(disconnected) {
-                self.queue_disconnected_advertisers(&aggregator, &previous, now);
+            if let Some(previous) = reconciler.replace_reception(reception) {
+                self.queue_advertisers(&aggregator, &previous, now);
                 self.on_source_changed(&aggregator, now);
             }
         }

@@ -29,6 +29,8 @@ impl Controller {
             is_weighed: set_weights::is_weighed(&self.state, daemon),
             is_paused: self.state.drains.is_paused(daemon),
             disconnected_aggregators: advertisements::aggregators_not_connected_to(&self.state, daemon),
+            leaving_endpoints: advertisements::endpoints_of_leaving_aggregators(&self.state, daemon),
+            incompatible_aggregators: advertisements::incompatible_aggregators(&self.state, daemon),
             moved_and_down: self.state.daemons.moved_and_down(&self.state.site, daemon),
             disconnected_and_up: self.state.daemons.disconnected_and_up(&self.state.site, daemon),
             now,

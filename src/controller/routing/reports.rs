@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::agent::{Observed, Report};
+use crate::controller::advertisements::Reception;
 use crate::controller::daemon::AgentSession;
 use crate::controller::view::Health;
 use crate::controller::{Controller, SourceView, exemptions, subscriptions};
@@ -77,8 +78,12 @@ impl Controller {
     /// report.
     pub(in crate::controller) fn on_peer_report(&mut self, daemon: &Name, source: SourceView, now: Now) {
         let changes = source.changes_since(self.state.daemons.remote(daemon));
-        let previous = self.state.daemons.set_remote(daemon, source);
-        self.queue_disconnected_advertisers(daemon, &previous.unwrap_or_default().disconnected_advertisers, now);
+        let previous = self.state.daemons.set_remote(daemon, source, now.mono);
+        // The other instance may have learned first that the daemon is now its own. It does not publish again.
+        if self.state.daemons.manages(daemon) {
+            return;
+        }
+        self.queue_advertisers(daemon, &Reception::in_view(&previous.unwrap_or_default()), now);
         if let Some(moved_at) = changes.moved_at {
             self.on_host_moved(daemon, now.wall - moved_at, now);
         }

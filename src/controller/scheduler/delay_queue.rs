@@ -57,6 +57,12 @@ impl DelayQueue {
         }
     }
 
+    pub(in crate::controller) fn retain(&mut self, keep: impl Fn(&Name) -> bool) {
+        for (name, deadline) in self.deadlines.extract_if(.., |name, _| !keep(name)) {
+            self.by_deadline.remove(&(deadline, name));
+        }
+    }
+
     /// Removes and returns the name with the earliest deadline, if that deadline has passed.
     pub(in crate::controller) fn pop_due(&mut self, now: MonoTime) -> Option<(Name, Reason)> {
         if self.next_deadline()? > now {

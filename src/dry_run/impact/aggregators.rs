@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::config::model::AggregatorGroup;
+use crate::desired::IndexedCluster;
 use crate::dry_run::{MoveReason, Scenario, configured};
 use crate::placement::PlacementInput;
 use crate::util::Name;
@@ -42,11 +43,17 @@ impl Comparison<'_> {
     fn compare_group(&mut self, name: &Name, group: &AggregatorGroup, assumed: &Scenario, is_maestro_up: bool) {
         let before = &self.before.cluster;
         let after = &self.after.cluster;
-        let Scenario { gone, new, lost, situation, .. } = assumed;
+        let Scenario { gone, new, lost, .. } = assumed;
         let previous = self.predecessors.get(name).copied();
         let is_placed_alike = |was: &AggregatorGroup| {
             was.aggregators == group.aggregators
                 && was.producers.keys().eq(group.producers.keys())
+                && previous.is_some_and(|previous| {
+                    let advertisers = |site: &'_ IndexedCluster, group| -> Vec<Name> {
+                        site.relations.daemons_advertising_to(group).cloned().collect()
+                    };
+                    advertisers(self.before, previous) == advertisers(self.after, name)
+                })
                 && group.aggregators.iter().all(|name| before.workload_of(name) == after.workload_of(name))
         };
         if previous.and_then(|previous| before.groups.get(previous)).is_some_and(is_placed_alike) {
@@ -57,6 +64,9 @@ impl Comparison<'_> {
         let summary = format!("not collected, because group {name} has no available aggregator");
         let uncollected = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
         self.record_for_producers(&forecast.uncollected, uncollected.in_group(name));
+        let summary = format!("not stored, because no store selects the metric sets on their new aggregator in {name}");
+        let unstored = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
+        self.record_for_producers(&forecast.unstored, unstored.in_group(name));
         let Some(previous) = previous else {
             let summary = format!("new aggregator group with {all}");
             return self.record(new, Change::new(ChangeKind::GroupAdded, Loss::Nothing, &summary).in_group(name));
@@ -71,8 +81,9 @@ impl Comparison<'_> {
         let moving = |is_selected: &dyn Fn(&Name, &Name) -> bool| {
             let moves = forecast.moves.iter().filter(|one| one.why != MoveReason::New);
             let selected = moves.filter(|one| one.from.as_ref().is_some_and(|from| is_selected(from, &one.to)));
-            let count: usize = selected.map(|one| one.producers.len()).sum();
-            (count, if count > 0 { handover } else { Loss::Nothing })
+            let moved: Vec<&Name> = selected.flat_map(|one| &one.producers).collect();
+            let loss_of = |producer: &&Name| if forecast.unstored.contains(producer) { Loss::Data } else { handover };
+            (moved.len(), moved.iter().map(loss_of).max().unwrap_or(Loss::Nothing))
         };
 
         let (count, loss) = moving(&|_, to| new.contains(to));
@@ -81,8 +92,7 @@ impl Comparison<'_> {
 
         let (count, loss) = moving(&|from, _| gone.contains(from));
         for aggregator in gone {
-            // Daemons immediately stop advertising themselves to a removed aggregator.
-            let hands_over = is_maestro_up && !lost.contains(aggregator) && situation.advertised.is_empty();
+            let hands_over = is_maestro_up && !lost.contains(aggregator);
             let loss = if hands_over || count == 0 { loss } else { losses::of_takeover(self.after, name) };
             let is_removed = !after.daemons.contains_key(aggregator);
             let consequence = if is_maestro_up { Consequence::StopAfterHandover } else { Consequence::KeepsRunning };

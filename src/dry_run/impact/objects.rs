@@ -8,6 +8,7 @@ use super::plugins::Configs;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
 };
+use crate::config::model::Routes;
 use crate::desired::{
     self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, Withheld, changes,
 };
@@ -80,8 +81,10 @@ impl Comparison<'_> {
                     [false, true] => Some(Consequence::WithheldOnLdms45),
                     [false, false] => None,
                 };
-                let edit = Edit { object, was, now: now.as_ref(), withheld };
-                if edit.follows_policies(configs) {
+                let is_edited = was.zip(now.as_ref()).is_some_and(|(was, (_, is))| was != is);
+                let drops_sets = matches!(object, Subject::Updater(_)) && is_edited && self.drops_sets(daemons[0]);
+                let edit = Edit { object, was, now: now.as_ref(), withheld, drops_sets };
+                if edit.follows_policies(configs) || self.follows_aggregator(edit) {
                     continue;
                 }
                 let mut changes = Vec::from_iter(object_change(after, daemons[0], configs, edit));
@@ -94,6 +97,23 @@ impl Comparison<'_> {
             }
         }
     }
+
+    /// Returns whether an edit removes an advertiser together with its aggregator, which is reported instead.
+    fn follows_aggregator(&self, edit: Edit<'_>) -> bool {
+        let (Subject::Advertiser(_), Some(was), None) = (edit.object, edit.was, edit.now) else { return false };
+        let Some((host, port)) = was.get("host").zip(was.get("port").and_then(|port| port.parse().ok())) else {
+            return false;
+        };
+        self.before.relations.aggregator_at(host, port).is_some()
+            && self.after.relations.aggregator_at(host, port).is_none()
+    }
+
+    /// Returns whether the group of an aggregator stops fetching a metric set that is still sampled.
+    fn drops_sets(&self, aggregator: &Name) -> bool {
+        let [before, after] = [self.before, self.after].map(|site| Routes::of(&site.cluster, &site.relations));
+        let groups = self.after.relations.group_of(aggregator).zip(self.before.relations.group_of(aggregator));
+        groups.is_some_and(|(group, group_before)| after.drops_sets(group, &before, group_before))
+    }
 }
 
 /// The options of one object before and after a change. `now` also has the object's new name.
@@ -104,6 +124,8 @@ struct Edit<'a> {
     now: Option<&'a (Subject, Options)>,
     /// The consequence that says on which versions maestro withholds the object.
     withheld: Option<Consequence>,
+    /// Whether the object is a changed updater of a group that stops fetching some metric sets.
+    drops_sets: bool,
 }
 
 impl<'a> Edit<'a> {
@@ -165,6 +187,7 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
     let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
     let (loss, mut consequences) = match edit.unloaded_plugin() {
         _ if edit.withheld == Some(Consequence::Withheld) => (Loss::Nothing, Vec::new()),
+        _ if edit.drops_sets => (Loss::Data, vec![Consequence::CollectionEnds]),
         Some(plugin) => {
             let effects = for_store.or_else(|| assess(site, daemon, object, was, now))?;
             configs.assess_unload(plugin, now.is_none(), effects)
@@ -241,7 +264,7 @@ fn assess(
                 (changed.contains(&"instance"), Consequence::SetsRenamed),
                 (changed.contains(&"producer"), Consequence::ProducerNameChanges),
                 (changed.contains(&"component_id"), Consequence::ComponentIdChanges),
-                (site.relations.collected_by(daemon).len() > 1, Consequence::OtherSetsAffected),
+                (site.relations.groups_above(daemon).count() > 1, Consequence::OtherSetsAffected),
             ];
             return Some((loss, effects.into_iter().filter_map(|(holds, effect)| holds.then_some(effect)).collect()));
         }

@@ -43,6 +43,9 @@ pub enum CollectionObstacle {
     /// The samplers advertise only to aggregators that are down.
     NotAdvertisedToLiveAggregator,
     MustAdvertiseAgain,
+    /// The aggregator cannot resolve the host name under which a sampler has advertised itself.
+    HostNameNotResolved,
+    KeepsRestarting,
     /// `filters` are the `regex` and `ip` settings of the group's listeners.
     NoAdvertisement {
         group: Name,
@@ -139,6 +142,14 @@ impl CollectionObstacle {
             CollectionObstacle::MustAdvertiseAgain => {
                 "The samplers must advertise again. maestro triggers that as soon as they respond."
             }
+            CollectionObstacle::HostNameNotResolved => {
+                "The aggregator has received the advertisement, but does not start the producer. It cannot resolve \
+                 the host name in the producer's name. Add that name to DNS or to /etc/hosts on the aggregators."
+            }
+            CollectionObstacle::KeepsRestarting => {
+                "The ldmsd keeps restarting before it delivers a sample. A plugin may be crashing it: check the ldmsd \
+                 log on each node."
+            }
             CollectionObstacle::NoAdvertisement { group, filters } => {
                 let mut text = format!("{group} has not received an advertisement. ");
                 if !filters.is_empty() {
@@ -211,6 +222,8 @@ impl CollectionObstacle {
                 "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded."
             }
             CollectionObstacle::DaemonPaused => "paused",
+            CollectionObstacle::HostNameNotResolved => "host name not resolved",
+            CollectionObstacle::KeepsRestarting => "keeps restarting",
             CollectionObstacle::FailoverPaused => {
                 "Their aggregator is down, and nobody takes over while all is paused."
             }
@@ -269,6 +282,21 @@ conditions! {
             .in_group(group)
             .object(group)
             .key(format!("{group}: {}", obstacle.key()))
+    }
+
+    /// Daemons advertise themselves to aggregators of an LDMS version that cannot accept them.
+    ADVERTISING_INCOMPATIBLE = AdvertisingIncompatible { daemons: NameSet, aggregators: NameSet, is_v44: bool } => {
+        let (own, other) = if *is_v44 { ("4.4", "4.5") } else { ("4.5", "4.4") };
+        Condition::new(Severity::Warning, format!("{} cannot advertise to {}", list(daemons), list(aggregators)))
+            .advice(format!(
+                "Aggregators of LDMS {other} do not accept advertisements from LDMS {own}, so they cannot collect these \
+                 daemons. Run the same version on both sides, or list the daemons under `peers` during the upgrade."
+            ))
+            .resolution("the daemons and their aggregators run LDMS versions that can advertise to each other")
+            .harmless(false)
+            .affecting(daemons)
+            .object(format!("LDMS {own}"))
+            .key(format!("advertising from LDMS {own}"))
     }
 
     /// maestro cannot determine whether producers are being collected.

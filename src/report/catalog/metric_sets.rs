@@ -131,6 +131,34 @@ conditions! {
             .key(format!("found nobody fetches {}, which {policy} is to store", sets.key_fragment()))
     }
 
+    /// Metric sets that `aggregator` collects reach no storing aggregator, although some placement would store them.
+    SETS_NOT_DELIVERED = SetsNotDelivered {
+        group: Name,
+        aggregator: Name,
+        /// Whether the updaters and storage policies downstream of the aggregator select the sets.
+        is_selected: bool,
+        sets: AffectedSets,
+    } => {
+        let advice = if *is_selected {
+            format!(
+                "{aggregator} collects this data, and the configuration routes it to a store. Check the logs of the \
+                 aggregators downstream of {aggregator}."
+            )
+        } else {
+            format!(
+                "{aggregator} collects this data, but only other members of {group} would pass it on to a store. \
+                 Select the same `sets` and `producers` downstream of all members, or give each aggregator a group of \
+                 its own."
+            )
+        };
+        sets.critical(format!("{} reaches no store", sets.data()))
+            .advice(advice)
+            .resolution(format!("{aggregator} no longer collects data that reaches no store"))
+            .in_group(group)
+            .object(format!("{aggregator}{}", if *is_selected { "" } else { " (not selected)" }))
+            .key(format!("found {} reaches no store from {aggregator}", sets.key_fragment()))
+    }
+
     /// An aggregator has no set memory left.
     SET_MEMORY_FULL = SetMemoryFull {
         group: Name,

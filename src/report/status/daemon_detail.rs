@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::nodes::{describe_exemption, findings_for};
+use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, loses_rows, nodes};
 use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
@@ -197,14 +197,10 @@ impl DetailBuilder<'_> {
     /// Returns the paths of a daemon's samples. `findings` are the findings about the daemon at the start of the path.
     /// `visited` lists the groups on the path so far, because groups may collect from each other in a cycle.
     fn paths(&self, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<DataPath> {
-        let configured = self.relations.collected_by(daemon).iter();
-        let configured =
-            configured.flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)));
-        let advertised = self.relations.advertises_to(daemon).filter_map(|group| {
-            let producer = self.advertised_producer_name(daemon, self.group(group)?)?;
-            Some((group, producer))
-        });
-        let all: BTreeSet<(&Name, Name)> = configured.chain(advertised).collect();
+        let producers = producers_of(self.relations, daemon).into_iter();
+        let all: BTreeSet<(&Name, Name)> = producers
+            .flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)))
+            .collect();
         let mut ways = Vec::new();
         for (group, producer) in all {
             if visited.contains(group) {
@@ -261,18 +257,6 @@ impl DetailBuilder<'_> {
 
     fn group(&self, name: &Name) -> Option<&Group> {
         self.status.groups.iter().find(|group| group.name == *name)
-    }
-
-    /// Returns the producer name of a daemon that has advertised itself to a group, or the daemon's own name if the
-    /// group is still waiting for the advertisement.
-    fn advertised_producer_name(&self, daemon: &Name, group: &Group) -> Option<Name> {
-        if let Some(producer) = group.advertised.get(daemon) {
-            return Some(producer.clone());
-        }
-        let found = self.cluster.daemons.get(daemon)?;
-        let addresses = found.endpoints.iter().map(|endpoint| format!("{}:{}", found.host_of(endpoint), endpoint.port));
-        let known = addresses.map(Name::from).find(|name| group.owner_of(name).is_some());
-        known.or_else(|| group.uncollected(daemon).map(|_| daemon.clone()))
     }
 }
 

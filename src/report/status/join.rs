@@ -1,5 +1,6 @@
 //! Merges the statuses of several maestro instances. Each knows only its own samplers and the groups that it plans.
 
+use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,7 @@ use super::{
     Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, StatusText,
     Uncollected, UncollectedReason, text,
 };
-use crate::config::model::{Cluster, Relations, parse_share_name};
+use crate::config::model::{Cluster, Relations};
 use crate::report::Condition;
 use crate::report::catalog::explain_down_reason;
 use crate::util::{Name, NameSet};
@@ -42,6 +43,7 @@ impl Status {
                 }
             }
         }
+        let cluster = &*self.cluster_in_effect(cluster);
         self.refusals = Refusal::merge(&self.refusals);
         self.add_unknown_groups(cluster);
         self.groups.sort_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
@@ -61,6 +63,19 @@ impl Status {
             service: text::service(&self),
         };
         self
+    }
+
+    /// Returns `cluster` with the advertised producers of all groups. An instance knows only those of its own groups.
+    pub fn cluster_in_effect<'c>(&self, cluster: &'c Cluster) -> Cow<'c, Cluster> {
+        let mut cluster = Cow::Borrowed(cluster);
+        for group in &self.groups {
+            for (daemon, producer) in &group.advertised {
+                if cluster.daemon_behind(&group.name, producer).is_none() {
+                    cluster.to_mut().add_advertised(&group.name, producer, daemon);
+                }
+            }
+        }
+        cluster
     }
 
     /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
@@ -101,7 +116,8 @@ impl Status {
                 weight_percent: cluster.workload_of(name).weight.percent(),
                 ..Aggregator::new(name.clone(), DaemonState::Unknown)
             };
-            let producers: NameSet = group.producers.keys().cloned().collect();
+            let producers: NameSet =
+                group.producers.keys().chain(relations.daemons_advertising_to(name)).cloned().collect();
             let uncollected = Uncollected {
                 why: UncollectedReason::Unknown,
                 since_ms: self.at_ms,
@@ -122,15 +138,10 @@ impl Status {
     fn replace_producer_names_with_daemons(&mut self, cluster: &Cluster) {
         let mut daemons: BTreeMap<Name, Name> = BTreeMap::new();
         for group in &self.groups {
-            daemons.extend(group.advertised.iter().map(|(daemon, producer)| (producer.clone(), daemon.clone())));
-            let Some(configured) = cluster.groups.get(&group.name) else { continue };
             let moving = group.moving.iter().flat_map(|moving| &moving.producers);
             let concerned = group.uncollected.iter().flat_map(|entry| &entry.producers).chain(moving);
             for name in concerned.filter(|name| !cluster.daemons.contains_key(*name)) {
-                let whole = parse_share_name(name).map(|(whole, _)| whole);
-                if let Some(producer) = configured.producers.get(whole.as_ref().unwrap_or(name)) {
-                    daemons.insert(name.clone(), producer.daemon.clone());
-                }
+                daemons.extend(cluster.daemon_behind(&group.name, name).map(|daemon| (name.clone(), daemon.clone())));
             }
         }
         let uncollected = self.groups.iter().flat_map(|group| &group.uncollected).flat_map(|entry| &entry.producers);
@@ -200,13 +211,10 @@ impl Samplers {
 /// Gives the real reason for producers without a connection or without metric sets whose daemons are down. Another
 /// instance may manage such a daemon, or maestro may be treating it as down after a crash loop.
 fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
-    let producers = cluster.groups.get(&group.name).map(|group| &group.producers);
-    let advertisers: BTreeMap<&Name, &Name> =
-        group.advertised.iter().map(|(daemon, producer)| (producer, daemon)).collect();
+    let name = group.name.clone();
     let why = |producer: &Name| {
-        let configured = producers.and_then(|producers| producers.get(producer)).map(|producer| &producer.daemon);
         // A daemon that has not advertised itself is listed under its own name.
-        let daemon = configured.or(advertisers.get(producer).copied()).unwrap_or(producer);
+        let daemon = cluster.daemon_behind(&name, producer).unwrap_or(producer);
         down.get(daemon).map(|reason| UncollectedReason::DaemonDown { reason: reason.clone() })
     };
     for uncollected in std::mem::take(&mut group.uncollected) {

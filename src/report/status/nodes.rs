@@ -166,13 +166,8 @@ pub fn nodes(
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
         let (state, since_ms) = status.state_of(name);
-        let advertised = status.groups.iter().filter_map(|group| Some((&group.name, group.advertised.get(name)?)));
-        let absent = relations.advertises_to(name).map(|group| (group, name));
-        let producers = relations.collected_by(name).iter().map(|(group, producer)| (group, producer));
-        let reported = producers
-            .chain(advertised)
-            .chain(absent)
-            .filter_map(|(group, producer)| states.get(&(group, producer.clone())));
+        let producers = producers_of(relations, name).into_iter();
+        let reported = producers.filter_map(|(group, producer)| states.get(&(group, whole_producer(producer))));
         let ProducerState { aggregator, missing, age_s } =
             reported.fold(ProducerState::default(), |all, one| all.merge(*one));
         let mut not_stored: Vec<String> = Vec::new();
@@ -219,14 +214,31 @@ pub fn nodes(
     Ok(daemons.into_iter().map(node).collect())
 }
 
+/// Returns the producers of a daemon, each with its group. A group that still awaits the daemon's advertisement reports
+/// it under its own name.
+pub(super) fn producers_of<'a>(relations: &'a Relations, daemon: &'a Name) -> Vec<(&'a Name, &'a Name)> {
+    let mut producers: Vec<_> =
+        relations.collected_by(daemon).iter().map(|(group, producer)| (group, producer)).collect();
+    for group in relations.groups_above(daemon) {
+        if producers.iter().all(|(collecting, _)| *collecting != group) {
+            producers.push((group, daemon));
+        }
+    }
+    producers
+}
+
+/// Returns the producer of which a share is a part. Any other producer is returned as it is.
+fn whole_producer(producer: &Name) -> Name {
+    parse_share_name(producer).map_or_else(|| producer.clone(), |(whole, _)| whole)
+}
+
 /// Returns the collection state of each producer, by group and producer name. The shares (parts) of a split producer
 /// are merged.
 fn producer_states<'s>(status: &'s Status) -> HashMap<(&'s Name, Name), ProducerState<'s>> {
     let mut states: HashMap<(&Name, Name), ProducerState<'s>> = HashMap::new();
     for group in &status.groups {
         let mut add = |producer: &Name, reported: ProducerState<'s>| {
-            let whole = parse_share_name(producer).map_or_else(|| producer.clone(), |(whole, _)| whole);
-            let before = states.entry((&group.name, whole)).or_default();
+            let before = states.entry((&group.name, whole_producer(producer))).or_default();
             *before = before.merge(reported);
         };
         for one in &group.aggregators {

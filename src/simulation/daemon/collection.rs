@@ -57,7 +57,8 @@ impl Daemon {
 
     /// Starts a producer in STANDBY. Its connection already exists, so its directory is read immediately.
     pub(super) fn leave_standby(&mut self, name: &str) -> Reply {
-        if let Some(producer) = self.producers.get_mut(name) {
+        let is_resolved = name.rsplit_once(':').is_none_or(|(host, _)| !self.conditions.unknown_hosts.contains(host));
+        if is_resolved && let Some(producer) = self.producers.get_mut(name) {
             producer.state = ProducerState::Connected;
             self.read_directory(name);
         }

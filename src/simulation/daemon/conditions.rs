@@ -31,6 +31,9 @@ pub struct Conditions {
     pub missing_files: BTreeSet<String>,
     /// Transports that are not installed, such as `rdma`.
     pub missing_transports: BTreeSet<String>,
+    /// Host names that the daemon cannot resolve. It accepts the command that starts an advertised producer of such a
+    /// name, and leaves the producer in STANDBY.
+    pub unknown_hosts: BTreeSet<String>,
     /// No Kafka broker is reachable.
     pub lacks_broker: bool,
     /// The daemon accepts `prdcr_start_regex` but starts no producer.

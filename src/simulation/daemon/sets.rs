@@ -26,7 +26,7 @@ pub struct MetricSet {
 
 impl MetricSet {
     /// Formats the set as a directory entry. `from` is `L` for a local set and `R` for a copy.
-    pub(crate) fn to_json(&self, from: char) -> String {
+    pub fn to_json(&self, from: char) -> String {
         let consistent = if self.sampled_us > 0 && !self.in_transaction { 'C' } else { ' ' };
         let info = self
             .hint

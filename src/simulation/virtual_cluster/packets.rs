@@ -113,8 +113,11 @@ impl VirtualCluster {
 
     pub(super) fn connect(&mut self, caller: String, producer: String, host: String, advertise: bool) {
         let link = if advertise {
-            let aggregator = self.daemons.get_mut(&host);
-            let taken_for = match aggregator.map(|daemon| daemon.advertised(&caller, 1, Ipv4Addr::LOCALHOST)) {
+            let host_name = self.host_names.get(&caller).unwrap_or(&caller);
+            // LDMS 4.4 and later versions do not understand each other's advertisements.
+            let is_understood = self.version_of(&caller).numbering() == self.version_of(&host).numbering();
+            let aggregator = self.daemons.get_mut(&host).filter(|_| is_understood);
+            let taken_for = match aggregator.map(|daemon| daemon.advertised(host_name, 1, Ipv4Addr::LOCALHOST)) {
                 Some(Ok(name)) => Some(name),
                 // The connection stays open, but belongs to no producer.
                 Some(Err(errno::EBUSY)) => Some(String::new()),

@@ -137,3 +137,18 @@ fn value_counts_that_do_not_match_the_daemons() {
         ("hosts: node-[1-4]", "hosts: node-[1-4]\n    environment: { LDMS_COMPONENT_ID: '[1-5]' }", "4:39: error", &["`LDMS_COMPONENT_ID`", "`[1-4]`", "5 values", "4 daemons"]),
     ]);
 }
+
+#[test]
+fn data_that_is_stored_only_through_some_members_of_a_group() {
+    let text = CLUSTER.replace(
+        "aggregators:\n",
+        "  - { names: top, hosts: node-10, endpoints: [ { ports: 10201, maestro_comm: true } ] }\n\
+             aggregators:\n  - { daemons: top, peers: [ { daemons: agg-1, updaters: [ { interval: 1s } ] } ] }\n",
+    );
+    let (before_stores, _) = text.split_once("stores:\n").unwrap();
+    let text = format!("{before_stores}stores:\n  t: {{ daemons: top, plugin: csv, schema: meminfo, container: c }}\n");
+    let mut diagnostics = diagnostics_of(&text);
+    diagnostics.retain(|diagnostic| diagnostic.message.contains("is not stored while"));
+    assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+    assert!(diagnostics[0].message.contains("`agg-2`"), "{diagnostics:?}");
+}

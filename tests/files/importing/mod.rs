@@ -420,3 +420,26 @@ fn script_that_only_writes_files_defines_no_daemon() {
     let (_, remarks) = imported_from(&[("write.sh", script)], &["write.sh"]);
     assert_remarks(&remarks, &[("write.sh", Omitted, &[])]);
 }
+
+#[test]
+fn aggregators_form_a_group_only_if_the_same_sets_are_selected_downstream() {
+    let collector = |source: &str, sets: &str| {
+        format!(
+            "listen xprt=sock port=411
+prdcr_add name={source} host={source} port=411 xprt=sock type=active reconnect=1s
+prdcr_start name={source}
+updtr_add name=all interval=1s
+updtr_prdcr_add name=all regex=.*
+updtr_match_add name=all regex={sets} match=inst
+updtr_start name=all
+"
+        )
+    };
+    for (right, is_one_group) in [("n1", true), ("n2", false)] {
+        let texts = [collector("n1", ".*"), collector("n2", ".*"), collector("agg1", "n1"), collector("agg2", right)];
+        let paths = ["agg1.conf", "agg2.conf", "left.conf", "right.conf"];
+        let (yaml, _) = imported(&Vec::from_iter(paths.into_iter().zip(texts.iter().map(String::as_str))));
+        let cluster = parse::read_cluster("imported.yaml", &yaml).0.unwrap();
+        assert_eq!(cluster.groups.values().any(|group| group.aggregators.len() == 2), is_one_group, "{yaml}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::config::model::{AggregatorGroup, Cluster};
+use maestro::config::model::{AggregatorGroup, Cluster, Producer};
 use maestro::controller::{CheckpointEntries, HomeAssignment, Rebalance};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::placement::Weight;
@@ -12,6 +12,7 @@ use maestro::util::Name;
 use maestro::util::hostlist::expand;
 
 use crate::harness::clusters::{TREE, fixture, read, uneven};
+use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
@@ -63,7 +64,7 @@ impl World {
         let mut found = BTreeMap::new();
         for producer in group.producers.values() {
             let Some(daemon) = self.network.daemon(self.host(&producer.daemon)) else { continue };
-            for set in daemon.directory_sets(self.now_us()) {
+            for set in self.weighed_sets(&producer.daemon, daemon) {
                 let interval_us = set.hint.as_ref().and_then(|hint| hint.split(':').next()?.parse().ok());
                 let weight = Weight::of(set.data_size_bytes.into(), interval_us.unwrap_or(SECOND_US));
                 found.insert(set.instance, FoundSet { weight, ready_on: Vec::new() });
@@ -95,9 +96,14 @@ impl World {
                 other => faults.push(format!("{set} is ready on {other:?}")),
             }
         }
-        let weights = || sets.values().map(|set| set.weight);
-        let mean = weights().sum::<Weight>().scaled(1, group.aggregators.len());
-        let bound = weights().max().unwrap_or_default().max(mean);
+        let mean = sets.values().map(|set| set.weight).sum::<Weight>().scaled(1, group.aggregators.len());
+        // An advertising sampler cannot be split.
+        let whole = |producer: &Producer| {
+            let own = sets.iter().filter(|(set, _)| set.split('/').next() == Some(&producer.daemon));
+            own.map(|(_, set)| set.weight).sum::<Weight>()
+        };
+        let indivisible = sets.values().map(|set| set.weight).chain(group.advertised().map(whole));
+        let bound = indivisible.max().unwrap_or_default().max(mean);
         let heaviest = loads.values().max().copied().unwrap_or_default();
         if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MAX_LOAD_PERCENT {
             faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
@@ -139,6 +145,7 @@ fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
 
 #[test]
 fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
+    as_written("it needs samplers that can be split, with its own weights");
     let world = converged_world(1, uneven());
     let cut = split_producers(&world);
     assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
@@ -198,6 +205,7 @@ fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
 /// Release 0.2.0 placed the shares of the same cluster by other rules.
 #[test]
 fn shares_stay_where_an_earlier_release_has_placed_them() {
+    as_written("it needs samplers that can be split, with its own weights");
     let placed = [
         ("l1-agg-1", "big-1-ep~3,big-1-ep~6,big-2-ep~1,big-2-ep~4"),
         ("l1-agg-2", "big-1-ep~4,big-2-ep~2,big-2-ep~[5-6]"),
@@ -210,7 +218,11 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
     for ((home, names), part) in placed.into_iter().zip(0..) {
         let names: Vec<Name> = expand(names).unwrap().into_iter().map(Name::from).collect();
         owners.extend(names.iter().map(|name| ((group.clone(), name.clone()), Name::from(home))));
-        let assignment = HomeAssignment { home: Some(Name::from(home)), names: names.into_iter().collect() };
+        let assignment = HomeAssignment {
+            home: Some(Name::from(home)),
+            names: names.into_iter().collect(),
+            ..HomeAssignment::default()
+        };
         world.entries.producers.insert((group.clone(), part), assignment);
     }
     world.start_maestro();
@@ -245,6 +257,7 @@ fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
 
 #[test]
 fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
+    not_in(&Variant::ADVERTISING, "an advertising sampler cannot be split");
     for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
         let mut world = converged_world(seed, uneven());
         // Samplers are polled every ten seconds. Publish the set between two polls.
@@ -262,6 +275,7 @@ fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
 
 #[test]
 fn producer_that_becomes_too_heavy_is_split_without_loss() {
+    not_in(&Variant::ADVERTISING, "an advertising sampler cannot be split");
     let mut two_aggregators = fixture("sets-current");
     two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();
     two_aggregators.groups.get_mut(&Name::from("l2-agg")).unwrap().producers.remove(&Name::from("node-13-10101"));
@@ -283,6 +297,7 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
 /// Simulates nodes that the batch system has powered off.
 #[test]
 fn group_whose_samplers_are_off_is_not_reported_as_balanced() {
+    as_written("it counts on equal loads, and a sampler that has never advertised itself has no aggregator");
     let mut world = by_sets(1, LdmsVersion::Main, read(TREE));
     expand("node-[4-6]").unwrap().iter().for_each(|node| world.kill(&Name::from(node.as_str())));
     world.start_maestro();

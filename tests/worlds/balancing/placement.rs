@@ -10,6 +10,7 @@ use maestro::util::{Interval, RelativeWeight};
 
 use crate::failover::single_faults::{converged_world, name, running};
 use crate::harness::clusters::{TREE, fixture, generated, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Counts the started producers on each running aggregator of the group.
@@ -19,6 +20,7 @@ fn loads(world: &mut World, group: &str) -> Vec<usize> {
 
 #[test]
 fn first_placement_waits_a_limited_time_for_a_possible_collector() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     world.cut(&name("agg-3"), false);
     world.start_maestro();
@@ -31,6 +33,7 @@ fn first_placement_waits_a_limited_time_for_a_possible_collector() {
 
 #[test]
 fn aggregator_load_is_proportional_to_its_weight() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(30, 4, 1));
     let mut heavier = (*world.cluster).clone();
     heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = RelativeWeight::parse("2").unwrap();
@@ -46,6 +49,7 @@ fn aggregator_load_is_proportional_to_its_weight() {
 
 #[test]
 fn unfetched_sets_do_not_block_a_move() {
+    not_in(&[Variant::Sets], "the check of the balance expects every set to be fetched");
     let narrow = "interval: 1s, offset: 200ms, sets: [ { regex: meminfo, field: schema } ]";
     let mut world = converged_world(1, read(&TREE.replace("interval: 1s, offset: 200ms", narrow)));
     world.kill(&name("agg-3"));
@@ -104,6 +108,7 @@ fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
 
 #[test]
 fn ignored_producer_start_is_retried() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, Conditions { ignores_producer_starts: true, ..Conditions::default() });
@@ -120,6 +125,7 @@ fn ignored_producer_start_is_retried() {
 
 #[test]
 fn failover_does_not_wait_for_a_sampler_that_is_down() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(9, 3, 1));
     world.kill(&name("sampler-4"));
     world.run_for(10 * SECOND_US);
@@ -148,6 +154,7 @@ fn starting_slowly(step_us: u64) -> World {
 
 #[test]
 fn samplers_configured_late_do_not_wait_for_the_regular_updater() {
+    not_in(&Variant::ADVERTISING, "an advertised producer exists only once its sampler is configured");
     let mut world = starting_slowly(40_000);
     world.run_for(12 * SECOND_US);
     let producers = world.producers_on(&name("l1-agg-1"));
@@ -157,6 +164,7 @@ fn samplers_configured_late_do_not_wait_for_the_regular_updater() {
 
 #[test]
 fn aggregator_connects_to_many_samplers_when_most_are_configured() {
+    not_in(&Variant::ADVERTISING, "an advertised producer exists only once its sampler is configured");
     let mut world = starting_slowly(600);
     world.run_for(SECOND_US);
     let sent =

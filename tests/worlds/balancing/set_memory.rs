@@ -5,10 +5,12 @@ use maestro::simulation::daemon::Conditions;
 
 use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn producers_go_to_aggregators_with_enough_memory() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     // With room for two producers, agg-2 keeps its own. With room for one, it gives one away.
     for (bytes, before, after) in [
         (12_000, "agg-1 2, agg-2 2, agg-3 2", "agg-2 2, agg-3 4"),

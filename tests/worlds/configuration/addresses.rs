@@ -8,10 +8,12 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::{TREE, generated, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn daemon_at_a_new_address_is_fully_configured() {
+    not_in(&Variant::ADVERTISING, "the old ldmsd would keep advertising itself");
     for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
     {
         for is_old_daemon_alive in [false, true] {
@@ -57,6 +59,7 @@ fn assert_restart_needs_no_name_server(world: &mut World) {
 
 #[test]
 fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     for version in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for daemon in ["sampler-1", "l1-agg-1"] {
             let mut world = World::new(1, version, generated(6, 2, 1));
@@ -92,6 +95,7 @@ fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
 /// The aggregator has connected to the new address before maestro notices the move.
 #[test]
 fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = converged_world(1, read(TREE));
     world.cut(&name("node-2"), true);
     world.readdress(&name("node-2"));
@@ -119,6 +123,7 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
 
 #[test]
 fn readdressed_host_is_collected_regardless_of_cache_ip() {
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     for (cache_ip, expected_additions) in [("true", 3), ("false", 0)] {
         let mut world = converged_world(1, with_cache_ip(cache_ip));
         let moved_us = world.now_us();
@@ -138,6 +143,7 @@ fn with_cache_ip(value: &str) -> Cluster {
 /// Earlier releases added producers with `cache_ip=false` after a move, and recorded that like a configured value.
 #[test]
 fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = converged_world(1, with_cache_ip("false"));
     world.stop_maestro();
     world.configure(read(TREE));
@@ -162,6 +168,7 @@ fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
 
 #[test]
 fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = World::new(1, LdmsVersion::Main, generated(2, 1, 0));
     world.network.deaf.insert("node-1".to_owned());
     world.start_maestro();
@@ -184,6 +191,7 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
 
 #[test]
 fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(6, 2, 1));
     let aggregator = name("l1-agg-1");
     // After six failures, the old host has a backoff of 40 s.

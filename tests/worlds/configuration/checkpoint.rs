@@ -12,6 +12,7 @@ use maestro::util::{Name, Permission};
 
 use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::faults::without;
+use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a world in which maestro has configured all daemons and then stopped.
@@ -164,6 +165,7 @@ fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
 
 #[test]
 fn auth_domain_and_environment_changes_reach_the_daemons() {
+    not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("auth-current"));
     let sent = sent_after_restart(&mut world, |cluster| {
         let domains =
@@ -211,6 +213,7 @@ fn check_permissions(sent: &BTreeSet<String>) {
 
 #[test]
 fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
+    not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     for version in [LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = converged_without_maestro(version, fixture("basic-current"));
         check_permissions(&sent_after_restart(&mut world, change_permissions));
@@ -223,6 +226,7 @@ fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
 
 #[test]
 fn permission_changes_affect_only_their_objects() {
+    not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
     // Without a checkpoint, this maestro adopts the existing producers and creates none.
@@ -269,6 +273,7 @@ fn removed_variable_is_reported_and_added_variable_is_sent() {
 
 #[test]
 fn objects_removed_while_maestro_was_down_are_pruned() {
+    as_written("it deletes a whole producer, which is impossible for an advertised one");
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     let sent = sent_after_restart(&mut world, |cluster| {
         without(cluster, &name("sampler-3"));
@@ -297,6 +302,7 @@ fn objects_removed_while_maestro_was_down_are_pruned() {
 
 #[test]
 fn aggregator_that_was_down_is_pruned_when_it_returns() {
+    as_written("it deletes a whole producer, which is impossible for an advertised one");
     // The aggregator keeps running, but is unreachable while maestro restarts twice.
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     let unreachable = name("l1-agg-2");

@@ -1,6 +1,7 @@
 //! Tests changes that another client makes to a daemon and that the daemon's status does not show.
 
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::daemon_settings::CommandIneffective;
 use maestro::report::catalog::daemon_settings::ConflictingWriter;
 use maestro::report::catalog::events::daemons::WriterConflictEnded;
 use maestro::report::catalog::events::failover::StuckSetsReconnect;
@@ -9,6 +10,7 @@ use maestro::util::Name;
 
 use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Samplers are probed every ten seconds.
@@ -92,11 +94,14 @@ fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
         world.run_for(SECOND_US);
     }
     world.history.excuse_findings(&ConflictingWriter::CODE);
+    // Until the conflict is confirmed, a change that is reverted at once looks ineffective.
+    world.history.excuse_findings(&CommandIneffective::CODE);
     world.assert_converges();
 }
 
 #[test]
 fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
+    not_in(&[Variant::Sets], "it follows one whole producer");
     let mut world = World::new(1, LdmsVersion::V44, fixture("basic-current"));
     world.start_maestro();
     world.run_for(20 * SECOND_US);

@@ -9,10 +9,12 @@ use maestro::util::Interval;
 
 use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::fixture;
+use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::SECOND_US;
 
 #[test]
 fn reconnect_or_quota_change_re_creates_only_that_producer() {
+    not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
@@ -40,6 +42,7 @@ fn reconnect_or_quota_change_re_creates_only_that_producer() {
 
 #[test]
 fn undeletable_producer_keeps_running_unchanged() {
+    as_written("it deletes a whole producer, which is impossible for an advertised one");
     let mut world = converged_world(1, fixture("basic-current"));
     let changed = name("node-4-10002");
     // Starting a producer by name makes ldmsd refuse to delete it.

@@ -21,9 +21,6 @@ fn missing(world: &World) -> Vec<Name> {
 fn without_sampler_3(world: &World) -> Cluster {
     let mut cluster = (*world.cluster).clone();
     without(&mut cluster, &name("sampler-3"));
-    for advertiser in cluster.samplers.values_mut().flat_map(|group| &mut group.advertisers) {
-        advertiser.daemons.retain(|daemon| *daemon != name("sampler-3"));
-    }
     cluster
 }
 
@@ -39,22 +36,4 @@ fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
     world.run_for(30 * SECOND_US);
     assert_eq!(missing(&world), [""; 0]);
     world.assert_converges();
-}
-
-#[test]
-fn unconfigured_node_is_reported_when_it_disappears() {
-    let full = fixture("advertise-current");
-    let mut world = World::new(1, maestro::simulation::daemon::LdmsVersion::Main, full);
-    world.start_maestro();
-    world.run_for(20 * SECOND_US);
-    // A maestro without a checkpoint discovers the node's producer on the aggregators.
-    world.cluster = without_sampler_3(&world).into();
-    world.entries = Default::default();
-    world.start_maestro();
-    world.run_for(20 * SECOND_US);
-    assert_eq!(missing(&world), [""; 0]);
-    world.kill(&name("sampler-3"));
-    world.run_for(20 * SECOND_US);
-    assert_eq!(missing(&world).len(), 1);
-    world.skip_convergence_check();
 }

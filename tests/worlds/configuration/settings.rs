@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 use crate::plugins::stopped::problems;
 
@@ -42,6 +43,7 @@ fn meminfo_starts(world: &World, since_us: u64) -> Vec<String> {
 
 #[test]
 fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
+    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let with_interval = |interval: &str| {
         let yaml = TREE.replace(", offset: 200ms", "").replace(", offset: 400ms", "");
         let yaml = yaml.replace("interval: 1s", "interval: '${EVERY}'");

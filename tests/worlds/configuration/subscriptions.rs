@@ -10,6 +10,7 @@ use maestro::util::Name;
 
 use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::fixture;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns the started producers on these aggregators that do not receive their subscribed streams.
@@ -25,6 +26,7 @@ pub(crate) fn without_streams(world: &mut World, aggregators: &[&str]) -> Vec<Na
 
 #[test]
 fn subscription_is_restored_after_a_daemon_returns_without_services() {
+    not_in(&Variant::ADVERTISING, "it relies on the moment at which a configured producer reconnects");
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     let mut reconnected = 0;
     for seed in 0..8 {
@@ -82,6 +84,7 @@ fn without_subscriptions() -> Cluster {
 
 #[test]
 fn subscription_added_while_maestro_was_down_takes_effect() {
+    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let mut world = converged_world(1, without_subscriptions());
     world.stop_maestro();
     world.configure(fixture("streams-current"));
@@ -160,6 +163,7 @@ fn removed_subscription_is_reported_once() {
 
 #[test]
 fn subscription_added_to_the_configuration_takes_effect() {
+    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let mut world = converged_world(1, without_subscriptions());
     let begin_us = world.now_us();
     world.configure(fixture("streams-current"));

@@ -6,6 +6,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 use crate::plugins::stopped::problems;
 
@@ -26,6 +27,10 @@ fn additions(world: &World, since_us: u64) -> usize {
 
 #[test]
 fn object_with_a_variable_is_added_once_and_follows_changes() {
+    not_in(
+        &[Variant::Sets],
+        "an aggregator would collect only sets that the variable excludes, which maestro cannot know",
+    );
     for is_in_yaml in [true, false] {
         for (old, new) in USES {
             let environment = if is_in_yaml { "environment: { A: meminfo, B: meminfo|x }, " } else { "" };

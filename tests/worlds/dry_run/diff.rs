@@ -9,6 +9,7 @@ use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::TREE as YAML;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Edits that make the cluster sample and fetch five times a second.
@@ -49,6 +50,7 @@ fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<C
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
     let mut world = World::new(1, LdmsVersion::Main, all);
+    let [before, after] = [before, after].map(|cluster| world.variant.rewrite(cluster));
     world.configure(before.clone());
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -116,6 +118,7 @@ fn plugin_changes_cause_the_predicted_loss() {
 
 #[test]
 fn producer_changes_cause_the_predicted_loss() {
+    not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     assert_eq!(
         assert_predicted_loss(YAML, &[("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")], true).lost,
         4
@@ -155,10 +158,8 @@ fn advertiser_changes_cause_the_predicted_loss() {
         ),
     ];
     let yaml = edited(YAML, &edits);
-    assert_predicted_loss(&yaml, &FEWER_AGGREGATORS, true);
-    let predicted = apply_edits(&yaml, &FEWER_AGGREGATORS, true).0;
-    let loses_three = |change: &Change| matches!(change.loss, Loss::Samples(3) | Loss::SamplesAbove(3));
-    assert!(!predicted.is_empty() && predicted.iter().all(loses_three), "{predicted:#?}");
+    assert_eq!(assert_predicted_loss(&yaml, &FEWER_AGGREGATORS, true).lost, 0);
+    assert!(assert_predicted_loss(&yaml, &[("hosts: \"a-[1-3]\", port", "hosts: \"a-[1-2]\", port")], true).lost > 0);
 }
 
 #[test]
@@ -175,4 +176,14 @@ fn removed_samplers_are_dropped_and_renamed_ones_stay_collected() {
 fn updater_and_store_changes_lose_no_samples() {
     assert_predicted_loss(YAML, &[("offset: 200ms", "offset: 300ms")], true);
     assert_predicted_loss(YAML, &[("container: all", "container: other"), ("path: /data", "path: /other")], true);
+}
+
+#[test]
+fn change_of_sets_is_predicted_to_lose_data_exactly_if_it_does() {
+    for (sets, ended) in [("meminfo|loadavg", 0), ("meminfo", 6), ("memnfo", 12)] {
+        let (predicted, outcome) =
+            apply_edits(YAML, &[("offset: 200ms", &format!("offset: 200ms, sets: [ '{sets}' ]"))], true);
+        assert_eq!(outcome.ended.len(), ended, "{sets}");
+        assert_eq!(predicted.iter().any(|change| change.loss == Loss::Data), ended > 0, "{predicted:#?}");
+    }
 }

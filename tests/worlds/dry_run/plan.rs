@@ -89,7 +89,7 @@ fn configuration_change_moves_producers_as_predicted() {
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     for (samplers, aggregators) in [(30, 5), (30, 6), (30, 5), (25, 5), (28, 6)] {
-        let cluster = generated(samplers, aggregators, 1);
+        let cluster = world.variant.rewrite(generated(samplers, aggregators, 1));
         let groups = configured(&placement(&world), &cluster);
         let without_group = |((_, producer), owner): ((Name, Name), Name)| (producer, owner);
         let previous = world.owners().into_iter().map(without_group).collect::<BTreeMap<_, _>>();
@@ -100,6 +100,10 @@ fn configuration_change_moves_producers_as_predicted() {
         let predicted = predicted(in_new_groups.collect(), &groups);
         world.configure(cluster);
         world.run_for(60 * SECOND_US);
+        // A daemon that has not advertised itself yet stands for its future producer.
+        let producer = |name: Name| if name.starts_with("sampler-") { world.producer_of(&name) } else { name };
+        let predicted: Owners =
+            predicted.into_iter().map(|((group, name), owner)| ((group, producer(name)), owner)).collect();
         assert_eq!(world.owners(), predicted, "{samplers} samplers, {aggregators} aggregators");
         assert!(no_moves_predicted(&world));
     }

@@ -11,6 +11,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use super::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::faults::FaultKind;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the number of lost samples that maestro has reported.
@@ -76,7 +77,7 @@ fn unresponsive_aggregator_fails_when_its_samples_stop_although_no_fetch_hangs()
     let mut world = cut_off_before_a_sample(1, 1);
     world.run_for(20 * SECOND_US);
     for producer in world.collected_on(&name("agg-1")) {
-        world.hang(&name(producer.trim_end_matches("-ep")));
+        world.hang(&world.daemon_of(&producer));
     }
     world.run_for(25 * SECOND_US);
     assert_eq!(world.history.count::<AggregatorFailed>(), 0);
@@ -115,6 +116,7 @@ fn assert_loss_is_reported(world: &World, failed_us: u64) {
 
 #[test]
 fn lost_samples_of_advertised_samplers_are_counted() {
+    not_in(&[Variant::Sets], "the failing aggregator may have only a part of the samplers, or none");
     for fault in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::Dead] {
         for seed in 0..3 {
             let mut world = advertising(seed, 3);
@@ -148,6 +150,7 @@ fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
 
 #[test]
 fn advertised_sampler_that_is_down_does_not_delay_the_report_of_a_failover() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = advertising(0, 3);
     world.kill(&name("node-1"));
     world.run_for(20 * SECOND_US);

@@ -13,6 +13,7 @@ use super::random_faults::{FAULTS_US, chosen_seeds, run_seeds};
 use super::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::{fixture, generated, uneven};
 use crate::harness::faults::FaultKind;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// The environment variables that select a number or range of seeds, and a single seed.
@@ -170,6 +171,7 @@ fn failover_of_storing_aggregators_loses_at_most_three_samples() {
 /// Unless maestro makes the aggregator reconnect, TCP backoff can delay collection by the duration of the outage.
 #[test]
 fn sampler_is_collected_soon_after_its_host_returns_on_any_instance() {
+    not_in(&Variant::ADVERTISING, "an advertiser that is connecting waits for the backoff of TCP");
     check_sampler_recovery(&staggered_fixture("basic-current"), |_, _| RECONNECT_DEADLINE_US);
 }
 
@@ -216,6 +218,7 @@ fn check_sampler_recovery(cluster: &Cluster, deadline_us: impl Fn(FaultKind, u64
 
 #[test]
 fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
+    not_in(&Variant::ADVERTISING, "an advertiser that is connecting waits for the backoff of TCP");
     // Covers each fault kind, outage duration and LDMS version once.
     for number in (0..TRIALS).step_by(4) {
         let (kind, outage_s, version) = trial_of(number);
@@ -347,7 +350,9 @@ fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
     for (after_s, slow_us) in [(1, 3_500_000), (2, 1_500_000), (5, 3_500_000), (30, 1_500_000)] {
         let mut world = World::new(after_s, LdmsVersion::Main, generated(12, 3, 1));
         world.start_maestro();
-        world.run_for(after_s * SECOND_US + 300 * MS_US);
+        // Advertising samplers are collected only after they have been configured and discovered.
+        let discovery_s = if Variant::ADVERTISING.contains(&world.variant) { 3 } else { 0 };
+        world.run_for((after_s + discovery_s) * SECOND_US + 300 * MS_US);
         world.slow.insert(name("l1-agg-1"), slow_us);
         let begin_us = world.now_us();
         world.run_for(60 * SECOND_US);

@@ -3,6 +3,7 @@
 use super::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
 
 /// The number of metric sets on the failing aggregator: three samplers with two plugins each.
@@ -10,6 +11,7 @@ const SETS: u64 = 6;
 
 #[test]
 fn samples_lost_with_a_failed_aggregator_are_counted() {
+    not_in(&[Variant::Sets], "the failing aggregator may have only a part of the samplers, or none");
     for fault in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
         for seed in [0, 2] {
             let mut world = converged_world(seed, fixture("basic-current"));

@@ -10,6 +10,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use crate::harness::clusters::{fixture, generated};
+use crate::harness::variants::Scenario;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// The environment variables that select a number or range of seeds, and a single seed.
@@ -47,7 +48,9 @@ pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + S
     let begin = Instant::now();
     let next = AtomicUsize::new(0);
     let failures = Mutex::new(Vec::new());
+    let scenario = Scenario::current();
     let work = || {
+        scenario.enter();
         while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
             let failed = std::panic::catch_unwind(AssertUnwindSafe(|| run_seed(*seed)))
                 .unwrap_or_else(|_| vec!["a panic, see above".into()]);

@@ -8,6 +8,7 @@ use maestro::util::Name;
 
 use super::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Counts the producers that an aggregator should collect.
@@ -21,6 +22,7 @@ fn slowly_reconnecting() -> World {
 
 #[test]
 fn failover_avoids_an_aggregator_without_a_downstream_connection() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for is_spare_drained in [false, true] {
         let mut world = slowly_reconnecting();
         let [restarted, failing, spare] = ["agg-1", "agg-2", "agg-3"].map(name);
@@ -44,6 +46,7 @@ fn failover_avoids_an_aggregator_without_a_downstream_connection() {
 
 #[test]
 fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = slowly_reconnecting();
     let restarted = name("agg-1");
     world.kill(&restarted);
@@ -90,6 +93,7 @@ fn paused_aggregator_is_no_spare() {
 
 #[test]
 fn producers_wait_for_an_aggregator_that_is_not_paused() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, read(TREE));
     let [paused, returning, failing] = ["agg-1", "agg-2", "agg-3"].map(name);
     world.pause_daemons(Some(&paused));
@@ -122,6 +126,7 @@ pub(crate) fn joined_status(world: &World) -> Status {
 
 #[test]
 fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world =
         converged_world(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
     let [drained, full, also_drained] = ["agg-1", "agg-2", "agg-3"].map(name);
@@ -166,6 +171,7 @@ plugins: { meminfo: { interval: 1s } }
 
 #[test]
 fn drain_waits_while_a_downstream_aggregator_is_paused() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, read(TREE));
     let drained = name("agg-1");
     let begin_us = world.now_us();

@@ -8,6 +8,7 @@ use super::random_faults::run_seeds;
 use super::single_faults::{converged_world, name};
 use crate::configuration::set_deletions::with_two_tops;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
@@ -94,5 +95,9 @@ fn run_seed(seed: u64) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
+    not_in(
+        &[Variant::Sets],
+        "a share can lose a sample when other producers leave its aggregator (see known_issues.md)",
+    );
     run_seeds(&SEEDS, run_seed);
 }

@@ -14,6 +14,7 @@ use maestro::util::{Interval, Name};
 
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::history::Sent;
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a healthy world that has converged.
@@ -31,7 +32,7 @@ pub(crate) fn name(text: &str) -> Name {
 
 /// Counts the started producers of a group on the aggregators that are up, by producer and by aggregator.
 pub(crate) fn running(world: &mut World, group: &str) -> (BTreeMap<Name, usize>, BTreeMap<Name, usize>) {
-    let group = world.cluster.groups[&name(group)].clone();
+    let group = world.topology.groups[&name(group)].clone();
     let (mut of_producer, mut of_aggregator) = (BTreeMap::new(), BTreeMap::new());
     for aggregator in group.aggregators.iter().filter(|aggregator| world.is_up(aggregator)).cloned().collect::<Vec<_>>()
     {
@@ -46,6 +47,7 @@ pub(crate) fn running(world: &mut World, group: &str) -> (BTreeMap<Name, usize>,
 
 #[test]
 fn large_group_distributes_a_failed_aggregators_producers_at_once() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(60, 5, 2));
     let begin_us = world.now_us();
     world.kill(&name("l1-agg-2"));
@@ -86,6 +88,7 @@ fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
 
 #[test]
 fn recovered_aggregator_gets_its_producers_back_without_loss() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for seed in 0..3 {
         let mut world = converged_world(seed, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
@@ -353,6 +356,7 @@ fn loads(owners: &BTreeMap<Name, Vec<Name>>) -> Vec<usize> {
 
 #[test]
 fn advertised_daemons_are_distributed_fail_over_and_return() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
     for seed in 0..3 {
         let mut world = converged_world(seed, fixture("advertise-current"));
@@ -394,6 +398,7 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
 
 #[test]
 fn aggregators_that_start_in_turn_share_the_producers_at_once() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     for aggregator in &aggregators {

@@ -11,6 +11,7 @@ use maestro::util::Name;
 use super::random_faults::{run_seeds, run_with_faults, seeds, world};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
+use crate::harness::variants::as_written;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 impl World {
@@ -18,6 +19,7 @@ impl World {
         let samples =
             |producer: &Producer| self.cluster.samplers.values().any(|one| one.daemons.contains(&producer.daemon));
         self.settings.standby
+            && group.producers.values().any(|producer| !producer.is_advertised())
             && group.aggregators.len() > 1
             && group.subscriptions.is_empty()
             && (self.numbering() != Numbering::V44 || group.producers.values().all(samples))
@@ -46,7 +48,8 @@ impl World {
         for home in &group.aggregators {
             let others = group.aggregators.iter().filter(|other| *other != home);
             let mut loads: BTreeMap<&Name, usize> = others.map(|other| (other, 0)).collect();
-            for producer in group.producers.keys().filter(|producer| homes[*producer] == *home) {
+            let configured = group.producers.values().filter(|producer| !producer.is_advertised());
+            for producer in configured.map(|producer| &producer.name).filter(|producer| homes[*producer] == *home) {
                 match standbys.get(producer).map(Vec::as_slice) {
                     Some([aggregator]) => *loads.entry(aggregator).or_default() += 1,
                     other => faults.push(format!("{producer} stands by on {other:?}")),
@@ -124,6 +127,7 @@ fn missed(world: &World) -> BTreeMap<&str, u64> {
 
 #[test]
 fn standbys_halve_failover_loss_and_failback_loses_nothing() {
+    as_written("it compares the standbys of whole, configured producers");
     let lost = name("l1-agg-2");
     let mut costs = [0, 0];
     for seed in 0..3 {

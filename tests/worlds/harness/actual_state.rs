@@ -51,13 +51,13 @@ impl World {
 
     /// Returns the name and configuration of the group that contains `aggregator`.
     pub(crate) fn group_of(&self, aggregator: &Name) -> Option<(Name, AggregatorGroup)> {
-        let found = self.cluster.groups.iter().find(|(_, group)| group.aggregators.contains(aggregator));
+        let found = self.topology.groups.iter().find(|(_, group)| group.aggregators.contains(aggregator));
         found.map(|(name, group)| (name.clone(), group.clone()))
     }
 
     /// Returns the preferred aggregator of each producer in `group`.
     pub(crate) fn homes(&self, group: &AggregatorGroup) -> BTreeMap<Name, Name> {
-        let name = self.cluster.groups.iter().find(|(_, other)| other.aggregators == group.aggregators);
+        let name = self.topology.groups.iter().find(|(_, other)| other.aggregators == group.aggregators);
         let homes = name.and_then(|(name, _)| self.controller_of(name)?.homes(name));
         homes.cloned().unwrap_or_default()
     }
@@ -65,7 +65,7 @@ impl World {
     /// Returns the aggregator that owns each producer, by group and producer name.
     pub(crate) fn owners(&self) -> BTreeMap<(Name, Name), Name> {
         let mut all = BTreeMap::new();
-        for group in self.cluster.groups.keys() {
+        for group in self.topology.groups.keys() {
             let owners = self.controller_of(group).and_then(|controller| controller.owners(group));
             let owners = owners.into_iter().flatten();
             all.extend(owners.map(|(producer, owner)| ((group.clone(), producer.clone()), owner.clone())));
@@ -77,6 +77,9 @@ impl World {
     /// configuration.
     pub(crate) fn has_other_attributes(&mut self, aggregator: &Name, producer: &Name, group: &AggregatorGroup) -> bool {
         let wanted = &group.producers[producer];
+        if wanted.is_advertised() {
+            return false;
+        }
         let adds = |sent: &&Sent| {
             let is_add = sent.daemon == *aggregator && sent.command.verb == Verb::PrdcrAdd;
             is_add && sent.command.get(Attribute::Name) == Some(producer)

@@ -78,7 +78,8 @@ impl World {
     }
 
     fn agent_is_connected(&mut self, name: &Name) {
-        let (process, now_us, numbering) = (self.process(name), self.now_us(), self.numbering());
+        let (process, now_us) = (self.process(name), self.now_us());
+        let numbering = self.network.version_of(self.host(name)).numbering();
         let pid = (numbering == Numbering::V45).then_some(process);
         let phase = self.random(0..1_000) as f64 / 1_000.0;
         let addresses = vec![self.network.address(self.host(name))];

@@ -225,6 +225,7 @@ pub(crate) fn without(cluster: &mut Cluster, sampler: &Name) {
     cluster.daemons.remove(sampler);
     for group in cluster.samplers.values_mut() {
         group.daemons.retain(|daemon| daemon != sampler);
+        group.advertisers.iter_mut().for_each(|advertiser| advertiser.daemons.retain(|daemon| daemon != sampler));
     }
     for group in cluster.groups.values_mut() {
         group.producers.retain(|_, producer: &mut Producer| producer.daemon != *sampler);

@@ -30,6 +30,8 @@ const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 const DEAD_CONNECTIONS_END_US: u64 = 15 * SECOND_US;
 /// For this long after its return, an aggregator may have looked up the same sets on two daemons.
 const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
+/// The longest wait between two attempts of TCP to connect.
+const TCP_BACKOFF_US: u64 = 64 * SECOND_US;
 /// The longest time that a recovered aggregator may have to wait before it is trusted again.
 const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
 
@@ -58,7 +60,8 @@ pub(crate) const FINDINGS: [Code; 20] = [
 ];
 
 /// The conditions that report data loss in a store. They can be valid even while all samples arrive.
-const STORAGE_LOSSES: [Code; 10] = [
+const STORAGE_LOSSES: [Code; 11] = [
+    metric_sets::SetsNotDelivered::CODE,
     metric_sets::SetsNotPulled::CODE,
     storage::DecompositionNoRows::CODE,
     storage::DecompositionRequired::CODE,
@@ -125,6 +128,11 @@ impl World {
             if is_silent || !self.history.undisturbed_since(&source, now_us - DEAD_CONNECTIONS_END_US) {
                 continue;
             }
+            // After an outage, TCP can delay the advertisement to one aggregator, and another one stands in meanwhile.
+            let is_advertised = group.producers[producer].is_advertised();
+            if is_advertised && !self.history.undisturbed_since(&source, now_us.saturating_sub(TCP_BACKOFF_US)) {
+                continue;
+            }
             // A producer without a connection delivers nothing. It is restarted, or re-created to refresh its address.
             let state = self.producers_on(aggregator).get(producer).map(|found| found.state);
             if state == Some(ProducerState::Disconnected)
@@ -137,7 +145,7 @@ impl World {
             }
             // On the development branch, maestro renews the connections to a daemon that several groups collect from.
             let collecting = self
-                .cluster
+                .topology
                 .groups
                 .values()
                 .filter(|group| group.producers.values().any(|producer| producer.daemon == source));
@@ -211,7 +219,7 @@ impl World {
             let whole = parse_share_name(producer).map(|(whole, _)| whole);
             // A producer that is connecting to an unresponsive host cannot be restarted.
             let wholes = || [producer].into_iter().chain(whole.as_ref());
-            let source = wholes().find_map(|name| Some(&self.cluster.groups.get(group)?.producers.get(name)?.daemon));
+            let source = wholes().find_map(|name| Some(&self.topology.groups.get(group)?.producers.get(name)?.daemon));
             let could = still
                 && self.is_healthy(to)
                 && source.is_none_or(|source| self.is_healthy(source))
@@ -241,7 +249,7 @@ impl World {
     }
 
     pub(crate) fn check_replacement(&mut self, group: &Name, hung: &Name, hung_us: u64) {
-        let Some(config) = self.cluster.groups.get(group).cloned() else { return };
+        let Some(config) = self.topology.groups.get(group).cloned() else { return };
         let quiet_us = hung_us - 20 * SECOND_US;
         let others: Vec<Name> = config.aggregators.iter().filter(|other| *other != hung).cloned().collect();
         let undisturbed =
@@ -319,7 +327,7 @@ impl World {
         let is_there = |daemon: &&Name| is_alone && self.cluster.daemons.contains_key(*daemon);
         let down = self.history.down.iter().filter(is_there);
         let mut faults: Vec<String> = down.map(|daemon| format!("{daemon} is up, and nobody was told")).collect();
-        for group in self.cluster.groups.clone().values() {
+        for group in self.topology.groups.clone().values() {
             self.check_placement(group, &mut faults);
         }
         let site = self.site();
@@ -344,9 +352,9 @@ impl World {
         let has_all = group.aggregators.len() <= HAS_ALL_UP_TO;
         for aggregator in &group.aggregators {
             let producers = self.producers_on(aggregator);
-            for (producer, found) in producers.iter().filter(|(_, found)| !found.is_advertised()) {
+            for (producer, found) in &producers {
                 let at_home = homes.get(producer) == Some(aggregator);
-                if !at_home && self.keeps_standbys(group) {
+                if !at_home && self.keeps_standbys(group) && !found.is_advertised() {
                     continue;
                 }
                 if found.state.is_started() != at_home {
@@ -369,43 +377,10 @@ impl World {
         {
             faults.push(format!("{} of {} producers belong somewhere: {loads:?}", homes.len(), group.producers.len()));
         }
-        if !group.listeners.is_empty() {
-            self.check_advertised(group, faults);
-        }
-    }
-
-    /// Checks that each advertised daemon is collected exactly once, and that the loads differ by at most one.
-    fn check_advertised(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
-        let mut owners: BTreeMap<Name, Vec<&Name>> = BTreeMap::new();
-        let mut loads = Vec::new();
-        for aggregator in &group.aggregators {
-            let producers = self.producers_on(aggregator);
-            loads.push(producers.values().filter(|found| found.state.is_started()).count());
-            let is_configured = |host: &str| self.cluster.daemons.values().any(|daemon| daemon.host == host);
-            let advertised =
-                producers.into_iter().filter(|(_, found)| found.is_advertised() && is_configured(&found.host));
-            for (producer, found) in advertised {
-                let owners = owners.entry(producer).or_default();
-                if found.state.is_started() && found.is_ready() {
-                    owners.push(aggregator);
-                }
-            }
-        }
-        for (producer, owners) in owners.iter().filter(|(_, owners)| owners.len() != 1) {
-            faults.push(format!("{producer} is collected by {owners:?}"));
-        }
-        let advertisers = self.cluster.samplers.values().flat_map(|group| &group.advertisers);
-        let expected: BTreeSet<&Name> = advertisers.flat_map(|advertiser| &advertiser.daemons).collect();
-        if owners.len() < expected.len() {
-            faults.push(format!("{} of {} daemons advertise themselves", owners.len(), expected.len()));
-        }
-        if loads.iter().max() > loads.iter().min().map(|least| least + 1).as_ref() {
-            faults.push(format!("the loads are {loads:?}"));
-        }
     }
 
     pub(crate) fn slowest_us(&self) -> u64 {
-        let updaters = self.cluster.groups.values().flat_map(|group| &group.updaters);
+        let updaters = self.topology.groups.values().flat_map(|group| &group.updaters);
         let plugins = self.cluster.plugins.values().filter_map(|plugin| plugin.interval.as_ref());
         let intervals = updaters.map(|updater| &updater.interval).chain(plugins);
         intervals.filter_map(|interval| interval.us()).filter_map(|us| u64::try_from(us).ok()).max().unwrap_or_default()

@@ -11,4 +11,5 @@ pub(crate) mod history;
 pub(crate) mod invariants;
 pub(crate) mod repeated_commands;
 pub(crate) mod sample_loss;
+pub(crate) mod variants;
 pub(crate) mod world;

@@ -45,12 +45,10 @@ impl World {
         let mut levels = Vec::new();
         let mut below = BTreeSet::from([sampler.clone()]);
         loop {
-            let collects = |group: &&AggregatorGroup| {
-                group.producers.values().any(|producer| below.contains(&producer.daemon))
-                    || group.listeners.iter().any(|_| below.contains(sampler))
-            };
-            let level: Vec<&AggregatorGroup> = self.cluster.groups.values().filter(collects).collect();
-            if level.is_empty() || levels.len() > self.cluster.groups.len() {
+            let collects =
+                |group: &&AggregatorGroup| group.producers.values().any(|producer| below.contains(&producer.daemon));
+            let level: Vec<&AggregatorGroup> = self.topology.groups.values().filter(collects).collect();
+            if level.is_empty() || levels.len() > self.topology.groups.len() {
                 return levels;
             }
             below = level.iter().flat_map(|group| group.aggregators.iter().cloned()).collect();
@@ -165,7 +163,7 @@ impl World {
     /// samples that arrived since `since_us`.
     pub(crate) fn lost_on(&self, aggregators: &[Name], since_us: u64) -> BTreeMap<&str, u64> {
         let hosts: BTreeSet<&str> = aggregators.iter().map(|aggregator| self.host(aggregator)).collect();
-        let groups = self.cluster.groups.values().filter(|group| group.aggregators.contains(&aggregators[0]));
+        let groups = self.topology.groups.values().filter(|group| group.aggregators.contains(&aggregators[0]));
         let fetched_us = groups.flat_map(|group| &group.updaters).filter_map(|updater| updater.interval.us()).max();
         let mut arrived: BTreeMap<&str, BTreeSet<u64>> = BTreeMap::new();
         for ((host, set), times) in &self.history.series {
@@ -187,7 +185,7 @@ impl World {
 
     /// Returns the samples that no first-level aggregator has collected since `since_us`.
     pub(crate) fn lost_samples(&self, since_us: u64) -> Vec<String> {
-        let lost = self.cluster.groups.values().flat_map(|group| {
+        let lost = self.topology.groups.values().flat_map(|group| {
             let is_below = |set: &str| group.producers.values().any(|producer| is_of(set, &producer.daemon));
             self.lost_on(&group.aggregators, since_us).into_iter().filter(move |(set, lost)| *lost > 0 && is_below(set))
         });
@@ -199,7 +197,7 @@ impl World {
     pub(crate) fn samples_lost_at_rest(&self) -> Vec<String> {
         let mut lost = Vec::new();
         let untouched = |daemon: &Name| !self.history.disturbed_us.contains_key(daemon);
-        let groups = self.cluster.groups.values().filter(|group| !self.is_balanced_by_sets(group));
+        let groups = self.topology.groups.values().filter(|group| !self.is_balanced_by_sets(group));
         for group in groups.filter(|_| self.history.configured_us == 0) {
             for (producer, home) in self.homes(group) {
                 let sampler = &group.producers[&producer].daemon;

@@ -6,7 +6,7 @@
 mod control;
 mod disturbances;
 mod exchanges;
-
+mod topology;
 mod wanted;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use maestro::agent::Batch;
 use maestro::config::model::{Cluster, Exemptions};
-use maestro::controller::{CheckpointEntries, Controller, Event, Now, Settings};
+use maestro::controller::{CheckpointEntries, Controller, Event, Now, Rebalance, Settings};
 use maestro::desired::Inventory;
 use maestro::ldmsd::{Command, Numbering, Verb};
 use maestro::report::status::Status;
@@ -30,6 +30,7 @@ use super::agents::Agent;
 use super::digest::Digest;
 use super::faults::Fault;
 use super::history::History;
+use super::variants::Variant;
 use crate::high_availability::fake_etcd::{Call, FakeEtcd};
 use crate::high_availability::instance::Message;
 
@@ -48,7 +49,11 @@ pub(crate) struct World {
     random: StdRng,
     imitation: LdmsVersion,
     pub(crate) network: VirtualCluster,
+    pub(crate) variant: Variant,
+    /// The cluster that maestro is given.
     pub(crate) cluster: Arc<Cluster>,
+    /// `cluster` with the producers under which its daemons advertise themselves. maestro has no part in it.
+    pub(crate) topology: Arc<Cluster>,
     /// The cluster with all its samplers, including those that are currently removed from the configuration.
     pub(crate) full_cluster: Cluster,
     /// The host of each daemon, which identifies the daemon in the virtual cluster.
@@ -160,20 +165,27 @@ pub(crate) struct Answer {
 impl World {
     /// Creates a world in which the daemons are unconfigured and maestro is not running.
     pub(crate) fn new(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
+        let variant = Variant::choose(seed);
+        let cluster = variant.rewrite(cluster);
         let mut random = StdRng::seed_from_u64(seed);
         let begin_us = BEGIN_US + random.random_range(0..SECOND_US);
         let host = |name: &Name| cluster.daemons[name].host.clone();
         let hosts: BTreeMap<Name, String> = cluster.daemons.keys().map(|name| (name.clone(), host(name))).collect();
         let names: Vec<&str> = hosts.values().map(String::as_str).collect();
-        World {
+        let mut network = VirtualCluster::new(imitation, &names, begin_us);
+        network.host_names = names.iter().map(|host| ((*host).to_owned(), variant.host_name(host))).collect();
+        let rebalance = if variant == Variant::Sets { Rebalance::Sets } else { Rebalance::default() };
+        let mut world = World {
             random,
             imitation,
-            network: VirtualCluster::new(imitation, &names, begin_us),
+            network,
+            variant,
+            topology: Arc::default(),
             processes: hosts.keys().map(|name| (name.clone(), 1)).collect(),
             full_cluster: cluster.clone(),
             cluster: Arc::new(cluster),
             hosts,
-            settings: Settings::default(),
+            settings: Settings { rebalance, ..Settings::default() },
             instance: 0,
             other_instances: BTreeMap::new(),
             etcd: None,
@@ -195,7 +207,9 @@ impl World {
             has_ended: false,
             history: History::default(),
             digest: Digest::from_env(),
-        }
+        };
+        world.update_topology();
+        world
     }
 
     pub(crate) fn now_us(&self) -> u64 {

@@ -30,6 +30,8 @@ pub(crate) struct FakeEtcd {
     pub(crate) few_since_us: Option<u64>,
     /// The published JSON, by instance and topic.
     published: BTreeMap<(usize, Topic), String>,
+    /// When the latest publication of each instance arrives.
+    last_publication_us: BTreeMap<usize, u64>,
     /// Instances that cannot reach etcd.
     pub(crate) cut: BTreeSet<usize>,
     /// Paused instances, and the events that are queued until they resume.
@@ -104,7 +106,14 @@ impl World {
 
     /// Sends a request from the current instance to etcd.
     pub(crate) fn call(&mut self, call: Call) {
-        let at_us = self.now_us() + self.random(LATENCY_US);
+        let mut at_us = self.now_us() + self.random(LATENCY_US);
+        // A publication never overtakes an earlier one.
+        if matches!(call, Call::Publish { .. }) {
+            let instance = self.instance;
+            let last_us = self.etcd().last_publication_us.entry(instance).or_default();
+            at_us = at_us.max(*last_us);
+            *last_us = at_us;
+        }
         self.at(at_us, SimEvent::Call(call));
     }
 

@@ -194,10 +194,9 @@ impl World {
                 let statement = text.map(|text| serde_json::from_str(&text).unwrap());
                 member.coordinator.on_member_record(&name, statement);
             }
-            Topic::Sampler(sampler) => {
-                let source = text.map(|text| serde_json::from_str(&text).unwrap());
-                if let Some(event) = member.coordinator.on_sampler_report(sampler, source) {
-                    self.deliver_event(event);
+            Topic::Sampler(daemon) => {
+                if let Some(text) = text {
+                    self.deliver_event(Event::PeerReport { daemon, source: serde_json::from_str(&text).unwrap() });
                 }
             }
         }

@@ -13,6 +13,7 @@ use crate::configuration::subscriptions::{without_messages, without_streams};
 use crate::failover::single_faults::{name, running};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::history::Sent;
+use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns a converged world with three instances.
@@ -46,7 +47,8 @@ fn moves(world: &World, since_us: u64) -> Vec<String> {
 /// Asserts that each first-level producer runs on exactly one aggregator.
 fn all_collected_once(world: &mut World) {
     let (of_producer, _) = running(world, "l1-agg-[1-3]");
-    assert!(of_producer.len() == 8 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
+    let samplers: BTreeSet<Name> = of_producer.keys().map(|producer| world.daemon_of(producer)).collect();
+    assert!(samplers.len() == 8 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
 }
 
 fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
@@ -120,6 +122,7 @@ fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
 
 #[test]
 fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
         let mut world = converged_world(1);
         world.kill(&name(aggregator));
@@ -367,6 +370,7 @@ fn removed_aggregator_hands_over_its_producers() {
 
 #[test]
 fn aggregator_failure_and_return_need_no_message_to_other_instances() {
+    as_written("instances exchange the weights of sets and the connections of advertisers");
     let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);

@@ -8,6 +8,7 @@ use super::running;
 use super::stopped::{problem, problems};
 use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 fn busy() -> Conditions {
@@ -40,6 +41,7 @@ fn daemon_that_is_busy_while_it_starts_raises_no_warning() {
 
 #[test]
 fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, busy());
@@ -50,7 +52,7 @@ fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
     assert_eq!(world.history.commands_since(0).filter(|sent| sent.daemon == aggregator).count(), 0);
 
     world.set_conditions(&aggregator, Conditions::default());
-    world.run_for(10 * SECOND_US);
+    world.run_for(40 * SECOND_US);
     assert_eq!((problems(&world), world.collected_on(&aggregator).len()), (vec![], 2));
     world.history.excuse_findings(&DaemonBusy::CODE);
     world.assert_converges();

@@ -10,6 +10,7 @@ use maestro::util::Name;
 
 use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// The fields that identify a condition, without its text.
@@ -109,6 +110,7 @@ fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
 
 #[test]
 fn node_without_the_device_of_a_plugin_is_not_critical() {
+    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let refusing = Conditions { refusing_plugins: ["loadavg".to_owned()].into(), ..Conditions::default() };
     world.set_conditions(&name("node-3"), refusing);

@@ -11,6 +11,7 @@ use super::stopped::{problem, problems};
 use super::{node_with, running};
 use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
 use crate::stores::with_store;
 
@@ -119,6 +120,7 @@ fn store_flatfile_does_not_return_to_a_container() {
 
 #[test]
 fn passive_producer_on_ldms_4_4() {
+    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let yaml = TREE.replace(
         r#"{ endpoints: "node-[1-6]-ep", reconnect"#,
         r#"{ endpoints: node-6-ep, type: passive }, { endpoints: "node-[1-5]-ep", reconnect"#,

@@ -66,6 +66,7 @@ fn advertising_under_other_names() -> World {
         cluster.daemons.get_mut(&name(&format!("sampler-{number}"))).unwrap().host = format!("10.9.9.{number}");
     }
     world.cluster = cluster.into();
+    world.update_topology();
     world.skip_convergence_check();
     world
 }

@@ -18,6 +18,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
+use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 use crate::plugins::stopped::{problem, problems};
 
@@ -172,6 +173,7 @@ fn restart_of_all_samplers_causes_no_configuration_warning() {
 
 #[test]
 fn manually_added_objects_are_reported_once_and_kept() {
+    not_in(&Variant::ADVERTISING, "an advertised producer has no address that a second producer could repeat");
     let mut world = converged_world(1, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     let command = |verb, name: &str| Command::new(verb).with(Attribute::Name, name);
@@ -243,6 +245,7 @@ fn second_cluster_on_an_aggregator_of_ldms_4_4_is_reported() {
 
 #[test]
 fn objects_created_by_maestro_are_not_reported_as_foreign() {
+    not_in(&[Variant::Sets], "a manual updater makes a share fetch all sets, which lasts until the share is stopped");
     let mut world = converged_world(1, fixture("basic-current"));
     let aggregator = name("l1-agg-1");
     for updater in ["updtr_0_l1-agg-1", "boost-7"] {
@@ -322,6 +325,7 @@ fn group_is_reported_as_balanced_when_its_data_arrives() {
 
 #[test]
 fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
+    as_written("it counts on equal loads, and a sampler that has never advertised itself has no aggregator");
     let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
     world.kill(&name("sampler-3"));
     world.refuse(&name("sampler-7"), Verb::Load);

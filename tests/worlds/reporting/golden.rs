@@ -20,6 +20,7 @@ use serde_json::Value;
 
 use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, fixture, uneven};
+use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 
 #[path = "../../golden/compare.rs"]
@@ -59,6 +60,7 @@ struct Scenario {
 
 impl Scenario {
     fn new(version: LdmsVersion, cluster: Cluster) -> Scenario {
+        as_written("the transcript names the producers");
         let mut world = World::new(1, version, cluster);
         // Only the transcript matters, so a scenario may end in any state.
         world.skip_convergence_check();

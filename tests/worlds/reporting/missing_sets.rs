@@ -42,6 +42,7 @@ fn set_that_the_aggregator_may_not_read_is_critical() {
 fn unreadable_set_that_no_updater_wants_is_no_problem() {
     let only_meminfo = "offset: 200ms, sets: [ { field: schema, regex: meminfo } ]";
     let mut world = as_other_user(&readable(TREE, "meminfo").replace("offset: 200ms", only_meminfo));
+    world.run_for(10 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
     world.skip_convergence_check();
 }

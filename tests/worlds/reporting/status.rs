@@ -10,6 +10,7 @@ use maestro::util::Name;
 
 use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated, read};
+use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// A producer must be reported once its samples have been missing for this long. The limit covers one round of sample
@@ -131,9 +132,11 @@ fn set_with_a_long_interval_is_not_late() {
 
 #[test]
 fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
+    not_in(&[Variant::Sets], "it follows one whole producer");
     let mut world = converged_world(1, read(crate::harness::clusters::TREE));
     world.network.leak_set_name("top", "node-1/meminfo");
-    let owner = world.owners().into_iter().find(|((_, producer), _)| *producer == name("node-1-ep")).unwrap().1;
+    let owner =
+        world.owners().into_iter().find(|((_, producer), _)| *producer == world.producer_of("node-1")).unwrap().1;
     world.kill(&owner);
     world.run_for(SECOND_US);
     world.restart(&owner);
@@ -202,7 +205,7 @@ struct Mismatch {
 /// Compares the status of the first-level group with the samples that its aggregators receive. Call it once a second.
 /// Returns a description of the first mismatch that has lasted too long.
 fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<String> {
-    let (group, status) = (world.cluster.groups.values().next()?, world.status());
+    let (group, status) = (world.topology.groups.values().next()?, world.status());
     let missing = &status.groups.first()?.uncollected;
     for producer in group.producers.keys() {
         let hosts = group.aggregators.iter().map(|aggregator| world.host(aggregator).to_owned());
@@ -250,6 +253,7 @@ fn check_status_under_random_faults(seed: u64) -> Vec<String> {
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
+    not_in(&[Variant::Sets], "it follows one whole producer");
     crate::failover::random_faults::run_seeds(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
 }
 
@@ -294,10 +298,12 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
 
 #[test]
 fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(12, 3, 1));
     let samplers: Vec<Name> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
-    let collected = world.status().groups[0].aggregators[0].producers.folded();
-    assert_eq!(collected, "node-[1-4]-ep", "they are all that one aggregator collects");
+    let collected: Vec<Name> =
+        world.status().groups[0].aggregators[0].producers.iter().map(|each| world.daemon_of(each)).collect();
+    assert_eq!(collected, samplers, "they are all that one aggregator collects");
     samplers.iter().for_each(|sampler| world.kill(sampler));
     world.run_for(30 * SECOND_US);
     samplers.iter().for_each(|sampler| world.restart(sampler));

@@ -19,11 +19,14 @@ use self::wait::{pending_handover, pending_return, poll_until_done};
 use super::Selection;
 use super::exemption_options::{ExemptionOptions, combine};
 use super::exemptions::shell_argument;
+use super::plan::describe_unstored;
 use super::printing::{json, print};
 use super::target::ExemptionTarget;
 use crate::cli::output::{errln, outln};
 use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::config_store::StateKind;
+use crate::dry_run::Scenario;
+use crate::placement::PlacementInput;
 use crate::report::utc;
 use crate::util::{Name, NameSet, hostlist, serde_hostlist};
 
@@ -124,6 +127,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
             readiness.entry(paused).or_default().is_paused = true;
         }
     }
+    let unstored = unstored_after_drain(&target, &aggregators).await;
     let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
     // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.
     let changed = target.change(StateKind::Drained, |drained| {
@@ -167,6 +171,9 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
                 indefinite.folded()
             );
         }
+    }
+    if !unstored.is_empty() {
+        errln!("warning: {}", describe_unstored(&unstored));
     }
     if arguments.wait && !aggregators.is_empty() {
         errln!("waiting for the handover. If you interrupt this command, the drain stays active");
@@ -224,6 +231,20 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the producers whose rows end if these aggregators are drained; none if maestro does not respond.
+async fn unstored_after_drain(target: &ExemptionTarget, aggregators: &BTreeSet<Name>) -> NameSet {
+    let mut unstored = NameSet::default();
+    if aggregators.is_empty() {
+        return unstored;
+    }
+    let groups: BTreeMap<Name, PlacementInput> = target.maestro.query("/placement").await.unwrap_or_default();
+    for mut scenario in groups.into_values().map(Scenario::from) {
+        aggregators.iter().for_each(|aggregator| scenario.drain(aggregator));
+        unstored.extend(scenario.forecast().unstored.iter().cloned());
+    }
+    unstored
 }
 
 fn aggregators_of(cluster: &Cluster, names: &BTreeSet<Name>) -> BTreeSet<Name> {

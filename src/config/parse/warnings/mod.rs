@@ -8,6 +8,7 @@ mod configuration;
 mod data;
 mod instances;
 mod offsets;
+mod placement;
 mod set_names;
 pub(super) mod spelling;
 mod stores;
@@ -32,6 +33,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     updaters::check(cluster, &relations, &data, report);
     stores::check(cluster, &relations, &data, report);
     unstored::check(cluster, &relations, &data, report);
+    placement::check(cluster, &relations, report);
     streams::check(cluster, &relations, report);
     set_names::check(cluster, &relations, report);
 }

@@ -5,7 +5,6 @@ use crate::config::model::{Cluster, Daemon, Plugin, Relations, may_be_same_set};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::ldmsd::PluginProperty;
-use crate::util::Name;
 
 /// The longest producer name. ldmsd silently drops a longer one.
 const MAX_PRODUCER_BYTES: usize = 63;
@@ -41,7 +40,7 @@ fn find_long_name(daemon: &Daemon, plugin: &Plugin) -> Option<(String, String)> 
     let producer = plugin.option("producer").unwrap_or(&daemon.name);
     let names = [
         ("producer", daemon.expand(producer), MAX_PRODUCER_BYTES, "rows will have no producer name"),
-        ("instance", set_name(daemon, plugin), MAX_NAME_BYTES, "the metric set cannot be collected"),
+        ("instance", plugin.set_name_on(daemon), MAX_NAME_BYTES, "the metric set cannot be collected"),
         (
             "schema",
             daemon.expand(plugin.option("schema").unwrap_or("")),
@@ -78,14 +77,14 @@ fn warn_about_unknown_job_set(
     let Some(configured) = plugin.option("job_set") else { return };
     let job_set = daemon.expand(configured);
     let others = || relations.plugins_of(cluster, &daemon.name).filter(|other| other.instance != plugin.instance);
-    if others().any(|other| may_be_same_set(&job_set, &set_name(daemon, other))) {
+    if others().any(|other| may_be_same_set(&job_set, &other.set_name_on(daemon))) {
         return;
     }
     let help = match others().find(|other| other.library().has(PluginProperty::MakesJobSet)) {
         Some(job_plugin) => format!(
             "plugin `{}` creates `{}`. Use that name in `job_set`, or add `instance: {configured}` to that plugin's `config`",
             job_plugin.instance,
-            set_name(daemon, job_plugin)
+            job_plugin.set_name_on(daemon)
         ),
         None => format!("add a plugin such as `slurm_sampler` with `instance: {configured}`, or remove `job_set`"),
     };
@@ -98,13 +97,4 @@ fn warn_about_unknown_job_set(
         daemon.name, plugin.instance
     );
     report.warn_at(part, message, help);
-}
-
-/// Returns the name of a plugin's metric set on a daemon. Variables that only the daemon knows remain in it.
-fn set_name(daemon: &Daemon, plugin: &Plugin) -> String {
-    plugin.option("instance").map_or_else(|| default_set_name(&daemon.name, plugin), |name| daemon.expand(name))
-}
-
-fn default_set_name(daemon: &Name, plugin: &Plugin) -> String {
-    format!("{daemon}/{}", plugin.instance)
 }

@@ -10,13 +10,15 @@ use crate::util::{Name, hostlist};
 pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
     let knows_set_names = data.is_complete && has_only_default_set_names(cluster);
     for (name, group) in &cluster.groups {
-        // The file does not always list the daemons that advertise themselves. Their producers are named after their
-        // hosts.
-        if !group.listeners.is_empty() || relations.daemons_advertising_to(name).next().is_some() {
+        // Advertised producers are named after their hosts, and the file need not list their daemons.
+        let listens = !group.listeners.is_empty();
+        if listens && relations.daemons_advertising_to(name).next().is_none() {
             continue;
         }
         for updater in &group.updaters {
-            check_producers(group, updater, report);
+            if !listens {
+                check_producers(group, updater, report);
+            }
             let matches = |field| updater.sets.iter().filter(move |set| set.field == field).map(|set| &*set.regex);
             let by_schema: Vec<&str> = matches(MatchField::Schema).collect();
             let by_instance: Vec<&str> = matches(MatchField::Instance).collect();

@@ -216,4 +216,9 @@ events! {
     PLUGIN_SAMPLES_LOST = PluginSamplesLost { plugin: Name } => {
         ClusterEvent::info(format!("plugin {plugin} was not sampling"))
     }
+
+    /// An aggregator fetches new samples again from samplers to which it had stayed connected.
+    SAMPLES_NOT_FETCHED = SamplesNotFetched { aggregator: Name } => {
+        ClusterEvent::info(format!("{aggregator} was not fetching new samples")).of([aggregator])
+    }
 }

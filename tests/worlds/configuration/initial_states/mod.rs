@@ -21,6 +21,7 @@ use proptest::prelude::*;
 use crate::harness::drift_check::{
     InspectedDaemon, misconfigured, objects_of_other_clients, wrong_unreported_attributes,
 };
+use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 use daemon_history::{InitialState, any_initial_state, maestro_only_state};
 use variants::{AGGREGATOR, SAMPLER};
@@ -69,6 +70,7 @@ fn converges_completely(state: &InitialState, version: LdmsVersion) -> Result<()
 }
 
 fn run_to_convergence(state: &InitialState, version: LdmsVersion, within_us: u64) -> Result<World, TestCaseError> {
+    as_written("the states are drawn with and without advertisers, and with commands that name producers");
     let mut world = state.replay(version);
     world.skip_convergence_check();
     let before = foreign_objects(&mut world);

@@ -7,6 +7,7 @@ use maestro::simulation::daemon::Conditions;
 
 use super::shape::{SHAPE, Shape};
 use crate::failover::single_faults::name;
+use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 const FAST: Shape = Shape { interval_us: SECOND_US, ..SHAPE };
@@ -19,6 +20,7 @@ fn settled(shape: Shape) -> World {
 
 #[test]
 fn producer_that_its_new_owner_cannot_connect_to_moves_on() {
+    as_written("it blocks the connection to one whole, configured producer");
     for (shape, allowed) in [(FAST, 9), (Shape { reconnect_s: 20, ..FAST }, 9), (SHAPE, 0)] {
         let mut world = settled(shape);
         world.set_conditions(&name("agg-1"), Conditions { lacks_munged: true, ..Conditions::default() });
@@ -36,6 +38,7 @@ fn producer_that_its_new_owner_cannot_connect_to_moves_on() {
 
 #[test]
 fn producer_that_its_new_owner_refuses_to_start_moves_on() {
+    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = settled(FAST);
     world.refuse(&name("agg-1"), Verb::PrdcrStartRegex);
     world.kill(&name("agg-3"));
@@ -47,6 +50,7 @@ fn producer_that_its_new_owner_refuses_to_start_moves_on() {
 
 #[test]
 fn each_aggregator_is_tried_once_with_backoff_if_none_can_connect() {
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = settled(Shape { aggregators: 6, ..FAST });
     world.network.deaf.insert("node-6".to_owned());
     world.kill(&name("agg-6"));

@@ -36,7 +36,8 @@ impl World {
 
     pub(crate) fn configure(&mut self, cluster: Cluster) {
         self.record_previous_objects();
-        self.cluster = Arc::new(cluster);
+        self.cluster = Arc::new(self.variant.rewrite(cluster));
+        self.update_topology();
         self.history.log(self.network.now_us, || "*** another configuration".to_owned());
         self.history.configured_us = self.network.now_us;
         self.history.repetitions.reset(self.network.now_us);

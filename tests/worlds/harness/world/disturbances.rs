@@ -69,7 +69,13 @@ impl World {
         self.executed.remove(daemon);
         self.hosts.insert(daemon.clone(), host.to_owned());
         let mut cluster = (*self.cluster).clone();
-        cluster.daemons.entry(daemon.clone()).and_modify(|daemon| daemon.host = host.to_owned());
+        let previous = std::mem::replace(&mut cluster.daemons.get_mut(daemon).unwrap().host, host.to_owned());
+        let advertisers = cluster.samplers.values_mut().flat_map(|entry| &mut entry.advertisers);
+        for target in
+            advertisers.flat_map(|advertiser| &mut advertiser.targets).filter(|target| target.host == previous)
+        {
+            host.clone_into(&mut target.host);
+        }
         self.configure(cluster);
     }
 

@@ -73,9 +73,14 @@ impl World {
             }
             return;
         }
-        let directory = directory
-            .then(|| self.network.daemon(&host).map(|found| directory_text(&found.directory(self.now_us()))))
-            .flatten();
+        let directory = self.network.daemon(&host).filter(|_| directory).map(|found| {
+            let entries = if self.is_heavy(&daemon) {
+                self.weighed_sets(&daemon, found).iter().map(|set| set.to_json('L')).collect()
+            } else {
+                found.directory(self.now_us())
+            };
+            directory_text(&entries)
+        });
         let latency_us = self.latency_us() + self.slow.get(&daemon).copied().unwrap_or(0);
         let (process, sent_us) = (exchange.process, self.now_us());
         let answer = Answer { daemon, connection, process, replies, directory, sent_us };

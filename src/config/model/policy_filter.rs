@@ -1,10 +1,10 @@
 //! Decides which metric sets a storage policy matches.
 
-use crate::config::model::StoragePolicy;
+use super::StoragePolicy;
 use crate::util::regex::Pattern;
 
 /// The schema and producer conditions of a storage policy. An invalid regular expression matches nothing.
-pub(super) struct PolicyFilter<'a> {
+pub(crate) struct PolicyFilter<'a> {
     schema: SchemaFilter<'a>,
     /// `None` if the policy accepts all producers.
     producers: Option<Vec<Pattern>>,
@@ -18,7 +18,7 @@ enum SchemaFilter<'a> {
 
 impl<'a> PolicyFilter<'a> {
     /// Compiles the conditions of a policy. `schema` takes precedence over `regex`.
-    pub(super) fn new(schema: Option<&'a str>, regex: Option<&str>, producers: &[String]) -> PolicyFilter<'a> {
+    pub(crate) fn new(schema: Option<&'a str>, regex: Option<&str>, producers: &[String]) -> PolicyFilter<'a> {
         let schema = match (schema, regex) {
             (Some(schema), _) => SchemaFilter::Exact(schema),
             (None, Some(regex)) => Pattern::new(regex).map_or(SchemaFilter::Nothing, SchemaFilter::Pattern),
@@ -31,11 +31,11 @@ impl<'a> PolicyFilter<'a> {
         PolicyFilter { schema, producers: Some(patterns) }
     }
 
-    pub(super) fn matches(&self, schema: &str, producer: &str) -> bool {
+    pub(crate) fn matches(&self, schema: &str, producer: &str) -> bool {
         self.matches_schema(schema) && self.matches_producer(producer)
     }
 
-    fn matches_schema(&self, schema: &str) -> bool {
+    pub(super) fn matches_schema(&self, schema: &str) -> bool {
         match &self.schema {
             SchemaFilter::Exact(name) => *name == schema,
             SchemaFilter::Pattern(regex) => regex.is_match(schema),
@@ -43,7 +43,7 @@ impl<'a> PolicyFilter<'a> {
         }
     }
 
-    fn matches_producer(&self, producer: &str) -> bool {
+    pub(super) fn matches_producer(&self, producer: &str) -> bool {
         self.producers.as_ref().is_none_or(|patterns| patterns.iter().any(|regex| regex.is_match(producer)))
     }
 }

@@ -1,6 +1,6 @@
 //! Evaluates the regular expressions of an updater to determine which producers and metric sets it covers.
 
-use crate::config::model::{MatchField, Updater, parse_share_name};
+use super::{MatchField, Updater, parse_share_name};
 use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
 use crate::util::Name;
 use crate::util::regex::Pattern;
@@ -36,23 +36,23 @@ impl Coverage {
 }
 
 #[derive(Debug)]
-pub(super) struct ProducerCoverage(Pattern);
+pub(crate) struct ProducerCoverage(Pattern);
 
 impl ProducerCoverage {
     /// Returns `None` if an expression cannot be compiled.
-    pub(super) fn of(updater: &Updater) -> Option<ProducerCoverage> {
+    pub(crate) fn of(updater: &Updater) -> Option<ProducerCoverage> {
         Pattern::any_of(&updater.producers).map(ProducerCoverage)
     }
 
     /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares
     /// (producers that each collect a subset of its metric sets).
-    pub(super) fn has(&self, producer: &Name) -> bool {
+    pub(crate) fn has(&self, producer: &Name) -> bool {
         self.0.is_match(producer) || parse_share_name(producer).is_some_and(|(whole, _)| self.0.is_match(&whole))
     }
 }
 
 #[derive(Debug)]
-pub(super) struct SetCoverage {
+pub(crate) struct SetCoverage {
     instances: Pattern,
     schemas: Pattern,
     has_all: bool,
@@ -60,7 +60,7 @@ pub(super) struct SetCoverage {
 
 impl SetCoverage {
     /// Returns the set coverage of an updater that exists on a daemon.
-    pub(super) fn of_observed(updater: &ObservedUpdater) -> Option<SetCoverage> {
+    pub(crate) fn of_observed(updater: &ObservedUpdater) -> Option<SetCoverage> {
         SetCoverage::of(updater.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
     }
 
@@ -76,7 +76,7 @@ impl SetCoverage {
         })
     }
 
-    pub(super) fn has(&self, instance: &str, schema: &str) -> bool {
+    pub(crate) fn has(&self, instance: &str, schema: &str) -> bool {
         self.has_all || self.instances.is_match(instance) || self.schemas.is_match(schema)
     }
 }

@@ -1,0 +1,50 @@
+//! Names the producers of a world's daemons, whatever their kind.
+
+use std::sync::Arc;
+
+use maestro::config::model::{Relations, parse_share_name};
+use maestro::simulation::daemon::{Daemon, MetricSet};
+use maestro::util::Name;
+
+use super::super::variants::{HEAVY_FACTOR, Variant};
+use super::World;
+
+impl World {
+    pub(crate) fn update_topology(&mut self) {
+        let relations = Relations::of(&self.cluster);
+        let mut topology = (*self.cluster).clone();
+        for (name, daemon) in &self.cluster.daemons {
+            let host_name = self.network.host_names.get(&daemon.host).unwrap_or(&daemon.host);
+            for group in relations.advertises_to(name) {
+                // Every simulated daemon advertises port 1.
+                topology.add_advertised(group, &format!("{host_name}:1").into(), name);
+            }
+        }
+        self.topology = Arc::new(topology);
+    }
+
+    /// Returns the name under which the aggregators know a daemon.
+    pub(crate) fn producer_of(&self, daemon: &str) -> Name {
+        let mut producers = self.topology.groups.values().flat_map(|group| group.producers.values());
+        producers.find(|producer| producer.daemon == daemon).unwrap().name.clone()
+    }
+
+    /// Returns the daemon behind a producer or a share.
+    pub(crate) fn daemon_of(&self, producer: &Name) -> Name {
+        let whole = parse_share_name(producer).map_or_else(|| producer.clone(), |(whole, _)| whole);
+        self.topology.groups.values().find_map(|group| group.producers.get(&whole)).unwrap().daemon.clone()
+    }
+
+    /// Returns the metric sets of a daemon. Those of the heavy sampler of [`Variant::Sets`] seem larger than they are.
+    pub(crate) fn weighed_sets(&self, name: &Name, daemon: &Daemon) -> Vec<MetricSet> {
+        let factor = if self.is_heavy(name) { HEAVY_FACTOR } else { 1 };
+        let sets = daemon.directory_sets(self.now_us()).into_iter();
+        sets.map(|set| MetricSet { data_size_bytes: set.data_size_bytes * factor, ..set }).collect()
+    }
+
+    pub(super) fn is_heavy(&self, daemon: &Name) -> bool {
+        let first = self.full_cluster.samplers.values().flat_map(|entry| &entry.daemons).next();
+        let aggregates = self.full_cluster.groups.values().any(|group| group.aggregators.contains(daemon));
+        self.variant == Variant::Sets && first == Some(daemon) && !aggregates
+    }
+}
