@@ -150,7 +150,7 @@ fn stop_retired(assignments: &mut Assignments, roster: &Roster, context: PlanCon
                 observed.producers.get(name).is_some_and(|found| context.site.is_former_advertiser(aggregator, found))
                     && !context.site.is_shared(aggregator, observed)
             };
-            // The daemon has returned under another host name. Should it advertise this one again, it is discovered anew.
+            // A renamed host leaves its old producer started and disconnected. A new advertisement restores it.
             let is_abandoned = || {
                 !producer.is_connected
                     && !context.group.listeners.is_empty()
