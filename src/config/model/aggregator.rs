@@ -106,7 +106,7 @@ impl Producer {
             daemon: daemon.clone(),
             daemon_group: daemon.clone(),
             endpoint: name.clone(),
-            // It is the daemon that reconnects.
+            // Unused: the advertising daemon reconnects, not the aggregator.
             reconnect: Interval::from_us(0),
             kind: ProducerKind::Advertised,
             perm: None,
