@@ -127,7 +127,7 @@ pub enum Outcome {
 }
 
 /// Why a daemon is down, with details for the operator. The reason is published in etcd, so its form must not change.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DownReason {
     /// No connection could be established, and the daemon may or may not be running.
@@ -148,6 +148,10 @@ impl DownReason {
     /// etcd.
     pub(crate) fn handshake_timeout() -> DownReason {
         DownReason::Unreachable(HANGS.to_owned())
+    }
+
+    pub(crate) fn no_answer_within(timeout: Duration) -> DownReason {
+        DownReason::Silent(format!("no answer within {}", humantime::format_duration(timeout)))
     }
 
     /// Returns whether the daemon merely fails to respond, so that it may still be running out of maestro's reach.

@@ -12,7 +12,9 @@ use nix::unistd::getuid;
 use serde::de::IgnoredAny;
 use sha2::{Digest, Sha256};
 
+use super::layout;
 use super::{StateKey, Tree};
+use crate::config::model::Cluster;
 
 /// The extension of configuration copies. The file stem is the cluster name.
 const COPY_EXTENSION: &str = "json";
@@ -116,6 +118,11 @@ impl LocalCopies {
     /// Reads the local copy of a cluster's configuration. Returns `None` if it is missing or unreadable.
     pub(crate) fn read(&self, cluster: &str) -> Option<Tree> {
         read_copy(&self.path_of(cluster)).ok()
+    }
+
+    /// Like [`LocalCopies::read`], but also returns `None` if the copy is not a valid configuration.
+    pub(crate) fn read_cluster(&self, cluster: &str) -> Option<Cluster> {
+        layout::read(&self.read(cluster)?).ok()
     }
 
     /// Returns the path of the copy of a cluster's configuration.

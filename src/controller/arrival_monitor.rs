@@ -28,7 +28,7 @@ use crate::controller::data_health::{
 };
 use crate::ldmsd::Observation;
 use crate::report::catalog::events::daemons::PluginSamplesLost;
-use crate::report::{ClusterEvent, Condition, ConditionId};
+use crate::report::{ClusterEvent, ConditionId};
 use crate::util::time::times;
 use crate::util::{MonoTime, Name, Now};
 
@@ -41,6 +41,8 @@ const URGENT_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of initial surveys that run at [`URGENT_INTERVAL`].
 const STARTUP_SURVEYS: u32 = 5;
+/// How long after its first survey a new leader may take to notice a problem that was there before.
+const ADOPTION_PERIOD: Duration = Duration::from_secs(8);
 /// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per
 /// set.
 const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
@@ -59,6 +61,10 @@ pub(super) struct ArrivalMonitor {
     /// When each aggregator was last queried for its store statistics.
     stores_queried_at: BTreeMap<Name, MonoTime>,
     last_evaluated_at: MonoTime,
+    /// Whether this maestro instance has taken over running daemons since the last survey.
+    has_adopted: bool,
+    /// A problem that is first seen by this time may have begun before this instance watched the daemons.
+    unseen_until: MonoTime,
     /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: BTreeSet<(Cause, Arc<str>)>,
     hidden_sets: HiddenSets,
@@ -79,6 +85,8 @@ struct Alert {
     lost: GapEstimate,
     /// The samples lost up to this time are counted by the event of a takeover, and not again by this alert.
     loss_counted_until: MonoTime,
+    /// Whether samples may have been lost before this maestro instance watched the daemons.
+    began_unseen: bool,
 }
 
 /// What [`ArrivalMonitor::poll`] has started or finished.
@@ -164,8 +172,13 @@ impl ArrivalMonitor {
     }
 
     /// Returns the active alerts about missing metric sets.
-    pub(super) fn alerts(&self) -> impl Iterator<Item = &Condition> {
-        self.alerts.values().map(|alert| &alert.problem.condition)
+    pub(super) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
+        self.alerts.values().map(|alert| &alert.problem)
+    }
+
+    /// Records that this maestro instance has connected to a daemon that an earlier one had configured.
+    pub(super) fn on_adopted(&mut self) {
+        self.has_adopted = true;
     }
 
     /// Keeps the alerts about `set` from counting the samples lost so far, because a takeover that is waiting for the
@@ -192,7 +205,8 @@ impl ArrivalMonitor {
     /// Discards all state. Returns whether there were active alerts.
     #[must_use]
     pub(super) fn reset(&mut self) -> bool {
-        !std::mem::take(self).alerts.is_empty()
+        let has_adopted = self.has_adopted || self.surveys_started > 0;
+        !std::mem::replace(self, ArrivalMonitor { has_adopted, ..ArrivalMonitor::default() }).alerts.is_empty()
     }
 
     fn survey_interval(&self, aggregators: &[(&Name, &Reconciler)]) -> Duration {
@@ -225,6 +239,9 @@ impl ArrivalMonitor {
     /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
     /// limits.
     fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
+        if std::mem::take(&mut self.has_adopted) {
+            self.unseen_until = now.mono + ADOPTION_PERIOD;
+        }
         let mut planners: Vec<_> = state.planners.iter().collect();
         planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
 
@@ -262,7 +279,8 @@ impl ArrivalMonitor {
 
         let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
         let mut resolved = self.replace_alerts(state, alerts, now);
-        resolved.extend(self.unfetched_sets.update(state, self.last_evaluated_at.midpoint(now.mono), now));
+        let recovered_at = self.last_evaluated_at.midpoint(now.mono);
+        resolved.extend(self.unfetched_sets.update(state, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
         Evaluation { alerts_changed, resolved, stuck, groups_to_replan, changed_columns }
@@ -286,6 +304,8 @@ impl ArrivalMonitor {
     fn replace_alerts(&mut self, state: &ClusterState, alerts: Vec<Alert>, now: Now) -> Vec<ClusterEvent> {
         let previous_alerts = std::mem::take(&mut self.alerts);
         for mut alert in alerts {
+            let is_unseen = |missing: &Missing| missing.sampled.is_some() && missing.since <= self.unseen_until;
+            alert.began_unseen = alert.problem.sets.iter().any(is_unseen);
             let condition = &mut alert.problem.condition;
             condition.since_ms = match previous_alerts.get(&condition.id()) {
                 Some(previous) => previous.problem.condition.since_ms,
@@ -306,17 +326,17 @@ impl ArrivalMonitor {
             if let Some(ongoing) = self.alerts.get_mut(&id) {
                 ongoing.lost = previous.lost;
                 ongoing.loss_counted_until = previous.loss_counted_until;
+                ongoing.began_unseen = previous.began_unseen;
                 continue;
             }
             let gap = previous.lost.gap();
-            match idle_plugin {
-                None => resolved.push(previous.problem.condition.resolved().with(gap)),
+            let event = match idle_plugin {
+                None => previous.problem.condition.resolved(),
                 // The plugin has not recovered, so only the loss is reported.
-                Some(plugin) if gap.is_some() => {
-                    resolved.push(ClusterEvent::from(PluginSamplesLost { plugin }).with(gap));
-                }
-                Some(_) => {}
-            }
+                Some(plugin) if gap.is_some() => PluginSamplesLost { plugin }.into(),
+                Some(_) => continue,
+            };
+            resolved.push(event.with(gap).with_unknown_loss(previous.began_unseen));
         }
         resolved
     }
@@ -336,7 +356,13 @@ impl ArrivalMonitor {
 
 impl Alert {
     fn new(problem: MissingSets, group: Option<&Name>) -> Alert {
-        Alert { problem, group: group.cloned(), lost: GapEstimate::default(), loss_counted_until: MonoTime::ORIGIN }
+        Alert {
+            problem,
+            group: group.cloned(),
+            lost: GapEstimate::default(),
+            loss_counted_until: MonoTime::ORIGIN,
+            began_unseen: false,
+        }
     }
 
     /// Adds the samples that the sets of this alert lost until they recovered.
@@ -406,7 +432,7 @@ mod tests {
         survey(&mut monitor, &mut state, SetState::Unready, 15);
         assert_eq!(monitor.alerts().count(), 0, "the set is overdue, but only one survey has shown that");
         assert!(survey(&mut monitor, &mut state, SetState::Unready, 20).alerts_changed);
-        assert_eq!(monitor.alerts().map(|fact| fact.lost).collect::<Vec<_>>(), [Some(1)]);
+        assert_eq!(monitor.alerts().map(|alert| alert.condition.lost).collect::<Vec<_>>(), [Some(1)]);
 
         assert_eq!(survey(&mut monitor, &mut state, SetState::Ready, 25).resolved.len(), 1);
         assert_eq!(monitor.alerts().count(), 0);

@@ -61,6 +61,16 @@ pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostReq
     requests
 }
 
+/// Returns the boosts (temporary fast updaters) that the failovers in progress could not request, because `placed` had
+/// no plan and their paths to the stores ended there.
+pub(super) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRequest> {
+    let failing_over = state.planners.iter().filter(|(_, planner)| planner.is_failing_over());
+    let new_owners = failing_over.flat_map(|(group, _)| state.members(group)).filter(|member| state.has_work(member));
+    let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default()));
+    let is_in_placed = |request: &BoostRequest| state.members(placed).contains(&request.aggregator);
+    paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
+}
+
 /// Returns the connections over which a daemon should be collected, whether they are established or not.
 pub(super) fn planned_connections(state: &ClusterState, daemon: &Name) -> Vec<Connection> {
     let producers = state.site.relations.collected_by(daemon).iter();
@@ -189,9 +199,13 @@ fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<SchemasByS
 }
 
 /// Returns the metric sets that move: those that the previous owner has reported, and those of the moving shares of
-/// split samplers.
+/// split samplers. Returns none, which stands for all, if the previous owner has never reported some producer.
 fn moved_sets(state: &ClusterState, group: &AggregatorGroup, moving: &Moving) -> SchemasBySet {
     let whole = moving.producers.iter().filter(|producer| sets_of_share(group, producer).is_none());
+    let previous = state.daemons.observed(&moving.from);
+    if whole.clone().any(|producer| previous.is_none_or(|observed| !observed.producers.contains_key(producer))) {
+        return SchemasBySet::new();
+    }
     let mut sets = observed_sets(state, &moving.from, whole);
     for share in moving.producers.iter().filter_map(|producer| sets_of_share(group, producer)) {
         sets.extend(SchemasBySet::clone(share));

@@ -11,7 +11,8 @@
 //! daemon.
 //!
 //! The start of a daemon's outage is stored with its record, so that operators still see it after a restart. That takes
-//! one write when the daemon goes down, and one when it is up again.
+//! one write when the daemon goes down, and one when it is up again. An aggregator's entry also says whether its
+//! failover is still *open*, so that exactly one instance completes and reports it.
 
 mod departures;
 mod entries;
@@ -42,6 +43,7 @@ type Parts = BTreeMap<u16, HomeAssignment>;
 pub(super) struct Checkpoint {
     daemons: BTreeMap<Name, DaemonRecord>,
     outages: BTreeMap<Name, Outage>,
+    open_failovers: BTreeSet<Name>,
     /// The aggregators in `daemons` that have left the configuration, and have not been configured since.
     departures: BTreeMap<Name, Departure>,
     groups: BTreeMap<Name, Parts>,
@@ -80,7 +82,12 @@ impl Checkpoint {
         for ((group, part), producers) in entries.producers {
             self.groups.entry(group).or_default().insert(part, producers);
         }
-        for (name, DaemonEntry { record, down, left }) in entries.daemons {
+        for (name, DaemonEntry { record, down, failover_open, left }) in entries.daemons {
+            if failover_open {
+                self.open_failovers.insert(name.clone());
+            } else {
+                self.open_failovers.remove(&name);
+            }
             match left {
                 Some(departure) => self.departures.insert(name.clone(), departure),
                 None => self.departures.remove(&name),
@@ -108,6 +115,26 @@ impl Checkpoint {
         }
     }
 
+    /// Notes that a daemon has failed or restarted, if it is an aggregator whose outage is not on record yet. The next
+    /// write of its entry includes that.
+    pub(super) fn open_failover(&mut self, daemon: &Name) {
+        if self.record_of(daemon).is_some_and(|record| !record.groups.is_empty()) && !self.outages.contains_key(daemon)
+        {
+            self.open_failovers.insert(daemon.clone());
+        }
+    }
+
+    pub(super) fn has_open_failover(&self, aggregator: &Name) -> bool {
+        self.open_failovers.contains(aggregator)
+    }
+
+    pub(super) fn close_failovers(&mut self, is_over: impl Fn(&Name) -> bool) {
+        let closed: Vec<Name> = self.open_failovers.extract_if(.., is_over).collect();
+        for aggregator in &closed {
+            self.write_daemon(aggregator);
+        }
+    }
+
     fn set_outage(&mut self, daemon: &Name, outage: Option<Outage>) {
         match outage {
             Some(outage) => self.outages.insert(daemon.clone(), outage),
@@ -118,8 +145,12 @@ impl Checkpoint {
     /// Writes even an empty entry, because only an entry replaces what other maestro instances have read earlier.
     fn write_daemon(&mut self, daemon: &Name) {
         let record = self.daemons.get(daemon).cloned().unwrap_or_default();
-        let entry =
-            DaemonEntry { record, down: self.outages.get(daemon).copied(), left: self.departures.get(daemon).cloned() };
+        let entry = DaemonEntry {
+            record,
+            down: self.outages.get(daemon).copied(),
+            failover_open: self.has_open_failover(daemon),
+            left: self.departures.get(daemon).cloned(),
+        };
         self.pending_writes.push(CheckpointWrite::Daemon { daemon: daemon.clone(), record: Some(Box::new(entry)) });
     }
 
@@ -168,6 +199,7 @@ impl Checkpoint {
     pub(super) fn release(&mut self, daemon: &Name) {
         self.departures.remove(daemon);
         self.outages.remove(daemon);
+        self.open_failovers.remove(daemon);
         if let Some(record) = self.daemons.get_mut(daemon) {
             *record = DaemonRecord { groups: std::mem::take(&mut record.groups), ..DaemonRecord::default() };
         }
@@ -195,6 +227,7 @@ impl Checkpoint {
         let mut removed = RemovedDaemons::default();
         for (name, record) in records {
             self.outages.remove(&name);
+            self.open_failovers.remove(&name);
             let is_renamed = addresses.contains(&record.address);
             let was_aggregator = !record.groups.is_empty() || self.departures.contains_key(&name);
             if is_renamed || !was_aggregator || cluster.daemons.contains_key(&name) {

@@ -1,11 +1,14 @@
 //! Keeps the current findings, and turns them into the conditions that operators see.
 //!
 //! Each check of a daemon or a group reports everything that is wrong there at that moment. All findings with one ID
-//! become one condition.
+//! become one condition. That includes the findings of other maestro instances, so each instance that has a problem
+//! on one of its daemons describes the whole problem.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::bulletin::Findings;
+use super::data_health::{Cause, MissingSets, sampling_fault};
 use super::finding::{Finding, FindingTotals};
 use super::state::ClusterState;
 use crate::report::catalog::daemon_settings::ConflictingWriter;
@@ -31,6 +34,12 @@ pub(super) struct Conditions {
     findings: BTreeMap<Location, Vec<Entry>>,
     /// The [`Condition::key`] of each reported condition. A key stays the same while the affected locations change.
     keys: BTreeMap<ConditionId, String>,
+    /// The totals of the reported findings of this maestro instance.
+    own: Findings,
+    /// Whether `own` has changed since it was last published.
+    has_changed: bool,
+    /// The totals that the other instances have published, by instance.
+    remote: BTreeMap<Name, Findings>,
     /// When the conditions must be published again.
     deadline: Option<MonoTime>,
 }
@@ -88,6 +97,21 @@ impl Conditions {
         }
     }
 
+    /// Replaces the findings of another maestro instance.
+    pub(super) fn set_remote(&mut self, member: Name, findings: Findings) {
+        self.remote.insert(member, findings);
+        self.invalidate();
+    }
+
+    /// Returns the findings of this maestro instance, if they have changed since the last call.
+    pub(super) fn take_changed(&mut self) -> Option<Findings> {
+        std::mem::take(&mut self.has_changed).then(|| self.own.clone())
+    }
+
+    pub(super) fn republish(&mut self) {
+        self.has_changed = true;
+    }
+
     /// Makes the next [`Self::poll`] publish the conditions.
     pub(super) fn invalidate(&mut self) {
         self.deadline = Some(MonoTime::ORIGIN);
@@ -102,14 +126,18 @@ impl Conditions {
     pub(super) fn poll<'a>(
         &mut self,
         state: &ClusterState,
-        alerts: impl Iterator<Item = &'a Condition>,
+        alerts: impl Iterator<Item = &'a MissingSets>,
         now: Now,
     ) -> Option<BTreeMap<ConditionId, Condition>> {
         if self.deadline? > now.mono {
             return None;
         }
+        let previous = std::mem::take(&mut self.own);
+        let mut all = self.merge_findings(now);
+        all.extend(alerts.map(|alert| self.merge_alert(alert)));
+        self.has_changed |= self.own != previous;
         let mut conditions = BTreeMap::new();
-        for mut condition in self.merge_findings(now).into_iter().chain(alerts.cloned()) {
+        for mut condition in all {
             if affects_only(&condition, |daemon| state.is_drained_sampler(daemon)) {
                 continue;
             }
@@ -156,12 +184,31 @@ impl Conditions {
                 self.deadline = earlier(self.deadline, Some(since + REPORT_DELAY));
                 continue;
             }
-            let Some(condition) = merge(&entries) else { continue };
+            let Some((_, first)) = entries.first() else { continue };
+            let totals = totals_of(&entries);
+            let condition = first.finding.condition(with_remote(&self.remote, id, &totals));
+            self.own.push((id.clone(), totals));
             let key = previous_keys.remove(id).unwrap_or_else(|| condition.key.clone());
             self.keys.insert(id.clone(), key.clone());
             conditions.push(Condition { key, since_ms: Some(now.wall_at(since).as_millis()), ..condition });
         }
         conditions
+    }
+
+    /// Returns the condition of an alert. Each maestro instance finds the plugin faults of its own samplers only.
+    fn merge_alert(&mut self, alert: &MissingSets) -> Condition {
+        let condition = &alert.condition;
+        let Some(Cause::Plugin { plugin, fault }) = alert.sets.first().map(|missing| &missing.cause) else {
+            return condition.clone();
+        };
+        let places = alert.sets.iter().map(|missing| missing.sampler.clone()).collect();
+        let totals = FindingTotals { places, unstored_sets: alert.sets.len(), ..FindingTotals::default() };
+        let all = with_remote(&self.remote, &condition.id(), &totals);
+        self.own.push((condition.id(), totals));
+        Condition {
+            since_ms: condition.since_ms,
+            ..sampling_fault(*fault, plugin.clone(), all.places, all.unstored_sets)
+        }
     }
 }
 
@@ -169,15 +216,24 @@ fn affects_only(condition: &Condition, predicate: impl Fn(&Name) -> bool) -> boo
     !condition.names.is_empty() && condition.names.iter().all(predicate)
 }
 
-/// Builds the condition for the findings with one ID, at all their locations.
-fn merge(entries: &[(&Location, &Entry)]) -> Option<Condition> {
-    let mut extent = FindingTotals::default();
+/// Sums the findings with one ID, at all their locations.
+fn totals_of(entries: &[(&Location, &Entry)]) -> FindingTotals {
+    let mut totals = FindingTotals::default();
     for (Location::Daemon(place) | Location::Group(place), Entry { finding, .. }) in entries {
-        extent.places.insert(place.clone());
-        extent.objects.extend(finding.objects.iter().cloned());
-        extent.unstored_sets += finding.unstored_sets;
+        totals.places.insert(place.clone());
+        totals.objects.extend(finding.objects.iter().cloned());
+        totals.unstored_sets += finding.unstored_sets;
     }
-    entries.first().map(|(_, first)| first.finding.condition(extent))
+    totals
+}
+
+/// Adds the findings of the other maestro instances to the `own` totals.
+fn with_remote(remote: &BTreeMap<Name, Findings>, id: &ConditionId, own: &FindingTotals) -> FindingTotals {
+    let mut all = own.clone();
+    for (_, totals) in remote.values().flatten().filter(|(other, _)| other == id) {
+        all.add(totals);
+    }
+    all
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::daemon::Reconciler;
+use super::report_table::ReportTable;
+use super::sampler_report::SamplerReport;
 use super::view::{DaemonView, DaemonViews, SourceView};
 use crate::desired::{IndexedCluster, record_removed_objects};
 use crate::ldmsd::Observation;
@@ -14,6 +16,7 @@ pub(super) struct Daemons {
     managed: BTreeMap<Name, Box<Reconciler>>,
     /// The daemons of other maestro instances, as these instances publish them.
     remote: BTreeMap<Name, DaemonView>,
+    reports: ReportTable,
 }
 
 impl Daemons {
@@ -51,6 +54,11 @@ impl Daemons {
     /// Stops managing a daemon. If `site` still has the daemon, its last view is kept until another maestro instance
     /// publishes one. That instance may have been quicker, and then knows more than a view of an unconfigured daemon.
     pub(super) fn release(&mut self, name: &Name, site: &IndexedCluster) {
+        if site.cluster.daemons.contains_key(name) {
+            self.reports.release(name);
+        } else {
+            self.reports.forget(name);
+        }
         let Some(daemon) = self.managed.remove(name).filter(|_| site.cluster.daemons.contains_key(name)) else {
             return;
         };
@@ -71,6 +79,15 @@ impl Daemons {
             daemon.reconfigure(before, after);
         }
         self.remote.retain(|name, _| after.cluster.daemons.contains_key(name));
+        self.reports.retain_remote(|name| after.cluster.daemons.contains_key(name));
+    }
+
+    pub(super) fn reports(&self) -> &ReportTable {
+        &self.reports
+    }
+
+    pub(super) fn reports_mut(&mut self) -> &mut ReportTable {
+        &mut self.reports
     }
 
     /// Returns the producers of an aggregator whose hosts have changed address and whose daemons are down.
@@ -112,6 +129,10 @@ impl DaemonViews for Daemons {
 
     fn observed(&self, daemon: &Name) -> Option<&Observation> {
         self.get(daemon).map(Reconciler::observed)
+    }
+
+    fn report(&self, daemon: &Name) -> Option<&SamplerReport> {
+        self.reports.get(daemon)
     }
 
     fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::bulletin::Bulletin;
 use super::checkpoint::{CheckpointEntries, CheckpointWrite};
 use super::daemons::Shard;
 use super::data_health::Decompositions;
-use super::view::SourceView;
 use crate::agent::{Message, Report, Target};
 use crate::config::model::{Cluster, Exemptions};
 use crate::report::{ClusterEvent, Condition, ConditionId};
@@ -26,8 +26,8 @@ pub enum Event {
     ///
     /// [`Event::CheckpointRead`] precedes this event if daemons come from another instance.
     Sharded(Shard),
-    /// Another maestro instance has published its view of a daemon.
-    PeerReport { daemon: Name, source: SourceView },
+    /// Another maestro instance has published a bulletin.
+    Published { member: Name, bulletin: Bulletin },
     /// All drains and pauses that operators have commanded. Sent on each change, and before the first configuration so
     /// that a restart of maestro assigns nothing to drained aggregators.
     Exempted(Exemptions),
@@ -53,6 +53,6 @@ pub enum Action {
     Emit(ClusterEvent),
     /// Replace all current conditions, by ID. New conditions are reported to operators.
     SetConditions(BTreeMap<ConditionId, Condition>),
-    /// Publish the state of a daemon for the other maestro instances. `None` withdraws the publication.
-    Publish { daemon: Name, source: Option<SourceView> },
+    /// Publish a bulletin for the other maestro instances.
+    Publish(Bulletin),
 }

@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::report::{Condition, ConditionId};
 use crate::util::NameSet;
 
@@ -17,12 +19,20 @@ pub(super) struct Finding {
 }
 
 /// The sum of all findings with the same ID.
-#[derive(Debug, Default)]
-pub(super) struct FindingTotals {
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FindingTotals {
     /// The daemons or groups that have the problem.
     pub(super) places: NameSet,
     pub(super) objects: NameSet,
     pub(super) unstored_sets: usize,
+}
+
+impl FindingTotals {
+    pub(super) fn add(&mut self, other: &FindingTotals) {
+        self.places.extend(other.places.iter().cloned());
+        self.objects.extend(other.objects.iter().cloned());
+        self.unstored_sets += other.unstored_sets;
+    }
 }
 
 impl Finding {

@@ -3,7 +3,6 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashMap};
 use std::iter::successors;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::state::ClusterState;
@@ -73,9 +72,9 @@ impl GapTracker {
 }
 
 impl Outage {
-    /// Returns the metric sets that were ready on the aggregator, and held a sample, when it failed.
-    pub(super) fn sampled_sets(&self) -> impl Iterator<Item = (&Arc<str>, &SetCopy)> {
-        self.copies.all().filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some())
+    /// Returns the metric sets that the aggregator held when it failed.
+    pub(super) fn copies(&self) -> &SetCopies {
+        &self.copies
     }
 
     /// Returns the lost samples, or `None` if there are none or they are unknown. `ready_at` has the time at which each

@@ -15,8 +15,7 @@ use super::scheduler::DelayQueue;
 use super::state::ClusterState;
 use super::view::DaemonViews;
 use crate::config::model::Collision;
-use crate::ldmsd::observation::ObservedPlugin;
-use crate::ldmsd::{Observation, PluginLibrary};
+use crate::ldmsd::Observation;
 use crate::report::catalog::metric_sets::UpdaterOffsetConflict;
 use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::{MonoTime, Name};
@@ -122,13 +121,8 @@ fn most_producers_deliver(state: &ClusterState, planner: &GroupPlanner) -> bool 
 
 /// Returns every schema seen so far, or `None` if a plugin has not created a set anywhere and so may create any schema.
 fn all_schemas(state: &ClusterState) -> Option<BTreeSet<&str>> {
-    let may_create_sets = |plugin: &ObservedPlugin| {
-        let library = plugin.plugin.as_deref().unwrap_or_default();
-        plugin.sets.is_empty()
-            && !PluginLibrary::named(library).stores()
-            && !state.plugin_stats.has_sampled(&plugin.name)
-    };
-    if state.daemons.iter().any(|(_, daemon)| daemon.observed().plugins.values().any(may_create_sets)) {
+    let mut without_sets = state.daemons.reports().profiles().flat_map(|profile| &profile.plugins_without_sets);
+    if without_sets.any(|plugin| !state.plugin_stats.has_sampled(plugin)) {
         return None;
     }
     Some(state.plugin_stats.schemas().collect())

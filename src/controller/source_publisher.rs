@@ -1,8 +1,9 @@
-//! Shares the state of this maestro instance's daemons with the other instances, as far as their decisions depend on
-//! it.
+//! Shares the state of this maestro instance's daemons with the other instances, as far as their commands depend on
+//! it without delay. Everything else reaches them through [`super::report_table`].
 
 use std::collections::BTreeMap;
 
+use super::bulletin::Bulletin;
 use super::daemon::if_slow;
 use super::event::Action;
 use super::set_weights::is_weighed;
@@ -27,14 +28,14 @@ impl SourcePublisher {
             Some(source) => self.published.insert(daemon.clone(), source),
             None => self.published.remove(daemon),
         };
-        (previous != source).then(|| Action::Publish { daemon: daemon.clone(), source })
+        (previous != source).then(|| Action::Publish(Bulletin::Source { daemon: daemon.clone(), source }))
     }
 
     /// Returns the actions that withdraw the publications of the daemons that this maestro instance no longer manages.
     #[must_use]
     pub(super) fn retain(&mut self, state: &ClusterState) -> Vec<Action> {
         let released = self.published.extract_if(.., |daemon, _| !state.daemons.manages(daemon));
-        released.map(|(daemon, _)| Action::Publish { daemon, source: None }).collect()
+        released.map(|(daemon, _)| Action::Publish(Bulletin::Source { daemon, source: None })).collect()
     }
 
     /// Forgets what has been published, because it may have expired together with this maestro instance's etcd lease.
@@ -93,7 +94,7 @@ mod tests {
         state.shard.daemons = Some([name("s-1")].into());
         let mut publisher = SourcePublisher::default();
         let mut published_as_down = |state: &ClusterState| match publisher.update(state, &name("s-1"))? {
-            Action::Publish { source, .. } => Some(source.unwrap().down.is_some()),
+            Action::Publish(Bulletin::Source { source, .. }) => Some(source.unwrap().down.is_some()),
             other => panic!("{other:?}"),
         };
         assert_eq!(published_as_down(&state), None, "no other instance needs a healthy sampler");

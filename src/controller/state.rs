@@ -8,9 +8,12 @@ use super::daemon::Reconciler;
 use super::daemons::{Daemons, Shard, collectors};
 use super::drains::Drains;
 use super::group::GroupPlanner;
+use super::report_table::PUBLISH_INTERVAL;
+use super::sampler_report::SetReport;
 use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
+use crate::agent::AgentSettings;
 use crate::config::model::{AggregatorGroup, Producer, StoragePolicy};
 use crate::controller::data_health::{Decompositions, PluginStats};
 use crate::desired::{Assignment, IndexedCluster, Subject};
@@ -148,14 +151,25 @@ impl ClusterState {
         }
     }
 
+    /// Returns what a sampler reports about one of its metric sets.
+    pub(super) fn set_on(&self, sampler: &Name, set: &str) -> Option<&SetReport> {
+        self.daemons.report(sampler)?.set(set)
+    }
+
+    /// Returns the longest time until a change on a sampler shows in its report.
+    pub(super) fn report_delay(&self) -> Duration {
+        let agents = AgentSettings::default().scaled_for(self.site.cluster.daemons.len());
+        agents.sampler_resync_interval + PUBLISH_INTERVAL
+    }
+
     /// Returns the sampling interval of a metric set, or `None` if it is unknown or the plugin is event-driven.
     ///
-    /// For a sampler of another maestro instance, only the configuration is known. The interval is then that of the
-    /// plugin that is named like the schema, or otherwise that of the slowest plugin.
+    /// For a sampler without a report, only the configuration is known. The interval is then that of the plugin that
+    /// is named like the schema, or otherwise that of the slowest plugin.
     pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
-        if let Some(daemon) = self.daemons.get(sampler) {
-            let (plugin, interval) = daemon.plugin_of_set(set)?;
-            return if self.plugin_stats.is_event_driven(plugin) { None } else { Some(interval) };
+        if let Some(report) = self.daemons.report(sampler) {
+            let set = report.set(set)?;
+            return if self.plugin_stats.is_event_driven(set.plugin.as_ref()?) { None } else { set.interval };
         }
         let cluster = &self.site.cluster;
         let groups = self.site.relations.sampler_groups_of(sampler);

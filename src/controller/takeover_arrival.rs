@@ -3,9 +3,11 @@
 //! One metric set for each new owner serves as a *tracer*. The routine probes of the last level query these sets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::boosting::downstream_connections;
+use super::data_health::{SetCopies, SetCopy};
 use super::gap_tracker::{FIRST_FETCH_DELAY, Outage};
 use super::plan::CompletedTakeover;
 use super::state::{ClusterState, Connection};
@@ -38,6 +40,8 @@ struct PendingTakeover {
     /// When the downstream level was last seen connected to the failed aggregator. Until then, a copy downstream may be
     /// the frozen one that came through that aggregator.
     connected_until: MonoTime,
+    /// Without an `outage`, only a survey of the new owners can show which sets are being sampled.
+    awaits_survey: bool,
     /// The representative sets ([`Tracer`]) that have not arrived on the last level yet.
     tracers: Vec<Tracer>,
     /// For each new owner, the latest time at which its [`Tracer`] set was found to be missing on the last level.
@@ -65,13 +69,14 @@ impl TakeoverArrivals {
         outage: Option<Outage>,
         now: MonoTime,
     ) {
-        let tracers = outage.as_ref().map(|outage| choose_tracers(state, group, &takeover, outage));
+        let tracers = outage.as_ref().map(|outage| choose_tracers(state, group, &takeover, outage.copies().all()));
         let groups = state.site.cluster.groups.iter();
         let coverages =
             groups.map(|(name, group)| (name.clone(), group.updaters.iter().filter_map(Coverage::of).collect()));
         self.pending.push(PendingTakeover {
             group: group.clone(),
             takeover,
+            awaits_survey: outage.is_none(),
             outage,
             collected_at: now,
             connected_until: MonoTime::ORIGIN,
@@ -119,15 +124,20 @@ impl TakeoverArrivals {
             if !state.daemons.is_up(failed) && !state.connections_to(failed).is_empty() {
                 pending.connected_until = now.mono;
             }
+            pending.choose_tracers_from_survey(state);
             let mut tracers = std::mem::take(&mut pending.tracers);
             tracers.retain(|tracer| pending.lacking(state, tracer).next().is_some());
             pending.tracers = tracers;
         }
         let has_ended = |pending: &mut PendingTakeover| {
             let deadline = pending.collected_at + TIMEOUT + longest_arrival_interval(&state.site);
-            pending.tracers.is_empty() || now.mono >= deadline
+            (pending.tracers.is_empty() && !pending.awaits_survey) || now.mono >= deadline
         };
         self.pending.extract_if(.., has_ended).map(|pending| pending.into_event(state, now)).collect()
+    }
+
+    pub(super) fn is_pending(&self, aggregator: &Name) -> bool {
+        self.pending.iter().any(|pending| pending.takeover.aggregator == *aggregator)
     }
 
     pub(super) fn retain(&mut self, state: &ClusterState) {
@@ -142,6 +152,19 @@ impl TakeoverArrivals {
 }
 
 impl PendingTakeover {
+    fn choose_tracers_from_survey(&mut self, state: &ClusterState) {
+        if !self.awaits_survey {
+            return;
+        }
+        let members = state.members(&self.group).iter().filter_map(|name| state.daemons.get(name));
+        let copies = members.filter(|member| member.is_up()).map(|member| member.copies());
+        let fetched_at = self.collected_at + FIRST_FETCH_DELAY + USUAL_DOWNSTREAM_DELAY;
+        if copies.clone().all(|copies| copies.polled_at > Some(fetched_at)) {
+            self.tracers = choose_tracers(state, &self.group, &self.takeover, copies.flat_map(SetCopies::all));
+            self.awaits_survey = false;
+        }
+    }
+
     fn into_event(mut self, state: &ClusterState, now: Now) -> ClusterEvent {
         self.missing_at.retain(|_, time| *time > self.collected_at + FIRST_FETCH_DELAY + USUAL_DOWNSTREAM_DELAY);
         let owners = state.planners.get(&self.group).map(|planner| planner.owners());
@@ -161,7 +184,7 @@ impl PendingTakeover {
         } else {
             FailoverUndelivered { group, aggregator, lacking, elapsed: now.mono - self.takeover.failed_at }.into()
         };
-        event.with(gap)
+        event.with(gap).with_unknown_loss(self.outage.is_none())
     }
 
     fn tracers_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &Tracer> {
@@ -214,11 +237,17 @@ impl PendingTakeover {
 }
 
 /// Chooses, for each new owner, one metric set whose arrival on the last level shows that the owner delivers.
-fn choose_tracers(state: &ClusterState, group: &Name, takeover: &CompletedTakeover, outage: &Outage) -> Vec<Tracer> {
+fn choose_tracers<'c>(
+    state: &ClusterState,
+    group: &Name,
+    takeover: &CompletedTakeover,
+    copies: impl Iterator<Item = (&'c Arc<str>, &'c SetCopy)>,
+) -> Vec<Tracer> {
     let Some(planner) = state.planners.get(group) else { return Vec::new() };
     let mut owners: BTreeSet<&Name> = takeover.ready_at.keys().filter_map(|name| planner.owners().get(name)).collect();
     let mut tracers = Vec::new();
-    for (set, copy) in outage.sampled_sets().filter(|(_, copy)| takeover.ready_at.contains_key(&copy.producer)) {
+    let sampled = copies.filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some());
+    for (set, copy) in sampled.filter(|(_, copy)| takeover.ready_at.contains_key(&copy.producer)) {
         if let Some(owner) = planner.owners().get(&copy.producer)
             && owners.remove(owner)
         {

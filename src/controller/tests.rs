@@ -125,9 +125,12 @@ fn permanently_rejected_advertiser_is_restarted_with_backoff() {
     let mut controller = Controller::new(Settings::default());
     let disconnected_advertisers = [sampler.clone()].into_iter().collect();
     let mut events = vec![
-        Event::PeerReport {
-            daemon: aggregator,
-            source: SourceView { disconnected_advertisers, ..SourceView::default() },
+        Event::Published {
+            member: "maestro-2".into(),
+            bulletin: Bulletin::Source {
+                daemon: aggregator,
+                source: Some(SourceView { disconnected_advertisers, ..SourceView::default() }),
+            },
         },
         up(sampler.clone(), 1, Observed::default()),
         Event::Configured(Arc::new(reference_cluster("advertise-current"))),

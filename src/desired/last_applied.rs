@@ -289,6 +289,9 @@ pub struct DaemonRecord {
     /// On LDMS 4.4, the plugin instances whose sets keep the name `DAEMON/INSTANCE`. maestro 0.2 does not write this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_set_names: Option<BTreeSet<Name>>,
+    /// The plugins that have stopped sampling. After a reload, the daemon no longer shows that they ever sampled.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub interrupted: BTreeSet<Name>,
     /// The other objects that the daemon may have.
     #[serde(flatten)]
     pub has: Shared<Inventory>,

@@ -10,10 +10,9 @@ use serde::{Deserialize, Serialize};
 use super::reachability::Reachability;
 use super::role::{Role, eligible_members, role};
 use super::shard::daemons_of;
-use crate::agent;
 use crate::config::model::{Cluster, Relations};
 use crate::config_store::{Absence, LiveMember};
-use crate::controller::{CheckpointEntries, Event, Shard};
+use crate::controller::{Bulletin, CheckpointEntries, Event, Shard};
 use crate::report::EventRecorder;
 use crate::report::catalog::instances::mismatch_id;
 use crate::util::Name;
@@ -37,6 +36,10 @@ pub struct MemberRecord {
     /// The options that must be the same for all members, as they are written on a command line.
     #[serde(default)]
     pub options: String,
+    /// Whether the instance counts aggregators that advertise themselves to the tree of their downstream group.
+    /// Earlier releases do not, and all instances must distribute the daemons by the same rule.
+    #[serde(default)]
+    pub follows_advertisers: bool,
 }
 
 /// The actions that the caller must perform after [`Coordinator::review`].
@@ -82,6 +85,8 @@ pub struct Coordinator {
     /// The members whose record in etcd says that they are isolated. This instance is included only once its record is
     /// visible there, because only then do the others take over its daemons.
     pub(super) blind: BTreeSet<Name>,
+    /// The members whose record lacks [`MemberRecord::follows_advertisers`].
+    earlier_releases: BTreeSet<Name>,
     pub(super) recorder: EventRecorder,
     pub(super) logged: LoggedState,
 }
@@ -117,6 +122,7 @@ impl Coordinator {
             probe_successes: 0,
             published: None,
             blind: BTreeSet::new(),
+            earlier_releases: BTreeSet::new(),
             recorder,
             logged: LoggedState::default(),
         }
@@ -140,9 +146,16 @@ impl Coordinator {
         self.reachability.retain_configured(|daemon| cluster.daemons.contains_key(daemon));
     }
 
-    /// Records an agent's report about its daemon.
-    pub fn on_report(&mut self, daemon: &Name, event: &agent::Report) {
-        self.reachability.on_report(daemon, event);
+    /// Records what an event for the controller shows about the reach of this instance.
+    pub fn on_event(&mut self, event: &Event) {
+        match event {
+            Event::Daemon { daemon, event } => self.reachability.on_report(daemon, event),
+            Event::Exempted(exemptions) => self.reachability.set_drained(exemptions.drained.keys().cloned().collect()),
+            Event::Published { bulletin: Bulletin::Cohort { cohort: Some(cohort), .. }, .. } => {
+                self.reachability.on_peer_report(&cohort.daemons, cohort.is_up());
+            }
+            _ => {}
+        }
     }
 
     /// Records the result of probing an address from [`Coordinator::probe_targets`].
@@ -169,9 +182,17 @@ impl Coordinator {
     /// Handles the record that a member, possibly this one, has published. `None` means that the member has left.
     pub fn on_member_record(&mut self, member: &Name, statement: Option<MemberRecord>) {
         match &statement {
-            Some(statement) if *member != self.me => self.report_member_changes(member, statement),
+            Some(statement) if *member != self.me => self.report_differences(member, statement),
             Some(_) => {}
             None => self.recorder.withdraw(mismatch_id(&self.me, member)),
+        }
+        let has_changed = if statement.as_ref().is_some_and(|statement| !statement.follows_advertisers) {
+            self.earlier_releases.insert(member.clone())
+        } else {
+            self.earlier_releases.remove(member)
+        };
+        if has_changed {
+            self.shard_computed_for = None;
         }
         if statement.is_some_and(|statement| statement.blind) {
             self.blind.insert(member.clone());
@@ -186,6 +207,7 @@ impl Coordinator {
             blind: self.reachability.is_isolated(),
             members: self.members.clone(),
             options: self.options.clone(),
+            follows_advertisers: true,
         }
     }
 
@@ -245,7 +267,14 @@ impl Coordinator {
         if self.shard_computed_for.as_ref() == Some(&eligible) {
             return false;
         }
-        self.shard = daemons_of(&self.cluster, &self.relations, &self.members, &eligible, &self.me);
+        self.shard = daemons_of(
+            &self.cluster,
+            &self.relations,
+            self.earlier_releases.is_empty(),
+            &self.members,
+            &eligible,
+            &self.me,
+        );
         self.shard_computed_for = Some(eligible);
         self.needs_checkpoint = !self.shard.is_subset(&self.daemons);
         let has_lost_some = !self.daemons.is_subset(&self.shard);

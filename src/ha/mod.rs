@@ -7,6 +7,7 @@
 //! another, so a daemon may briefly have two owners or none. Both cases are harmless, because an instance derives its
 //! commands from the state that the daemon reports.
 
+mod bulletins;
 mod claim;
 mod coordinator;
 mod identity;
@@ -15,6 +16,8 @@ mod role;
 mod shard;
 mod status;
 
+pub(crate) use bulletins::{decode, encode};
+pub use bulletins::{decode_bulletin, encode_bulletin};
 pub(crate) use claim::{Claim, ClaimState, NO_RESPONSE};
 pub use coordinator::{Coordinator, CoordinatorActions, Liveness, MemberRecord, PROBE_INTERVAL};
 pub(crate) use identity::find_self;

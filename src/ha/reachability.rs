@@ -3,6 +3,10 @@
 //! If the network fails between an instance and all of its daemons, the daemons appear dead, but other instances may
 //! still reach them. An instance that reaches none of its aggregators therefore hands over all of its daemons, provided
 //! that another instance is not isolated. An instance without aggregators uses its samplers instead.
+//!
+//! A refused connection shows that the network works, and a drained daemon is expected to be off, so neither counts.
+//! Hosts without power look like a broken network. Operators are therefore told only once another instance has reached
+//! one of the daemons.
 
 use std::collections::BTreeSet;
 
@@ -21,6 +25,11 @@ pub(super) struct Reachability {
     unreachable: BTreeSet<Name>,
     /// The daemons in `indicators` when all of them became unreachable. This instance is isolated until it reaches one.
     lost: BTreeSet<Name>,
+    /// The daemons in `lost` on which no other instance has reported yet.
+    unverified: BTreeSet<Name>,
+    /// Whether another instance has reached a daemon in `lost` at its first attempt.
+    is_confirmed: bool,
+    drained: BTreeSet<Name>,
 }
 
 impl Reachability {
@@ -33,24 +42,45 @@ impl Reachability {
     /// Records whether a daemon is reachable, from its agent's report.
     pub(super) fn on_report(&mut self, daemon: &Name, event: &Report) {
         match event {
-            Report::Up { .. } | Report::Silence(Silence::Recovered) => {
+            Report::Down { reason, .. } | Report::Silence(Silence::Overdue(reason)) if reason.may_be_alive() => {
+                self.on_unreachable(daemon);
+            }
+            Report::Up { .. } | Report::Down { .. } | Report::Silence(Silence::Recovered) => {
                 self.unreachable.remove(daemon);
                 if self.lost.contains(daemon) {
                     self.end_isolation();
                 }
             }
-            Report::Down { .. } | Report::Silence(Silence::Overdue(_)) => {
-                self.unreachable.insert(daemon.clone());
-                let is_lost = |daemon: &Name| self.unreachable.contains(daemon);
-                if !self.is_isolated()
-                    && self.indicators.len() >= MIN_ISOLATION_INDICATORS
-                    && self.indicators.iter().all(is_lost)
-                {
-                    self.lost = self.indicators.clone();
-                }
-            }
             _ => {}
         }
+    }
+
+    fn on_unreachable(&mut self, daemon: &Name) {
+        self.unreachable.insert(daemon.clone());
+        let mut in_service = self.indicators.iter().filter(|daemon| !self.drained.contains(*daemon));
+        if !self.is_isolated()
+            && self.indicators.iter().all(|daemon| self.unreachable.contains(daemon))
+            && in_service.nth(MIN_ISOLATION_INDICATORS - 1).is_some()
+        {
+            self.lost = self.indicators.clone();
+            self.unverified = self.indicators.clone();
+        }
+    }
+
+    pub(super) fn set_drained(&mut self, drained: BTreeSet<Name>) {
+        self.drained = drained;
+    }
+
+    /// Records that another instance has found some daemons up, or down.
+    pub(super) fn on_peer_report(&mut self, daemons: &BTreeSet<Name>, are_up: bool) {
+        let count = self.unverified.len();
+        self.unverified.retain(|daemon| !daemons.contains(daemon));
+        self.is_confirmed |= are_up && self.unverified.len() < count;
+    }
+
+    /// Returns whether this instance is isolated, and another one has shown that its network is the cause.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.is_isolated() && self.is_confirmed
     }
 
     /// Returns whether all daemons in `indicators` were unreachable and none has been reached since.
@@ -66,6 +96,8 @@ impl Reachability {
     /// Ends the isolation, because one of the daemons whose loss caused it has been reached.
     pub(super) fn end_isolation(&mut self) {
         self.lost.clear();
+        self.unverified.clear();
+        self.is_confirmed = false;
     }
 
     /// Forgets the daemons in `lost` that are no longer configured, because they can never be reached again.

@@ -22,25 +22,27 @@ fn log(event: impl Into<ClusterEvent>) {
 
 impl Coordinator {
     /// Returns the name of this instance and the status of all members.
-    pub(crate) fn maestros(&self, seen: &Liveness) -> (Name, Vec<Maestro>) {
+    pub fn maestros(&self, seen: &Liveness) -> (Name, Vec<Maestro>) {
         let status = |member: &Name| Maestro {
             name: member.clone(),
             is_alive: seen.live.iter().any(|live| live.name == *member),
             leads: self.role != Role::Suspended
                 && super::role(&self.members, &seen.live, &self.blind, member) == Role::Leader,
-            suspended: self.inactivity_reason(seen, member),
+            suspended: if *member == self.me { self.inactivity_reason(seen) } else { None },
             silent: None,
         };
         (self.me.clone(), self.members.iter().map(status).collect())
     }
 
-    /// Returns why the maestro instance `member` is inactive, as far as this instance knows.
-    fn inactivity_reason(&self, seen: &Liveness, member: &Name) -> Option<String> {
-        if *member == self.me && self.role == Role::Suspended {
-            return Some(self.suspension_reason(seen));
+    /// Returns why this instance is inactive. The other instances report their own reasons.
+    fn inactivity_reason(&self, seen: &Liveness) -> Option<String> {
+        match self.role {
+            Role::Suspended => Some(self.suspension_reason(seen)),
+            Role::Follower if self.reachability.is_confirmed() => {
+                Some("the instance cannot reach any of its daemons".to_owned())
+            }
+            Role::Follower | Role::Leader => None,
         }
-        let is_isolated = self.blind.contains(member);
-        is_isolated.then(|| "the instance cannot reach any of its daemons".to_owned())
     }
 
     /// Returns why this instance is suspended.
@@ -62,11 +64,9 @@ impl Coordinator {
 
     /// Logs changes of role and membership. Scripts search the log for `state changed A => B`.
     pub(super) fn log_changes(&mut self, role: Role, seen: &Liveness) {
-        // The others take over this member's daemons as soon as they can read in etcd that it is isolated.
-        let is_isolated = self.blind.contains(&self.me) && (self.logged.is_isolated || self.reachability.is_isolated());
+        let is_isolated = self.reachability.is_confirmed();
         if is_isolated && !self.logged.is_isolated {
-            let daemons = Some(self.reachability.lost().len());
-            log(InstanceIsolated { instance: self.me.clone(), daemons });
+            log(InstanceIsolated { instance: self.me.clone(), daemons: self.reachability.lost().len() });
         } else if self.logged.is_isolated && !is_isolated {
             log(InstanceReconnected { instance: self.me.clone() });
         }
@@ -88,24 +88,26 @@ impl Coordinator {
             }
         } else if self.logged.role != Some(role) {
             log(RoleChanged { instance, before, after: role.to_string(), up, all });
-        } else {
+        }
+        if live != self.logged.live {
+            // The status includes the losses that an absent instance has recorded.
+            self.recorder.request_peer_events();
+        }
+        if role != Role::Suspended && self.logged.role.is_some_and(|role| role != Role::Suspended) {
+            // Every instance logs these events, but the shared event log needs only the leader's copy.
+            let log = |event: ClusterEvent| if role == Role::Leader { event.log() } else { event.log_only() };
             for gone in self.logged.live.difference(&live) {
-                log(InstanceLeft { instance: gone.clone(), up, all });
+                log(InstanceLeft { instance: gone.clone(), up, all }.into());
             }
             for new in live.difference(&self.logged.live) {
-                log(InstanceJoined { instance: new.clone(), up, all });
+                log(InstanceJoined { instance: new.clone(), up, all }.into());
             }
         }
         self.logged = LoggedState { role: Some(role), live, doubt, is_isolated };
     }
 
-    /// Reports changes in another member's record, and settings that differ from this instance's.
-    pub(super) fn report_member_changes(&mut self, member: &Name, theirs: &MemberRecord) {
-        match (self.blind.contains(member), theirs.blind) {
-            (false, true) => log(InstanceIsolated { instance: member.clone(), daemons: None }),
-            (true, false) => log(InstanceReconnected { instance: member.clone() }),
-            _ => {}
-        }
+    /// Reports the settings of another member that differ from this instance's.
+    pub(super) fn report_differences(&mut self, member: &Name, theirs: &MemberRecord) {
         let ours = self.own_record();
         // Both instances report the same condition, so that the joined status has it once.
         if theirs.members != ours.members {

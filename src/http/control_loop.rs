@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::cache::TtlCache;
 use crate::config::model::Cluster;
 use crate::placement::PlacementInput;
-use crate::report::status::Status;
+use crate::report::status::{Gaps, Status};
 use crate::util::Name;
 
 /// How long the control loop may take to respond.
@@ -61,6 +61,8 @@ pub struct Overview {
     pub is_waiting: bool,
     /// The other live maestro instances, each with its HTTP address, or `None` if it has none.
     pub others: Vec<(Name, Option<String>)>,
+    /// The losses that the instances which are not running have recorded.
+    pub gaps_of_absent: Gaps,
 }
 
 /// The control loop has stopped, or did not respond in time.

@@ -24,7 +24,10 @@ pub(super) async fn merged_status(overview: Arc<Overview>) -> Result<Arc<Status>
     let responses = query_all(&overview, "/status").await;
     let responses = responses.into_iter().map(|(maestro, status)| PeerStatus { maestro, status }).collect();
     // With 30,000 daemons, merging is slow.
-    let merging = spawn_blocking(move || Arc::new(overview.status.clone().join(responses, &overview.cluster)));
+    let merging = spawn_blocking(move || {
+        let gaps = overview.status.gaps.merged_with(&overview.gaps_of_absent);
+        Arc::new(Status { gaps, ..overview.status.clone() }.join(responses, &overview.cluster))
+    });
     merging.await.map_err(|_| ControlLoopUnavailable)
 }
 

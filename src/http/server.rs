@@ -138,7 +138,7 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
-    use crate::report::status::Status;
+    use crate::report::status::{Gaps, Status};
 
     /// Starts a server for the cluster `orion`. Returns its port, and a counter of the overviews that were computed.
     async fn port() -> (u16, Arc<AtomicUsize>) {
@@ -164,6 +164,7 @@ mod tests {
                         status,
                         cluster,
                         unready,
+                        gaps_of_absent: Gaps::default(),
                         is_starting: true,
                         is_waiting: false,
                         others: Vec::new(),

@@ -35,6 +35,8 @@ pub struct ClusterEvent {
     pub uncollected: NameSet,
     /// The samples that were lost in the outage that this event ends.
     pub gap: Option<Box<Gap>>,
+    /// Whether samples may have been lost that `gap` does not count.
+    pub is_loss_unknown: bool,
     /// Lines from a file or another program. They may contain secrets, so they are logged but not put in the event log.
     pub quoted: Vec<String>,
     pub measured: Option<MetricUpdate>,
@@ -123,6 +125,18 @@ impl ClusterEvent {
         let samplers = pluralize(gap.samplers.len(), "sampler");
         self.doing += &format!("About {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
         ClusterEvent { gap: Some(Box::new(gap)), ..self }
+    }
+
+    /// Adds, if `is_unknown`, that the outage began while this maestro instance was not watching.
+    pub(crate) fn with_unknown_loss(mut self, is_unknown: bool) -> ClusterEvent {
+        if is_unknown {
+            if !self.doing.is_empty() {
+                self.doing.push(' ');
+            }
+            self.doing += "The number of samples that were lost before this maestro instance took over is unknown.";
+            self.is_loss_unknown = true;
+        }
+        self
     }
 
     /// Sets the affected daemons.

@@ -34,9 +34,16 @@ pub struct LoggedEvent {
     pub uncollected: NameSet,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gap: Option<Box<Gap>>,
+    /// Whether samples may have been lost that `gap` does not count.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_loss_unknown: bool,
 }
 
 impl LoggedEvent {
+    pub(crate) fn reports_loss(&self) -> bool {
+        self.gap.is_some() || self.is_loss_unknown
+    }
+
     /// Creates an entry for the current time, with only a text.
     pub(crate) fn from_text(is_warning: bool, text: String) -> LoggedEvent {
         LoggedEvent { at_ms: now_ms(), is_warning, text, ..LoggedEvent::default() }
@@ -53,6 +60,7 @@ impl From<&ClusterEvent> for LoggedEvent {
             moves: event.moves.clone(),
             uncollected: event.uncollected.clone(),
             gap: event.gap.clone(),
+            is_loss_unknown: event.is_loss_unknown,
             ..LoggedEvent::from_text(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
         }
     }

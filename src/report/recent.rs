@@ -19,8 +19,8 @@ pub(super) const MERGE_WINDOW_MS: u64 = 10_000;
 #[derive(Debug, Default)]
 pub(super) struct RecentEvents {
     entries: VecDeque<Entry>,
-    /// The events that other maestro instances have recorded.
-    peer_events: Vec<MergedEvent>,
+    /// The events that other maestro instances have recorded, each with its instance.
+    peer_events: Vec<(Name, MergedEvent)>,
     /// The serial number of the next entry.
     next: u64,
 }
@@ -76,7 +76,7 @@ impl RecentEvents {
         if event.daemons.len() == 1
             && event.moves.is_empty()
             && event.uncollected.is_empty()
-            && event.gap.is_none()
+            && !event.reports_loss()
             && let Some(daemon) = event.daemons.first()
             && let Some(similar) = just_now.find(|entry| entry.kind == kind)
             // A repetition on the same daemon is a separate event, because its state changed in between.
@@ -118,8 +118,9 @@ impl RecentEvents {
     }
 
     pub(super) fn all(&self) -> Vec<MergedEvent> {
+        let of_peers = self.peer_events.iter().map(|(_, merged)| merged);
         let mut all: Vec<MergedEvent> =
-            self.entries.iter().map(|entry| &entry.merged).chain(&self.peer_events).cloned().collect();
+            self.entries.iter().map(|entry| &entry.merged).chain(of_peers).cloned().collect();
         all.sort_by_key(|merged| merged.event.at_ms);
         all
     }
@@ -144,8 +145,13 @@ impl RecentEvents {
         }
     }
 
-    pub(super) fn set_peer_events(&mut self, others: Vec<LoggedEvent>) {
-        self.peer_events = others.into_iter().map(MergedEvent::from).collect();
+    pub(super) fn set_peer_events(&mut self, others: Vec<(Name, LoggedEvent)>) {
+        self.peer_events = others.into_iter().map(|(instance, event)| (instance, event.into())).collect();
+    }
+
+    /// Returns the events that other maestro instances have recorded, each with its instance.
+    pub(super) fn of_peers(&self) -> impl Iterator<Item = (&Name, &Arc<LoggedEvent>)> {
+        self.peer_events.iter().map(|(instance, merged)| (instance, &merged.event))
     }
 
     pub(super) fn load(&mut self, written: BTreeMap<u16, LoggedEvent>) {
@@ -331,7 +337,7 @@ mod tests {
         recent
             .load(previous.take_unwritten().into_iter().map(|(number, merged)| (number, merged.to_event())).collect());
         assert_eq!(recent.get(recorded).map(|event| event.text).as_deref(), Some("maestro starts"));
-        recent.set_peer_events(vec![info("another instance", 1)]);
+        recent.set_peer_events(vec![("mgmt-2".into(), info("another instance", 1))]);
         let texts: Vec<String> = all(&recent).into_iter().map(|event| event.text).collect();
         assert_eq!(texts, ["a", "b", "another instance", "c", "maestro starts"]);
         let unwritten: Vec<u16> = recent.take_unwritten().into_iter().map(|(number, _)| number).collect();

@@ -11,6 +11,7 @@ use super::event_filter::predicate;
 use super::logged_event::now_ms;
 use super::recent::{EntryRef, MergedEvent, RecentEvents};
 use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
+use crate::util::Name;
 
 /// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
 const MAX_LOGGED_INDIVIDUALLY: usize = 5;
@@ -140,6 +141,14 @@ impl EventRecorder {
         lock(&self.0.recent).own().filter(|event| is_selected(event)).cloned().collect()
     }
 
+    /// Returns the cached events that are at most `ago` old, of the other instances for which `is_wanted` holds.
+    pub(crate) fn of_peers_since(&self, ago: Duration, is_wanted: impl Fn(&Name) -> bool) -> Vec<Arc<LoggedEvent>> {
+        let is_selected = predicate(ago, None);
+        let recent = lock(&self.0.recent);
+        let selected = recent.of_peers().filter(|(instance, event)| is_wanted(instance) && is_selected(event));
+        selected.map(|(_, event)| Arc::clone(event)).collect()
+    }
+
     /// Resolves when events or the notification state have changed and have yet to be saved.
     pub async fn changed(&self) {
         self.0.changed.notified().await;
@@ -148,9 +157,14 @@ impl EventRecorder {
     /// Requests a new read of the events of other instances, and waits for it for at most [`REFRESH_TIMEOUT`].
     pub(crate) async fn refresh_peer_events(&self) {
         let refreshed = self.0.refreshed.notified();
-        self.0.refresh_requested.notify_one();
+        self.request_peer_events();
         // After a timeout, the cached events are used.
         let _ = timeout(REFRESH_TIMEOUT, refreshed).await;
+    }
+
+    /// Requests a new read of the events of other instances.
+    pub(crate) fn request_peer_events(&self) {
+        self.0.refresh_requested.notify_one();
     }
 
     /// Resolves when a new read of the events of other instances is requested.
@@ -159,7 +173,7 @@ impl EventRecorder {
     }
 
     /// Replaces the cached events of other instances, and wakes the waiting clients. `None` means that the read failed.
-    pub(crate) fn set_peer_events(&self, others: Option<Vec<LoggedEvent>>) {
+    pub(crate) fn set_peer_events(&self, others: Option<Vec<(Name, LoggedEvent)>>) {
         if let Some(others) = others {
             lock(&self.0.recent).set_peer_events(others);
         }

@@ -151,7 +151,7 @@ impl EtcdSource {
         }
         let copies = self.copies.clone()?;
         let prefix = self.prefix.clone().or_else(|| copies.only_cluster())?;
-        let cluster = Arc::new(layout::read(&copies.read(&prefix)?).ok()?);
+        let cluster = Arc::new(copies.read_cluster(&prefix)?);
         self.prefix = Some(prefix.clone());
         self.running_copy = Some(Arc::clone(&cluster));
         let reason = format!("{error:#}");
@@ -214,7 +214,7 @@ pub(crate) fn is_outage(error: &anyhow::Error) -> bool {
 }
 
 /// Returns whether loading the cluster again fixes an error of [`EtcdSource::follow`].
-fn needs_load(error: &anyhow::Error) -> bool {
+pub(crate) fn needs_load(error: &anyhow::Error) -> bool {
     let is_damaged = matches!(error.downcast_ref(), Some(StoreError::HalfSaved { .. } | StoreError::NotText { .. }));
     is_damaged || error.is::<NoCluster>() || error.is::<LayoutError>()
 }

@@ -35,7 +35,9 @@ impl EventLogWriter {
 
     /// Reads the events of the other instances, and the notification state.
     pub(super) async fn refresh_peer_events(&self, state: &mut StateStore) {
-        let of_peer = |(key, event): (StateKey, LoggedEvent)| (key.name != self.instance).then_some(event);
+        let of_peer = |(key, event): (StateKey, LoggedEvent)| {
+            (key.name != self.instance).then(|| (key.name.as_str().into(), event))
+        };
         let read = timeout(READ_TIMEOUT, state.read(StateKind::EventLog)).await.ok().and_then(Result::ok);
         let notifications = timeout(READ_TIMEOUT, state.read(StateKind::Told)).await.ok().and_then(Result::ok);
         notifications

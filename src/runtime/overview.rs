@@ -42,7 +42,10 @@ pub(super) fn build(
     let is_suspended = status.maestros.iter().any(|maestro| maestro.name == me && maestro.suspended.is_some());
     let is_starting = unready.is_some() && (is_registering || !is_suspended);
     let others = peers.map(Peers::others).unwrap_or_default();
-    Overview { me, status, cluster: controller.cluster().clone(), unready, is_starting, is_waiting, others }
+    let is_absent = |instance: &Name| others.iter().all(|(other, _)| other != instance);
+    let gaps_of_absent = Gaps::of(source_conditions.0.of_peers_since(GAP_WINDOW, is_absent).iter().map(Arc::as_ref));
+    let cluster = controller.cluster().clone();
+    Overview { me, status, cluster, unready, is_starting, is_waiting, others, gaps_of_absent }
 }
 
 /// Returns the overview of an instance `me` that has no configuration yet. `reason` is shown to operators.
@@ -64,6 +67,7 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
         is_starting: false,
         is_waiting: false,
         others: Vec::new(),
+        gaps_of_absent: Gaps::default(),
     }
 }
 

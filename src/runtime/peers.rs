@@ -1,11 +1,10 @@
 //! Connects the [`Coordinator`], which decides the role of this instance among its peers, to etcd.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rand::seq::IndexedRandom;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -14,19 +13,16 @@ use super::checkpoint_writer::{CheckpointReader, WriteFence};
 use super::task::{Task, result_of};
 use crate::agent::LeaseCheck;
 use crate::config_store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
-use crate::controller::{CheckpointEntries, Event, SourceView};
-use crate::ha::{Coordinator, CoordinatorActions, Liveness, MemberRecord, NO_RESPONSE, PROBE_INTERVAL, Role};
-use crate::report::ClusterEvent;
-use crate::report::catalog::events::instances::{ReportNotEncoded, ReportUnreadable, SamplerReportTooLarge};
+use crate::controller::{Bulletin, CheckpointEntries, Event};
+use crate::ha::{
+    Coordinator, CoordinatorActions, Liveness, NO_RESPONSE, PROBE_INTERVAL, Role, decode, decode_bulletin, encode,
+    encode_bulletin,
+};
 use crate::report::status::Maestro;
 use crate::util::Name;
 
 /// How long an attempt to reach a daemon may take.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The maximum size of a published sampler report. etcd rejects requests above 1.5 MiB. A larger report describes the
-/// metric sets only in total, not individually.
-const MAX_REPORT_BYTES: usize = 1 << 20;
 
 /// The membership of this maestro instance in the group of instances that share a cluster.
 #[derive(Debug)]
@@ -132,17 +128,10 @@ impl Peers {
         events
     }
 
-    /// Publishes the view of a sampler, for the other instances.
-    pub(super) fn publish(&mut self, daemon: Name, source: Option<SourceView>) {
-        let mut value = source.as_ref().and_then(encode);
-        if value.as_ref().is_some_and(|value| value.to_string().len() > MAX_REPORT_BYTES)
-            && let Some(mut source) = source
-        {
-            ClusterEvent::from(SamplerReportTooLarge { sampler: daemon.clone() }).log();
-            source.sets.iter_mut().for_each(|sets| sets.each.clear());
-            value = encode(&source);
-        }
-        self.membership.publish(self.coordinator.since_revision(), Topic::Sampler(daemon), value);
+    /// Publishes a bulletin for the other instances.
+    pub(super) fn publish(&mut self, bulletin: Bulletin) {
+        let (topic, value) = encode_bulletin(bulletin);
+        self.membership.publish(self.coordinator.since_revision(), topic, value);
     }
 
     /// Returns the name of this instance, and the status of all instances.
@@ -164,18 +153,11 @@ impl Peers {
 
     fn on_publication(&mut self, publication: Publication) -> Option<Event> {
         let Publication { member, topic, value } = publication;
-        match topic {
-            Topic::Itself => {
-                let statement = value.and_then(|value| decode::<MemberRecord>(value, &member));
-                self.coordinator.on_member_record(&member, statement);
-                None
-            }
-            Topic::Sampler(daemon) => {
-                // If the member has left, the last known state stays until the sampler's next owner reports.
-                let source = decode(value?, &member)?;
-                Some(Event::PeerReport { daemon, source })
-            }
+        if topic == Topic::Itself {
+            self.coordinator.on_member_record(&member, decode(value, &member));
+            return None;
         }
+        Some(Event::Published { bulletin: decode_bulletin(&member, topic, value)?, member })
     }
 
     fn liveness(&self) -> Liveness {
@@ -191,21 +173,10 @@ impl Peers {
     }
 }
 
-/// Waits for [`PROBE_INTERVAL`], and returns whether a randomly chosen target accepts a TCP connection.
+/// Waits for [`PROBE_INTERVAL`], and returns whether a randomly chosen target accepts or refuses a TCP connection.
 async fn probe_one(targets: Vec<(String, u16)>) -> bool {
     sleep(PROBE_INTERVAL).await;
     let Some((host, port)) = targets.choose(&mut rand::rng()).cloned() else { return false };
-    matches!(timeout(PROBE_TIMEOUT, TcpStream::connect((host, port))).await, Ok(Ok(_)))
-}
-
-fn encode(value: &impl Serialize) -> Option<serde_json::Value> {
-    let log = |error: &serde_json::Error| ClusterEvent::from(ReportNotEncoded { error: error.to_string() }).log();
-    serde_json::to_value(value).inspect_err(log).ok()
-}
-
-fn decode<T: DeserializeOwned>(value: serde_json::Value, member: &Name) -> Option<T> {
-    let log = |error: &serde_json::Error| {
-        ClusterEvent::from(ReportUnreadable { instance: member.clone(), error: error.to_string() }).log();
-    };
-    serde_json::from_value(value).inspect_err(log).ok()
+    let attempt = timeout(PROBE_TIMEOUT, TcpStream::connect((host, port))).await;
+    attempt.is_ok_and(|attempt| attempt.err().is_none_or(|error| error.kind() == ErrorKind::ConnectionRefused))
 }

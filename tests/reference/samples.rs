@@ -160,7 +160,7 @@ pub(crate) fn status() -> Status {
         ages: BTreeMap::new(),
         refusals: vec![refusal()],
         findings: vec![condition()],
-        gaps: Gaps { incidents: 1, samples: 1, last_ms: 1 },
+        gaps: Gaps { incidents: 1, samples: 1, uncounted: 1, last_ms: 1 },
         assessment: assessment(),
         words: StatusText {
             verdict: text(),
@@ -233,6 +233,7 @@ fn event() -> LoggedEvent {
         moves: vec![moving()],
         uncollected: names(),
         gap: Some(Box::new(Gap { samples: 1, from_ms: 1, until_ms: 2, samplers: names() })),
+        is_loss_unknown: true,
     }
 }
 

@@ -8,6 +8,7 @@ use maestro::config::parse::read_cluster;
 use maestro::http::{ConfigSource, HttpServer, Metrics, Overview};
 use maestro::report::EventRecorder;
 use maestro::report::catalog::events::daemons::SamplerReturned;
+use maestro::report::status::Gaps;
 use maestro::simulation::site::{FreePort, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -37,6 +38,7 @@ impl Server {
             is_starting: false,
             is_waiting: waiting,
             others: Vec::new(),
+            gaps_of_absent: Gaps::default(),
         };
         let (free, recorder) = (FreePort::reserve(), EventRecorder::default());
         recorder.emit(SamplerReturned { sampler: "node-1".into() });

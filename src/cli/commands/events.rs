@@ -86,7 +86,7 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     // The codes are not sent with the request, because earlier releases of maestro ignore them.
     let is_shown = |event: &LoggedEvent| {
         event.at_ms < until_ms
-            && (event.is_warning || event.gap.is_some() || !arguments.warnings)
+            && (event.is_warning || event.reports_loss() || !arguments.warnings)
             && event.matches_codes(&arguments.codes)
     };
     if !arguments.codes.is_empty() && !events.is_empty() && events.iter().all(|event| event.code.is_empty()) {

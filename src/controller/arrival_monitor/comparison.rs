@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::config::model::schema_matcher;
-use crate::controller::daemon::{PluginFault, Reconciler};
+use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::{
     Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
     group_by_cause, memory_warning,
@@ -51,19 +51,16 @@ pub(super) fn compare_with_upstream(
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
         starved_policy_for_schema: &|schema| starved_policy(state, name, schema),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
-        metrics_digest: &|sampler, set| state.daemons.get(sampler)?.observed().published.get(set)?.metrics,
-        size_bytes: &|sampler, set| {
-            let published = state.daemons.get(sampler)?.observed().published.get(set)?;
-            Some(published.meta_size_bytes + published.data_size_bytes)
-        },
+        metrics_digest: &|sampler, set| state.set_on(sampler, set)?.metrics,
+        size_bytes: &|sampler, set| Some(state.set_on(sampler, set)?.size_bytes),
         decompositions: &state.decompositions,
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
     };
     let (mut missing, arrived) = find_missing_sets(&level);
     // ldmsd passes no unfinished sample to a store, so the store is not to blame. The plugin is reported instead.
     missing.retain(|each| {
-        let is_too_slow = |sampler: &Reconciler| sampler.is_sampled_too_slowly(&state.site, &each.set);
-        !(matches!(each.cause, Cause::NotStored { .. }) && state.daemons.get(&each.sampler).is_some_and(is_too_slow))
+        let is_too_slow = || state.set_on(&each.sampler, &each.set).is_some_and(|set| set.is_too_slow);
+        !(matches!(each.cause, Cause::NotStored { .. }) && is_too_slow())
     });
     let changed_columns = level.aggregators.iter().filter_map(|&(aggregator, copies)| {
         let columns = current_columns(&level, aggregator, copies, &arrived);
@@ -109,7 +106,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
             let cause = Cause::Plugin { plugin, fault };
             missing.extend(sets.into_iter().map(|set| Missing {
                 cause: cause.clone(),
-                schema: daemon.observed().published.get(&set).map_or("", |published| &published.schema).into(),
+                schema: state.set_on(sampler, &set).map_or("", |set| &set.schema).into(),
                 set: set.into(),
                 sampler: sampler.clone(),
                 policy: None,

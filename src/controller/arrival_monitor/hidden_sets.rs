@@ -1,7 +1,6 @@
 //! Finds metric sets that a sampler has, and that its aggregator is not permitted to see.
 //!
-//! A sampler simply omits such a set from its directory, so only a comparison of both daemons reveals it. That is
-//! possible for the samplers that this maestro instance manages.
+//! A sampler simply omits such a set from its directory, so only a comparison of both daemons reveals it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,8 +18,8 @@ pub(super) struct HiddenSets(BTreeMap<Name, BTreeMap<Arc<str>, MonoTime>>);
 impl HiddenSets {
     /// Returns the sets that are hidden from a group.
     ///
-    /// A plugin may have deleted a set since the sampler was last polled. A set therefore counts only if a poll after
-    /// the first survey without it still shows it.
+    /// A plugin may have deleted a set since the sampler was last polled. A set therefore counts only if the
+    /// sampler's report still shows it after the next poll.
     pub(super) fn find(&mut self, state: &ClusterState, group: &Name, now: MonoTime) -> Vec<Missing> {
         self.0.retain(|group, _| state.planners.contains_key(group));
         let previous = self.0.remove(group).unwrap_or_default();
@@ -30,9 +29,7 @@ impl HiddenSets {
         }
         self.0
             .insert(group.clone(), unlisted.iter().map(|missing| (Arc::clone(&missing.set), missing.since)).collect());
-        unlisted.retain(|missing| {
-            state.daemons.get(&missing.sampler).is_some_and(|sampler| sampler.sampling().last_poll() > missing.since)
-        });
+        unlisted.retain(|missing| now > missing.since + state.report_delay());
         unlisted
     }
 }
@@ -46,26 +43,29 @@ fn unlisted_sets(state: &ClusterState, name: &Name, now: MonoTime) -> Vec<Missin
     for (producer, owner) in planner.owners() {
         let Some(view) = state.daemons.running(owner, producer) else { continue };
         let Some(daemon) = state.site.cluster.daemon_behind(name, producer) else { continue };
-        let (Some(sampler), Some(aggregator)) = (state.daemons.get(daemon), state.daemons.get(owner)) else { continue };
-        let published = &sampler.observed().published;
-        let lacks_none = view.offered >= published.len() && !state.is_aggregator(daemon);
+        let (Some(sampler), Some(aggregator)) = (state.daemons.report(daemon), state.daemons.get(owner)) else {
+            continue;
+        };
+        let lacks_none = view.offered >= sampler.profile.sets.len() && !state.is_aggregator(daemon);
         if lacks_none || !sampler.is_up() || view.state() != CollectionState::Fresh || view.flow.age.is_none() {
             continue;
         }
         // Behind NAT, a passive producer can have the connection of another sampler.
         let mut offered = aggregator.observed().producers.get(producer).into_iter().flat_map(|found| &found.sets);
-        if !offered.any(|set| published.contains_key(&set.instance)) {
+        if !offered.any(|set| sampler.set(&set.instance).is_some()) {
             continue;
         }
         let coverages = coverages.get_or_insert_with(|| group.updaters.iter().filter_map(Coverage::of).collect());
-        for (set, details) in published.iter().filter(|(_, details)| !details.access.is_world_readable()) {
-            let is_wanted = coverages.iter().any(|each| each.has(producer) && each.may_fetch(set, &details.schema));
-            if !is_wanted || aggregator.copies().newest(set).is_some() {
+        for (set, details) in sampler.sets() {
+            let Some(access) = details.access.filter(|access| !access.is_world_readable()) else { continue };
+            let is_wanted = coverages.iter().any(|each| each.has(producer) && each.may_fetch(&set, &details.schema));
+            if !is_wanted || aggregator.copies().newest(&set).is_some() {
                 continue;
             }
-            let interval = state.sampling_interval(daemon, set, &details.schema).filter(|interval| !interval.is_zero());
+            let interval =
+                state.sampling_interval(daemon, &set, &details.schema).filter(|interval| !interval.is_zero());
             let missing = Missing {
-                cause: Cause::NotPermitted { access: details.access },
+                cause: Cause::NotPermitted { access },
                 set: set.as_str().into(),
                 schema: details.schema.as_str().into(),
                 sampler: daemon.clone(),

@@ -1,7 +1,6 @@
 //! Counts the samples that an aggregator fails to fetch from a sampler to which it stays connected.
 //!
-//! The producer is reported as uncollected meanwhile. Only the sampler can tell whether there was anything to fetch, so
-//! this is possible for the samplers that this maestro instance manages.
+//! The producer is reported as uncollected meanwhile. The sampler's report tells whether there was anything to fetch.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +10,7 @@ use super::comparison::surveyed_copies;
 use crate::controller::data_health::{GapEstimate, SetCopy};
 use crate::controller::state::ClusterState;
 use crate::controller::update_schedule::slowest_ticks;
+use crate::controller::view::DaemonViews;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::daemons::SamplesNotFetched;
 use crate::util::{MonoTime, Name, Now};
@@ -23,17 +23,23 @@ pub(super) struct UnfetchedSets(BTreeMap<(Name, Arc<str>), Stall>);
 struct Stall {
     /// Since when the aggregator's copy has been unchanged.
     since: MonoTime,
-    /// When the sampler was first seen to have a newer sample.
-    behind_since: MonoTime,
-    /// Whether the aggregator has since had the time to fetch that sample.
+    /// Whether a plugin that had stopped at that time would have been noticed by now.
     is_confirmed: bool,
 }
 
 impl UnfetchedSets {
-    /// Takes in a survey. Returns an event for each aggregator that fetches again, as of `recovered_at`.
-    pub(super) fn update(&mut self, state: &ClusterState, recovered_at: MonoTime, now: Now) -> Vec<ClusterEvent> {
+    /// Takes in a survey. Returns an event for each aggregator that fetches again, as of `recovered_at`. A
+    /// stall from before `unseen_until` may be older than it seems.
+    pub(super) fn update(
+        &mut self,
+        state: &ClusterState,
+        recovered_at: MonoTime,
+        unseen_until: MonoTime,
+        now: Now,
+    ) -> Vec<ClusterEvent> {
         let mut previous = std::mem::take(&mut self.0);
         let mut events = Vec::new();
+        let report_delay = state.report_delay();
         for group in state.planners.keys() {
             let Some(fetch_ticks) = state.group(group).and_then(slowest_ticks) else { continue };
             let fetch_interval = Duration::from_micros(fetch_ticks.interval_us);
@@ -41,33 +47,29 @@ impl UnfetchedSets {
                 let has_stalls = previous.keys().any(|(holder, _)| holder == aggregator);
                 let is_unchanged = |copy: &SetCopy| copies.age_at_last_poll(copy.since) > 2 * fetch_interval;
                 let mut lost = GapEstimate::default();
+                let mut began_unseen = false;
                 for (set, copy) in copies.all().filter(|(_, copy)| copy.is_ready && (has_stalls || is_unchanged(copy)))
                 {
                     let Some(name) = state.site.cluster.daemon_behind(group, &copy.producer) else { continue };
-                    let Some(sampler) = state.daemons.get(name) else { continue };
-                    let Some((plugin, interval)) = sampler.plugin_of_set(set) else { continue };
+                    let Some(interval) = interval_while_sampling(state, name, set) else { continue };
                     let key = (aggregator.clone(), Arc::clone(set));
                     match previous.remove(&key) {
-                        Some(stall) if stall.since == copy.since => {
-                            let is_confirmed = copy.seen_at > stall.behind_since + 2 * fetch_interval.max(interval);
-                            self.0.insert(key, Stall { is_confirmed, ..stall });
-                        }
-                        Some(stall) if stall.is_confirmed && !interval.is_zero() => {
+                        Some(stall) if stall.since != copy.since && stall.is_confirmed => {
                             let interruption = now.wall_at(stall.since)..now.wall_at(recovered_at);
                             lost.add(name, copy.ticks(interval), fetch_ticks, interruption);
+                            began_unseen |= stall.since <= unseen_until;
                         }
-                        _ if is_unchanged(copy)
-                            && sampler.sampling().has_sampled_since(plugin, copy.since + 2 * interval) =>
-                        {
-                            self.0
-                                .insert(key, Stall { since: copy.since, behind_since: now.mono, is_confirmed: false });
+                        // One poll of the sampler finds its last sample, and the next one finds no other.
+                        _ if is_unchanged(copy) => {
+                            let noticed_at = copy.since + 2 * (report_delay + fetch_interval.max(interval));
+                            self.0.insert(key, Stall { since: copy.since, is_confirmed: copy.seen_at > noticed_at });
                         }
                         _ => {}
                     }
                 }
                 if let Some(gap) = lost.gap() {
-                    events
-                        .push(ClusterEvent::from(SamplesNotFetched { aggregator: aggregator.clone() }).with(Some(gap)));
+                    let event = ClusterEvent::from(SamplesNotFetched { aggregator: aggregator.clone() });
+                    events.push(event.with(Some(gap)).with_unknown_loss(began_unseen));
                 }
             }
         }
@@ -76,6 +78,13 @@ impl UnfetchedSets {
 
     /// Returns whether a set is waiting to be fetched again.
     pub(super) fn has_suspects(&self) -> bool {
-        !self.0.is_empty()
+        self.0.values().any(|stall| stall.is_confirmed)
     }
+}
+
+/// Returns the interval of a metric set, if its sampler is taking samples of it as far as is known.
+fn interval_while_sampling(state: &ClusterState, sampler: &Name, set: &str) -> Option<Duration> {
+    let set = state.daemons.report(sampler).filter(|report| report.is_up())?.set(set)?;
+    let is_sampling = !set.is_overdue && !set.is_too_slow && state.plugin_stats.is_periodic(set.plugin.as_ref()?);
+    set.interval.filter(|interval| is_sampling && !interval.is_zero())
 }

@@ -29,6 +29,10 @@ pub struct DaemonEntry {
     pub record: DaemonRecord,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub down: Option<Outage>,
+    /// The aggregator has failed or restarted, and no maestro instance has reported the end of its failover. Older
+    /// releases ignore this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failover_open: bool,
     /// Set for an aggregator that has left the configuration. Older releases ignore this field, report the
     /// removal again, and delete the entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -104,7 +108,7 @@ mod tests {
             for (_, value) in values.iter().filter(|(key, _)| key.starts_with("daemons/")) {
                 let record: DaemonRecord = serde_json::from_str(&value.to_string()).unwrap();
                 let mut entry: DaemonEntry = serde_json::from_str(&value.to_string()).unwrap();
-                assert_eq!(entry, DaemonEntry { record: record.clone(), down: None, left: None });
+                assert_eq!(entry, DaemonEntry { record: record.clone(), down: None, failover_open: false, left: None });
 
                 entry.down = Some(Outage { since_ms: 7, is_older: true });
                 let written = serde_json::to_string(&entry).unwrap();

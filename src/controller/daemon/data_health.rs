@@ -1,7 +1,6 @@
 //! Tracks the metric sets that a daemon collects or samples, and finds the plugins that do not sample.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::Reconciler;
 use crate::agent::Collected;
@@ -11,7 +10,6 @@ use crate::controller::data_health::{
 };
 use crate::controller::view::{CollectionState, Flow, ProducerView};
 use crate::desired::Subject;
-use crate::ldmsd::observation::ObservedPlugin;
 use crate::report::status::Refusal;
 use crate::util::{MonoTime, Name, Now};
 
@@ -57,11 +55,22 @@ impl Reconciler {
         now: Now,
     ) -> BTreeMap<Name, ProducerProgress> {
         let stored = collected.stored.clone();
+        let is_complete = collected.queried_sets.is_none();
         let progress = self.copies.record(collected, now.mono);
+        // The routine probes compare only counts, so they miss a ready set that an unready one has replaced.
+        let mut views = self.view.producers.iter();
+        if is_complete && views.any(|(producer, view)| view.ready > 0 && !progress.contains_key(producer)) {
+            self.refresh.request_producer_poll(now.mono);
+        }
         if let Some(stored) = stored {
             self.copies.record_stored(&self.observed.policies, &stored);
         }
         progress
+    }
+
+    /// Returns whether a one-off query is waiting for the next reconciliation.
+    pub(in crate::controller) fn needs_producer_poll(&self) -> bool {
+        self.refresh.is_producer_poll_pending()
     }
 
     /// Sets the [`Flow`] (whether new samples arrive) of some producers. Returns whether one of them has entered or
@@ -84,17 +93,6 @@ impl Reconciler {
         if let Some(view) = self.view.producers.get_mut(producer) {
             view.flow = Flow::default();
         }
-    }
-
-    /// Returns the plugin that produces a metric set, and its interval: from the set's hint, or else as it was started.
-    pub(in crate::controller) fn plugin_of_set(&self, set: &str) -> Option<(&Name, Duration)> {
-        let produces_set = |plugin: &ObservedPlugin| plugin.sets.iter().any(|produced| produced.instance == set);
-        let (plugin, _) = self.observed.plugins.iter().find(|(_, plugin)| produces_set(plugin))?;
-        let interval = match self.observed.published.get(set).and_then(|published| published.hint) {
-            Some(hint) => Duration::from_micros(hint.interval_us),
-            None => self.sampling.interval(plugin)?,
-        };
-        Some((plugin, interval))
     }
 
     /// Returns the commands that a daemon has refused, if it is up and the refusals were reported. Omits plugins that

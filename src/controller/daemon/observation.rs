@@ -124,10 +124,11 @@ impl Reconciler {
         };
         // An observation that arrives while changes are in flight predates these changes.
         let is_outdated = self.in_flight.as_ref().is_some_and(|changes| !changes.is_empty());
-        let view = ProducerView {
+        let mut view = ProducerView {
             is_started: producer.state.is_started(),
             is_connected,
             connection_since,
+            advertising_since: None,
             is_advertised: producer.is_advertised(),
             is_waiting: producer.state == ProducerState::Standby,
             is_idle: false,
@@ -138,6 +139,9 @@ impl Reconciler {
             seen_at: if is_outdated { before.and_then(|before| before.seen_at) } else { Some(now) },
             flow,
         };
+        if view.is_advertising() {
+            view.advertising_since = before.and_then(|before| before.advertising_since).or(Some(now));
+        }
         // Updaters add an advertised producer when it appears, so only a newer report of them can show that they have not.
         let may_be_idle = !view.is_advertised || before.is_some_and(|before| before.is_idle);
         ProducerView { is_idle: may_be_idle && is_idle(&view, name, &self.observed), ..view }
@@ -150,7 +154,9 @@ impl Reconciler {
         let updaters = group.into_iter().flat_map(|group| &group.updaters);
         let fetch_interval = updaters.filter_map(interval_of).min().unwrap_or(DEFAULT_FETCH_INTERVAL);
         let weigh = |(name, set): (&String, &PublishedSet)| {
-            let interval = self.plugin_of_set(name).map_or(fetch_interval, |(_, interval)| interval);
+            let mut plugins = self.observed.plugins.iter();
+            let plugin = plugins.find(|(_, plugin)| plugin.sets.iter().any(|own| own.instance == *name));
+            let interval = plugin.and_then(|(plugin, _)| self.interval_of_set(plugin, name)).unwrap_or(fetch_interval);
             (name.clone(), (set.schema.clone(), Weight::of(set.data_size_bytes, micros(interval))))
         };
         let each: BTreeMap<String, (String, Weight)> = self.observed.published.iter().map(weigh).collect();

@@ -1,4 +1,4 @@
-//! Schedules one-off queries for a daemon's metric sets and for its command counter.
+//! Schedules one-off queries for a daemon's metric sets, its producers and its command counter.
 
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ const MIN_SET_POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct RefreshRequests {
     set_poll_at: Option<MonoTime>,
     last_set_poll_at: Option<MonoTime>,
+    producer_poll_at: Option<MonoTime>,
     counter_read_at: Option<MonoTime>,
 }
 
@@ -22,6 +23,14 @@ impl RefreshRequests {
     pub(super) fn request_set_poll(&mut self, now: MonoTime) {
         let earliest = self.last_set_poll_at.map_or(now, |last| last + MIN_SET_POLL_INTERVAL);
         self.set_poll_at.get_or_insert(earliest.max(now));
+    }
+
+    pub(super) fn request_producer_poll(&mut self, now: MonoTime) {
+        self.producer_poll_at = Some(now);
+    }
+
+    pub(super) fn is_producer_poll_pending(&self) -> bool {
+        self.producer_poll_at.is_some()
     }
 
     pub(super) fn request_counter_read(&mut self, time: MonoTime) {
@@ -38,6 +47,8 @@ impl RefreshRequests {
             self.set_poll_at = None;
             self.last_set_poll_at = Some(now);
             Some(Scope { plugins: true, ..Scope::default() })
+        } else if self.producer_poll_at.take().is_some() {
+            Some(Scope { all_producers: true, ..Scope::default() })
         } else if self.counter_read_at.is_some_and(|deadline| deadline <= now) {
             self.counter_read_at = None;
             // Even a query with an empty scope reads the counter.
@@ -48,6 +59,6 @@ impl RefreshRequests {
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        earlier(self.set_poll_at, self.counter_read_at)
+        earlier(earlier(self.set_poll_at, self.producer_poll_at), self.counter_read_at)
     }
 }

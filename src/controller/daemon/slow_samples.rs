@@ -30,13 +30,8 @@ impl Reconciler {
         })
     }
 
-    /// Returns whether the fetches of a metric set are discarded, because its plugin is too slow.
-    pub(in crate::controller) fn is_sampled_too_slowly(&self, site: &IndexedCluster, set: &str) -> bool {
-        self.plugin_of_set(set).is_some_and(|(plugin, _)| self.missed_fetch_delay(site, plugin, set).is_some())
-    }
-
     /// Returns how long after the start of a sample a group fetches a set, if the sample is not finished by then.
-    fn missed_fetch_delay(&self, site: &IndexedCluster, plugin: &Name, set: &str) -> Option<Duration> {
+    pub(super) fn missed_fetch_delay(&self, site: &IndexedCluster, plugin: &Name, set: &str) -> Option<Duration> {
         let duration = self.sampling.sample_duration(plugin)?;
         let samples = self.sampling.configured_ticks(plugin)?;
         let schema = &self.observed.published.get(set)?.schema;

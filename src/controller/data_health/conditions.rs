@@ -15,7 +15,7 @@ use crate::report::catalog::storage::{
     DecompositionNoRows, DecompositionRequired, NotWriting, SchemaMismatch, StoreColumnsChanged, StoreMetricMissing,
     StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
 };
-use crate::util::Name;
+use crate::util::{Name, NameSet};
 
 /// Metric sets that are missing for the same cause.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
         Cause::NotDelivered { aggregator, is_selected } => {
             SetsNotDelivered { group, aggregator, is_selected, sets }.into()
         }
-        Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets),
+        Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets.samplers, sets.lost),
         Cause::NotStored { aggregator, by, fault } => {
             store_fault(fault, StoreSite { group, aggregator, store: by }, sets)
         }
@@ -103,8 +103,7 @@ fn full_memory(
     SetMemoryFull { group, aggregator, sets, offered, total_kb: memory.total_kb, needed_kb }.into()
 }
 
-fn sampling_fault(fault: SamplingFault, plugin: Name, sets: AffectedSets) -> Condition {
-    let AffectedSets { samplers, lost: lost_sets, .. } = sets;
+pub(crate) fn sampling_fault(fault: SamplingFault, plugin: Name, samplers: NameSet, lost_sets: usize) -> Condition {
     match fault {
         SamplingFault::Stopped => PluginStopped { plugin, samplers, lost_sets }.into(),
         SamplingFault::Hung => PluginHung { plugin, samplers, lost_sets }.into(),

@@ -1,9 +1,10 @@
-//! Learns from all samplers of this maestro instance how each plugin behaves: whether it samples periodically or only
-//! on events, and which schemas exist.
+//! Learns from all samplers how each plugin behaves: whether it samples periodically or only on events, and which
+//! schemas exist.
 
 use std::collections::BTreeMap;
 
-use crate::ldmsd::Observation;
+use serde::{Deserialize, Serialize};
+
 use crate::util::Name;
 
 /// The number of samples that are needed to classify a plugin as periodic or event-driven.
@@ -13,10 +14,25 @@ const MIN_SAMPLES_PER_OUTLIER: u32 = 4;
 /// A plugin's counts are halved when their sum exceeds this limit, so that older samples weigh less.
 const MAX_COUNTED_SAMPLES: u32 = 200;
 
-/// Statistics on plugins and schemas, over all samplers of this maestro instance.
+/// When a plugin samples. A plugin that has never sampled has no behavior.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PluginBehavior {
+    /// Too few samples have been seen.
+    Unclassified,
+    Periodic,
+    EventDriven,
+}
+
+/// Statistics on plugins and schemas.
 #[derive(Debug, Default)]
 pub(crate) struct PluginStats {
+    /// The samples on the daemons of this maestro instance.
     counts_by_plugin: BTreeMap<Name, SampleCounts>,
+    /// Whether a behavior that follows from these counts has changed since it was last published.
+    has_changed: bool,
+    /// What other instances have found. It applies where this instance has seen too few samples.
+    learned: BTreeMap<Name, PluginBehavior>,
     has_lists_by_schema: BTreeMap<String, bool>,
 }
 
@@ -30,6 +46,16 @@ impl SampleCounts {
     fn total(self) -> u32 {
         self.on_schedule + self.off_schedule
     }
+
+    fn behavior(self) -> PluginBehavior {
+        if self.on_schedule >= MIN_SAMPLES_TO_CLASSIFY && self.total() >= MIN_SAMPLES_PER_OUTLIER * self.off_schedule {
+            PluginBehavior::Periodic
+        } else if self.total() >= MIN_SAMPLES_TO_CLASSIFY {
+            PluginBehavior::EventDriven
+        } else {
+            PluginBehavior::Unclassified
+        }
+    }
 }
 
 /// A sample that a poll has shown for the first time.
@@ -41,14 +67,24 @@ pub(crate) struct NewSample {
 }
 
 impl PluginStats {
-    /// Records the new samples of one daemon, and the schemas of the sets that it publishes.
-    pub(crate) fn record_poll(&mut self, samples: &[NewSample], observed: &Observation) {
-        for sample in samples {
-            self.record_sample(sample.plugin.clone(), sample.is_on_schedule);
+    /// Takes in what another maestro instance has found.
+    pub(crate) fn learn(&mut self, behaviors: BTreeMap<Name, PluginBehavior>) {
+        for (plugin, behavior) in behaviors {
+            let known = self.learned.entry(plugin).or_insert(behavior);
+            if behavior != PluginBehavior::Unclassified {
+                *known = behavior;
+            }
         }
-        for set in observed.published.values() {
-            self.record_schema(&set.schema, set.has_lists);
-        }
+    }
+
+    /// Returns the behaviors that this maestro instance has found, if they have changed since the last call.
+    pub(crate) fn take_changed(&mut self) -> Option<BTreeMap<Name, PluginBehavior>> {
+        let behaviors = self.counts_by_plugin.iter().map(|(plugin, counts)| (plugin.clone(), counts.behavior()));
+        std::mem::take(&mut self.has_changed).then(|| behaviors.collect())
+    }
+
+    pub(crate) fn republish(&mut self) {
+        self.has_changed = !self.counts_by_plugin.is_empty();
     }
 
     /// Returns whether the metric sets of a schema are known to contain lists.
@@ -70,6 +106,7 @@ impl PluginStats {
 
     pub(crate) fn record_sample(&mut self, plugin: Name, is_on_schedule: bool) {
         let counts = self.counts_by_plugin.entry(plugin).or_default();
+        let before = (counts.total() > 0).then(|| counts.behavior());
         if is_on_schedule {
             counts.on_schedule += 1;
         } else {
@@ -79,25 +116,26 @@ impl PluginStats {
             counts.on_schedule /= 2;
             counts.off_schedule /= 2;
         }
+        self.has_changed |= before != Some(counts.behavior());
     }
 
     /// Returns whether a plugin has sampled on any daemon.
     pub(crate) fn has_sampled(&self, plugin: &Name) -> bool {
-        self.counts_by_plugin.contains_key(plugin)
+        self.behavior(plugin).is_some()
     }
 
     /// Returns whether a plugin is known to sample only when an event occurs.
     pub(crate) fn is_event_driven(&self, plugin: &Name) -> bool {
-        self.counts(plugin).total() >= MIN_SAMPLES_TO_CLASSIFY && !self.is_periodic(plugin)
+        self.behavior(plugin) == Some(PluginBehavior::EventDriven)
     }
 
     /// Returns whether a plugin is known to sample at its configured interval.
-    pub(super) fn is_periodic(&self, plugin: &Name) -> bool {
-        let counts = self.counts(plugin);
-        counts.on_schedule >= MIN_SAMPLES_TO_CLASSIFY && counts.total() >= MIN_SAMPLES_PER_OUTLIER * counts.off_schedule
+    pub(crate) fn is_periodic(&self, plugin: &Name) -> bool {
+        self.behavior(plugin) == Some(PluginBehavior::Periodic)
     }
 
-    fn counts(&self, plugin: &Name) -> SampleCounts {
-        self.counts_by_plugin.get(plugin).copied().unwrap_or_default()
+    fn behavior(&self, plugin: &Name) -> Option<PluginBehavior> {
+        let own = self.counts_by_plugin.get(plugin).map(|counts| counts.behavior());
+        own.filter(|own| *own != PluginBehavior::Unclassified).or(self.learned.get(plugin).copied()).or(own)
     }
 }

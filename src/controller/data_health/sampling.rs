@@ -106,6 +106,21 @@ impl SamplingTracker {
         self.plugins = configured.collect::<LiteMap<_, _>>().dense();
     }
 
+    /// Returns the plugins that have stopped sampling, for the checkpoint.
+    pub(crate) fn interrupted(&self) -> impl Iterator<Item = &Name> {
+        let plugins = self.plugins.iter().filter(|(_, plugin)| plugin.is_interrupted || plugin.was_interrupted);
+        plugins.map(|(name, _)| name)
+    }
+
+    /// Restores a result of [`Self::interrupted`]. These plugins have sampled regularly, and have been restarted.
+    pub(crate) fn restore(&mut self, interrupted: &BTreeSet<Name>) {
+        for name in interrupted {
+            let plugin =
+                PluginState { was_interrupted: true, is_on_tick: true, start_attempts: 1, ..PluginState::default() };
+            self.plugins.insert(name.clone(), plugin);
+        }
+    }
+
     /// Handles a new connection to the daemon. Only polls from now on count as evidence of a fault.
     pub(crate) fn on_connected(&mut self, now: MonoTime) {
         for (_, plugin) in self.plugins.iter_mut() {
@@ -207,7 +222,7 @@ impl SamplingTracker {
     ) -> Option<Restart> {
         let polled_at = self.last_poll();
         let has_unfinished_sample = self.unfinished.contains_key(name);
-        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.sampled_at.is_some())?;
+        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.has_ever_sampled())?;
         plugin.is_interrupted = true;
         if !start_is_safe && (has_unfinished_sample || fault != SamplingFault::Stopped) {
             plugin.run_state = RunState::Unknown;
@@ -265,7 +280,7 @@ impl SamplingTracker {
         let seems_periodic = plugin.is_on_tick && !plugin.is_event_driven && !plugin_stats.is_event_driven(name);
         if !plugin_stats.is_periodic(name) && !seems_periodic {
             let is_silent = is_overdue
-                && plugin.sampled_at.is_none()
+                && !plugin.has_ever_sampled()
                 && !plugin_stats.has_sampled(name)
                 && is_late(stalled_for, plugin.interval * MIN_SAMPLES_TO_CLASSIFY);
             return is_silent.then_some(SamplingFault::Silent);
@@ -275,7 +290,7 @@ impl SamplingTracker {
         }
         // A plugin deletes its own sets when the mount or the process that they describe goes away.
         let has_deleted_its_sets = !plugin.has_samples && !is_refused && plugin.start_attempts == 0;
-        if plugin.sampled_at.is_none() || has_deleted_its_sets {
+        if !plugin.has_ever_sampled() || has_deleted_its_sets {
             Some(SamplingFault::Absent)
         } else {
             Some(SamplingFault::Stopped)

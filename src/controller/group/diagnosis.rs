@@ -145,8 +145,7 @@ impl<'a> Diagnosis<'a> {
     /// Returns since when a producer has had no ready sets for its current reason.
     fn unready_since(&self, name: &Name, view: Option<&ProducerView>) -> MonoTime {
         let unready_since = view.map_or(self.expected_since(self.context.daemon_of(name)), |view| view.unready_since);
-        // While the source was down, that was its only problem. Its owner may be the first to see that it is back, and
-        // for most sources of other instances there is no other evidence.
+        // While the source was down, that was its only problem. Its owner may be the first to see that it is back.
         let connected_at = view.filter(|view| view.is_connected).and_then(|view| view.connection_since);
         let last_change = connected_at.max(self.planner.takeovers.failed_at(name));
         last_change.map_or(unready_since, |changed_at| changed_at.max(unready_since))
@@ -221,8 +220,8 @@ impl<'a> Diagnosis<'a> {
         }
         let (mut absent, up): (Vec<&Name>, Vec<&Name>) =
             absent_daemons(context).partition(|daemon| self.is_presumed_down(daemon));
-        // Its metric sets show that a producer is none of the daemons that this maestro instance observes.
-        let are_observed = up.iter().all(|daemon| context.views.observed(daemon).is_some());
+        // Its metric sets show that a producer is none of the daemons whose own sets are known.
+        let are_observed = up.iter().all(|daemon| context.views.report(daemon).is_some());
         let has_sets =
             |name: &Name| context.up().any(|(_, view)| view.producers.get(name).is_some_and(|view| view.offered > 0));
         let unidentified = context.group.advertised().filter(|producer| producer.daemon == producer.name);
@@ -232,8 +231,7 @@ impl<'a> Diagnosis<'a> {
         absent
     }
 
-    /// Returns whether a daemon is down. A drained daemon counts as down if its health is unknown, as it usually is for
-    /// a sampler of another maestro instance.
+    /// Returns whether a daemon is down. A drained daemon counts as down if its health is unknown.
     fn is_presumed_down(&self, daemon: &Name) -> bool {
         self.down_reason(daemon).is_some() || (self.is_drained(daemon) && !self.context.views.is_up(daemon))
     }
@@ -241,8 +239,10 @@ impl<'a> Diagnosis<'a> {
     /// Returns the problem of a daemon that has not advertised itself.
     pub(super) fn problem_of_absent(&self, daemon: &Name) -> Problem<'a> {
         let health_since = self.context.views.of(daemon).and_then(|view| view.since);
+        let why =
+            if self.planner.is_placed() { UncollectedReason::NotConnected } else { UncollectedReason::NotPlanned };
         Problem {
-            why: self.down_reason(daemon).unwrap_or(UncollectedReason::NotConnected),
+            why: self.down_reason(daemon).unwrap_or(why),
             aggregator: None,
             since: health_since.unwrap_or_default().max(self.expected_since(Some(daemon))),
         }

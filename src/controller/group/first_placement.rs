@@ -6,7 +6,7 @@ use super::{GroupPlanner, adoption, balancer};
 use crate::config::model::Producer;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
-use crate::util::MonoTime;
+use crate::util::{MonoTime, Name};
 
 /// A group that collects nothing yet is placed when at most one in this many samplers is unconfigured. Some hosts are
 /// always off.
@@ -20,6 +20,16 @@ impl GroupPlanner {
     /// Returns whether the group has a plan, or enough is known to make one.
     pub(in crate::controller) fn is_ready(&self, context: PlanContext<'_>) -> bool {
         self.is_placed() || self.settle_deadline(context).is_none()
+    }
+
+    /// Returns the aggregators that were in service before, and that the first plan is about to do without because they
+    /// have not responded.
+    pub(in crate::controller) fn silent_members(&self, context: PlanContext<'_>) -> Vec<Name> {
+        if self.is_placed() || self.settle_deadline(context).is_some() || context.up().next().is_none() {
+            return Vec::new();
+        }
+        let unknown = context.group.aggregators.iter().filter(|name| context.views.health(name) == Health::Unknown);
+        unknown.filter(|name| context.checkpoint.record_of(name).is_some()).cloned().collect()
     }
 
     /// Adopts what the aggregators are collecting, and returns the time of the placement; `None` if it must still wait.

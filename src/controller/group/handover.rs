@@ -204,12 +204,16 @@ pub(super) fn awaits_paused_downstream(
 
 /// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
 /// started or connected there. Moving a producer that has just been taken over would lose as many samples again.
+/// The sets of a daemon that has just come back must first be looked up downstream, on one owner only.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
     let pinned_until = state.pinned.get(producer).copied();
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
     let connected_at = |view: &ProducerView| view.connection_since.filter(|_| view.is_connected).unwrap_or_default();
     let ready_deadline = unready.map(|view| view.unready_since.max(connected_at(view)) + READY_TIMEOUT);
-    pinned_until.max(ready_deadline).filter(|until| context.now.mono < *until)
+    let returned_at =
+        context.source(producer).filter(|daemon| daemon.source.down.is_none()).and_then(|daemon| daemon.since);
+    let lookup_deadline = returned_at.map(|returned_at| returned_at + READY_TIMEOUT);
+    pinned_until.max(ready_deadline).max(lookup_deadline).filter(|until| context.now.mono < *until)
 }
 
 /// Adapts a producer's handovers to its new owner: a handover from that aggregator is cancelled, and the rest start

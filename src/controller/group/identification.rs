@@ -10,6 +10,7 @@ use std::net::IpAddr;
 
 use crate::config::model::{AdvertisedDaemons, Daemon};
 use crate::controller::plan::PlanContext;
+use crate::controller::sampler_report::SamplerReport;
 use crate::util::Name;
 
 /// What the aggregators that are up report about one advertised producer.
@@ -75,16 +76,15 @@ pub(super) fn identify<'a>(
     identified
 }
 
-/// Maps each metric set of the daemons that this maestro instance manages to its daemon, or to `None` if several
-/// daemons have a set of that name.
+/// Maps each metric set of some daemons to its daemon, or to `None` if several daemons have a set of that name.
 fn publishers_by_set<'a>(
     context: PlanContext<'a>,
     daemons: impl Iterator<Item = &'a Name>,
-) -> HashMap<&'a str, Option<&'a Name>> {
+) -> HashMap<String, Option<&'a Name>> {
     let mut publishers = HashMap::new();
     for daemon in daemons {
-        for set in context.views.observed(daemon).into_iter().flat_map(|observed| observed.published.keys()) {
-            publishers.entry(set.as_str()).and_modify(|shared| *shared = None).or_insert(Some(daemon));
+        for (set, _) in context.views.report(daemon).into_iter().flat_map(SamplerReport::sets) {
+            publishers.entry(set).and_modify(|shared| *shared = None).or_insert(Some(daemon));
         }
     }
     publishers

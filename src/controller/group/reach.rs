@@ -66,10 +66,11 @@ pub(super) fn next_deadline(state: &GroupState, context: PlanContext<'_>) -> Opt
     advertised.filter_map(|name| reconnect_deadline(context, state.owners.get(name)?, name)).min()
 }
 
-/// Returns until when an owner keeps a producer to which it has no connection. A daemon that has restarted may connect
-/// to the other aggregators first.
+/// Returns until when an owner keeps a producer to which it has no connection. A daemon that has just been configured
+/// may connect to the other aggregators first.
 fn reconnect_deadline(context: PlanContext<'_>, owner: &Name, producer: &Name) -> Option<MonoTime> {
     let view = context.views.up(owner)?.producers.get(producer).filter(|view| !view.is_advertising())?;
-    let changed_at = view.connection_since.max(context.source(producer).and_then(|source| source.since))?;
+    let elsewhere = context.up().filter_map(|(_, aggregator)| aggregator.producers.get(producer)?.advertising_since);
+    let changed_at = view.connection_since.max(elsewhere.min())?;
     Some(changed_at + RECONNECT_TIMEOUT).filter(|deadline| context.now.mono < *deadline)
 }

@@ -27,7 +27,9 @@ struct Takeover {
     failed_at: MonoTime,
     producers: BTreeSet<Name>,
     attempts: Attempts,
-    /// [`TAKEOVER_TIMEOUT`] has passed, and that has been reported.
+    /// [`TAKEOVER_TIMEOUT`] after the failure, or after an owner has come back if that is later.
+    awaited_until: MonoTime,
+    /// [`TAKEOVER_TIMEOUT`] has passed since the failure, and that has been reported.
     is_overdue: bool,
 }
 
@@ -41,14 +43,23 @@ impl Takeovers {
     /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
     pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
         let leaving = state.pending_handovers(context.group, aggregator).map(|(producer, _)| producer);
+        self.follow(context, aggregator, state.owned_by(aggregator).chain(leaving));
+    }
+
+    /// Starts to follow some producers that a failed aggregator has lost.
+    pub(super) fn follow<'p>(
+        &mut self,
+        context: PlanContext<'_>,
+        aggregator: &Name,
+        producers: impl IntoIterator<Item = &'p Name>,
+    ) {
         // A producer that has not been collected since an earlier failure stays with that takeover.
         let is_still_pending = |producer: &Name| {
             let mut others = self.0.iter().filter(|takeover| takeover.aggregator != *aggregator);
             others.any(|takeover| takeover.attempts.is_pending(producer))
         };
         let is_expected = |producer: &&Name| should_deliver(context, producer) && !is_still_pending(producer);
-        let producers: BTreeSet<Name> =
-            state.owned_by(aggregator).chain(leaving).filter(is_expected).cloned().collect();
+        let producers: BTreeSet<Name> = producers.into_iter().filter(is_expected).cloned().collect();
         // If an aggregator fails again before it has producers, the takeover from its first failure continues.
         if producers.is_empty() {
             return;
@@ -59,6 +70,7 @@ impl Takeovers {
             failed_at: context.now.mono,
             attempts: Attempts::new(aggregator, &producers, context),
             producers,
+            awaited_until: context.now.mono + TAKEOVER_TIMEOUT,
             is_overdue: false,
         });
     }
@@ -89,12 +101,21 @@ impl Takeovers {
         context: PlanContext<'_>,
         assignments: &mut Assignments,
     ) {
-        let is_awaited = |takeover: &&Takeover| !takeover.is_overdue || takeover.attempts.may_retry(context);
+        let is_awaited =
+            |takeover: &&Takeover| context.now.mono < takeover.awaited_until || takeover.attempts.may_retry(context);
         for producer in self.0.iter().filter(is_awaited).flat_map(|takeover| &takeover.producers) {
             if let Some(assignment) = state.owners.get(producer).and_then(|owner| assignments.get_mut(owner)) {
                 assignment.awaited.insert(producer.clone());
             }
         }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn is_ongoing(&self, aggregator: &Name) -> bool {
+        self.0.iter().any(|takeover| takeover.aggregator == *aggregator)
     }
 
     /// Returns when a producer's previous owner failed, if that takeover is still in progress.
@@ -128,12 +149,13 @@ impl Takeover {
             });
             return Progress::Complete;
         }
-        if self.is_overdue {
-            return Progress::Ongoing;
+        let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
+        if let Some(returned_at) = owners.filter_map(|owner| context.views.up(owner)?.since).max() {
+            self.awaited_until = self.awaited_until.max(returned_at + TAKEOVER_TIMEOUT);
         }
-        if elapsed < TAKEOVER_TIMEOUT {
-            outcome.requeue_by(self.failed_at + TAKEOVER_TIMEOUT);
-        } else {
+        let deadlines = [self.failed_at + TAKEOVER_TIMEOUT, self.awaited_until];
+        outcome.requeue_by(deadlines.into_iter().find(|deadline| *deadline > context.now.mono));
+        if elapsed >= TAKEOVER_TIMEOUT && !self.is_overdue {
             self.is_overdue = true;
             outcome.events.push(self.overdue_event(state, context, missing, elapsed));
         }

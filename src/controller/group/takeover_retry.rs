@@ -48,9 +48,11 @@ struct Attempt {
 impl Attempts {
     pub(super) fn new(failed: &Name, producers: &BTreeSet<Name>, context: PlanContext<'_>) -> Attempts {
         let observed = context.views.observed(failed);
+        let was_never_seen =
+            observed.is_some_and(|observed| observed.producers.is_empty()) && !context.views.is_up(failed);
         let had_sets = |producer: &&Name| {
             let found = observed.and_then(|observed| observed.producers.get(*producer));
-            found.is_some_and(|found| found.ready_sets().next().is_some())
+            was_never_seen || found.is_some_and(|found| found.ready_sets().next().is_some())
         };
         let attempt = |producer: &Name| (producer.clone(), Attempt { owner: failed.clone(), tried: Vec::new() });
         let pending = producers.iter().filter(had_sets).map(attempt).collect();

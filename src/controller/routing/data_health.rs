@@ -17,6 +17,9 @@ impl Controller {
         }
         let queried = collected.queried_sets.clone();
         let progress = reconciler.record_collected(collected, now);
+        if reconciler.needs_producer_poll() {
+            self.scheduler.reconcile_by(aggregator, now.mono, "a producer has lost its ready sets");
+        }
         let flows = sample_flow::flows(&self.state, aggregator, progress, now);
         if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
             self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);

@@ -183,6 +183,32 @@ impl Controller {
         }
     }
 
+    /// Brings the report of one of this maestro instance's daemons up to date.
+    pub(super) fn update_report(&mut self, daemon: &Name, now: Now) {
+        let state = &self.state;
+        let Some(reconciler) = state.daemons.get(daemon) else { return };
+        if let Some(report) = reconciler.report(&state.site, &state.plugin_stats, state.daemons.reports().get(daemon))
+            && self.state.daemons.reports_mut().set_own(daemon, report)
+        {
+            self.on_report_changed(daemon, now);
+        }
+    }
+
+    /// Handles a new report of a daemon, whichever maestro instance manages it.
+    pub(super) fn on_report_changed(&mut self, daemon: &Name, now: Now) {
+        let Some(report) = self.state.daemons.reports().get(daemon) else { return };
+        for set in report.profile.sets.values().filter(|set| !set.schema.is_empty()) {
+            self.state.plugin_stats.record_schema(&set.schema, set.has_lists);
+        }
+        // The names of its sets may identify the daemon's producer.
+        let relations = &self.state.site.relations;
+        if relations.collected_by(daemon).is_empty() {
+            for group in relations.advertises_to(daemon) {
+                self.scheduler.plan_soon(&self.state, group, (daemon, "has other metric sets"), now.mono);
+            }
+        }
+    }
+
     /// Passes a change of a daemon's `SourceView` on to the planners and to the other maestro instances.
     pub(super) fn on_source_changed(&mut self, daemon: &Name, now: Now) {
         self.plan_dependent_groups(daemon, now);

@@ -76,7 +76,7 @@ impl Controller {
     }
 
     /// Marks a daemon as down. The group of an aggregator is planned without delay.
-    fn mark_down(&mut self, failure: Failure, now: Now) {
+    pub(super) fn mark_down(&mut self, failure: Failure, now: Now) {
         let daemon = &failure.daemon;
         let AgentError { reason, kind, is_connected } = failure.error;
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
@@ -97,12 +97,21 @@ impl Controller {
             self.crash_loops.on_member_lost(&self.state, daemon, now.mono);
             self.scheduler.plan_group_now(&self.state, daemon, "is down", now.mono);
         }
+        self.checkpoint.open_failover(daemon);
         self.record_outage(daemon);
         self.apply_observation(daemon, outcome, now);
         // The agent would otherwise keep waiting on the unresponsive connection.
         if is_connected {
             self.restart_agent(daemon);
         }
+    }
+
+    /// Records in the checkpoint which failovers need no further action from any maestro instance.
+    pub(in crate::controller) fn close_failovers(&mut self) {
+        self.checkpoint.close_failovers(|aggregator| {
+            self.state.planner_of(aggregator).is_some_and(|planner| planner.has_handled_failure_of(aggregator))
+                && !self.takeover_arrivals.is_pending(aggregator)
+        });
     }
 
     /// Drains the aggregators that cannot store, and ends the drains of those that have recovered.

@@ -11,13 +11,15 @@
 //! | [`configuration`] | New configurations, shards, drains and pauses |
 //! | [`planning`] | The plans of the groups |
 //! | [`reconciling`] | The commands for the daemons |
-//! | [`reports`] | The reports of agents and of other instances |
+//! | [`reports`] | The reports of agents |
+//! | [`peers`] | The bulletins of maestro instances |
 
 mod configuration;
 mod data_health;
 mod effects;
 pub(super) mod failover;
 mod outcomes;
+mod peers;
 mod planning;
 mod reconciling;
 mod reports;

@@ -11,6 +11,9 @@ impl Controller {
         if let Some(samples) = &outcome.samples {
             self.record_samples(daemon, samples, now);
         }
+        if !outcome.is_unchanged || outcome.samples.is_some() {
+            self.update_report(daemon, now);
+        }
         if !outcome.is_unchanged {
             self.scheduler.reconcile_by(daemon, now.mono, "its state has changed");
         }
@@ -46,7 +49,9 @@ impl Controller {
 
     fn record_samples(&mut self, daemon: &Name, samples: &[NewSample], now: Now) {
         let Some(reconciler) = self.state.daemons.get(daemon) else { return };
-        self.state.plugin_stats.record_poll(samples, reconciler.observed());
+        for sample in samples {
+            self.state.plugin_stats.record_sample(sample.plugin.clone(), sample.is_on_schedule);
+        }
         if reconciler.has_interrupted_plugin(&self.state.plugin_stats) {
             self.scheduler.reconcile_by(daemon, now.mono, "a plugin has stopped sampling");
         }

@@ -1,7 +1,9 @@
 //! Runs the planners of the groups that are due, and distributes the results.
 
 use super::plan_inputs;
+use crate::agent::{DownReason, FailureKind};
 use crate::controller::advertisements::Reception;
+use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::plan::PlanOutcome;
 use crate::controller::{Controller, boosting, effective, plan_context};
 use crate::util::{Name, Now};
@@ -14,6 +16,7 @@ impl Controller {
             return;
         }
         for group in &due {
+            self.give_up_on_silent_members(group, now);
             if self.discover_advertised(group, now) {
                 self.apply_advertised(std::slice::from_ref(group), now);
                 self.splits.on_weights_changed(group);
@@ -27,6 +30,17 @@ impl Controller {
         }
         if effective::has_finished_removal(&self.state) || self.splits.has_finished_split(&self.state) {
             self.apply_config(now);
+        }
+    }
+
+    /// Marks the aggregators as down for which the first plan of a group waits no longer.
+    fn give_up_on_silent_members(&mut self, group: &Name, now: Now) {
+        let Some(planner) = self.state.planners.get(group) else { return };
+        let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
+        for daemon in planner.silent_members(context) {
+            let reason = DownReason::no_answer_within(self.state.settings.settle_timeout);
+            let error = AgentError { reason, kind: FailureKind::Other, is_connected: false };
+            self.mark_down(Failure { daemon, error, since: now.mono }, now);
         }
     }
 
@@ -54,7 +68,9 @@ impl Controller {
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
         let was_balanced = planner.is_reported_balanced();
         let was_at_rest = planner.is_at_rest();
+        let was_placed = planner.is_placed();
         let outcome = planner.plan(context);
+        let is_first_plan = !was_placed && planner.is_placed();
         let has_finished_handovers = !was_at_rest && planner.is_at_rest();
 
         self.scheduler.on_planned(group, outcome.requeue_at, now.mono);
@@ -82,6 +98,9 @@ impl Controller {
         }
         self.update_member_reconcilers(group, outcome.awaits_sets, now);
         self.apply_plan(group, outcome, now);
+        if is_first_plan {
+            self.apply_boosts(boosting::for_first_plan(&self.state, group), now);
+        }
         if has_finished_handovers {
             for neighbor in plan_context::neighbors(&self.state, group) {
                 self.scheduler.plan_soon(&self.state, &neighbor, (group, "has finished its handovers"), now.mono);

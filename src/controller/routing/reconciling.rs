@@ -51,6 +51,7 @@ impl Controller {
         }
         self.apply_reconciliation(daemon, outcome, now);
         self.apply_boosts(boosts, now);
+        self.update_report(daemon, now);
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {

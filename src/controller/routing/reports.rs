@@ -1,13 +1,12 @@
-//! Dispatches the reports of this maestro instance's agents, and the publications of other instances.
+//! Dispatches the reports of this maestro instance's agents.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::agent::{Observed, Report};
-use crate::controller::advertisements::Reception;
 use crate::controller::daemon::AgentSession;
 use crate::controller::view::Health;
-use crate::controller::{Controller, SourceView, exemptions, subscriptions};
+use crate::controller::{Controller, exemptions, subscriptions};
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -48,14 +47,21 @@ impl Controller {
         if let Some(warning) = crash_loop {
             reconciler.on_crash_backoff();
             self.record_outage(daemon);
+            self.update_report(daemon, now);
             self.emit([warning]);
             return;
         }
         let was_down = reconciler.view().health == Health::Down;
+        if reconciler.view().health == Health::Unknown && self.checkpoint.record_of(daemon).is_some() {
+            self.arrival_monitor.on_adopted();
+        }
         let down_since = if was_down { reconciler.view().since.map(|since| now.wall_at(since)) } else { None };
         let has_moved = reconciler.update_addresses(addresses, now);
         let outcome = reconciler.on_up(session, observed, &self.state.site, now);
 
+        if has_restarted {
+            self.checkpoint.open_failover(daemon);
+        }
         self.record_outage(daemon);
         self.scheduler.plan_group_now(&self.state, daemon, "is up", now.mono);
         self.apply_observation(daemon, outcome, now);
@@ -72,31 +78,5 @@ impl Controller {
         if has_moved {
             self.on_host_moved(daemon, Duration::ZERO, now);
         }
-    }
-
-    /// Handles what another maestro instance has published about one of its daemons, with the effects of a local
-    /// report.
-    pub(in crate::controller) fn on_peer_report(&mut self, daemon: &Name, source: SourceView, now: Now) {
-        let changes = source.changes_since(self.state.daemons.remote(daemon));
-        let previous = self.state.daemons.set_remote(daemon, source, now.mono);
-        // The other instance may have learned first that the daemon is now its own. It does not publish again.
-        if self.state.daemons.manages(daemon) {
-            return;
-        }
-        self.queue_advertisers(daemon, &Reception::in_view(&previous.unwrap_or_default()), now);
-        if let Some(moved_at) = changes.moved_at {
-            self.on_host_moved(daemon, now.wall - moved_at, now);
-        }
-        if changes.has_enabled_services {
-            self.on_services_enabled(daemon, &[], now);
-        }
-        if changes.has_begun_listening {
-            self.on_accepting_advertisements(daemon, now);
-        }
-        if changes.has_returned {
-            self.on_source_returned(daemon, now);
-            self.probe_for_dead_connections(daemon, now);
-        }
-        self.plan_dependent_groups(daemon, now);
     }
 }

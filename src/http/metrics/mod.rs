@@ -167,7 +167,7 @@ mod tests {
     use super::*;
     use crate::report::catalog::instances::NoLeader;
     use crate::report::status::{
-        Aggregator, Configuration, DaemonState, Group, Maestro, Newest, Status, Uncollected, UncollectedReason,
+        Aggregator, Configuration, DaemonState, Gaps, Group, Maestro, Newest, Status, Uncollected, UncollectedReason,
     };
 
     fn aggregator(name: &str, state: DaemonState, weight_percent: u32) -> Aggregator {
@@ -205,6 +205,7 @@ mod tests {
             is_starting: false,
             is_waiting: false,
             others: Vec::new(),
+            gaps_of_absent: Gaps::default(),
         }
     }
 

@@ -14,7 +14,7 @@ const onlyWarnings = () => document.getElementById("only-warnings").checked;
 
 /** Shows the newest events; of a `name` only if it is searched for. */
 export function drawEvents(events, now_ms, name) {
-  const newest = events.filter((event) => event.is_warning || event.gap || !onlyWarnings()).slice(-MOST).reverse();
+  const newest = events.filter((event) => event.is_warning || event.gap || event.is_loss_unknown || !onlyWarnings()).slice(-MOST).reverse();
   since_s = newest.length < MOST ? DAY_S : Math.ceil((now_ms - newest[MOST - 1].at_ms) / 1000) + 60;
   const section = document.getElementById("events");
   section.hidden = false;

@@ -36,7 +36,7 @@ pub struct SetInfo {
 }
 
 /// The owner and the permissions of a metric set.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SetAccess {
     pub uid: u32,
     pub gid: u32,

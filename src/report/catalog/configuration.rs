@@ -41,8 +41,8 @@ conditions! {
             .key(SOURCE_KEY)
     }
 
-    /// The YAML file has changed while maestro is running, and has errors. Only the log shows the errors themselves,
-    /// because they quote the file, which may contain secrets.
+    /// The YAML file has errors, and maestro has an earlier configuration from it. Only the log shows the errors
+    /// themselves, because they quote the file, which may contain secrets.
     CONFIG_INVALID = FileInvalid { path: PathBuf, errors: usize, first_line: usize } => {
         let path = path.display();
         let errors = if *errors == 1 { "an error".to_owned() } else { format!("{errors} errors, the first") };
@@ -64,7 +64,7 @@ conditions! {
             .key(SOURCE_KEY)
     }
 
-    /// The YAML file has become unreadable while maestro is running.
+    /// The YAML file is unreadable, and maestro has an earlier configuration from it.
     CONFIG_UNREADABLE = FileUnreadable {
         path: PathBuf,
         /// A message with the path of the file and the error of the operating system.

@@ -16,6 +16,8 @@ pub enum Fallback {
     LastRead,
     /// maestro has started during the outage, from the copy in its state directory.
     LocalCopy { prefix: String },
+    /// `maestro_ctrl --local` has started during the outage, from its copy. It reads the configuration only once.
+    Supervising { prefix: String },
     /// maestro has started during the outage, and has no copy that it may use.
     Nothing,
 }
@@ -31,6 +33,12 @@ conditions! {
             }
             Fallback::LocalCopy { prefix } => {
                 format!("maestro is using its local copy of `{prefix}` until etcd is back. Check etcd.")
+            }
+            Fallback::Supervising { prefix } => {
+                format!(
+                    "The ldmsds of this host are starting from the last good configuration of `{prefix}`. If it has \
+                     changed since, restart this program when etcd is back."
+                )
             }
             Fallback::Nothing => {
                 "maestro sends no commands until etcd is back. Check etcd, or run without it by using `maestro \

@@ -89,10 +89,13 @@ impl Status {
         }
         self.samplers.add(samplers);
         self.refusals.extend(refusals);
-        // Several instances can report the same condition, such as a full etcd.
-        let is_new = |condition: &Condition| !self.findings.iter().any(|known| known.key == condition.key);
-        let new: Vec<Condition> = findings.into_iter().filter(is_new).collect();
-        self.findings.extend(new);
+        // Several instances can report the same condition. One of them may not know all its daemons yet.
+        for condition in findings {
+            if !self.findings.iter().any(|known| covers(known, &condition)) {
+                self.findings.retain(|known| !covers(&condition, known));
+                self.findings.push(condition);
+            }
+        }
         // A problem that affects the overall result outranks a harmless one.
         let rank = |source: &Configuration| {
             (source.condition.as_ref().is_some_and(|condition| !condition.is_harmless), source.trouble.is_some())
@@ -187,6 +190,12 @@ impl Status {
     }
 }
 
+/// Returns whether one condition says all that another does. An instance of an earlier release names only its own
+/// daemons, so its condition stays separate.
+fn covers(one: &Condition, other: &Condition) -> bool {
+    (one.key == other.key || one.id() == other.id()) && one.names.is_superset(&other.names)
+}
+
 impl Samplers {
     fn add(&mut self, others: Samplers) {
         let down = self.down.iter().flat_map(|down| &down.daemons);
@@ -208,8 +217,8 @@ impl Samplers {
     }
 }
 
-/// Gives the real reason for producers without a connection or without metric sets whose daemons are down. Another
-/// instance may manage such a daemon, or maestro may be treating it as down after a crash loop.
+/// Gives the real reason for producers without a connection or without metric sets whose daemons are down. The
+/// instance that manages a daemon knows its state first, and may be treating it as down after a crash loop.
 fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
     let name = group.name.clone();
     let why = |producer: &Name| {
@@ -218,7 +227,10 @@ fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, d
         down.get(daemon).map(|reason| UncollectedReason::DaemonDown { reason: reason.clone() })
     };
     for uncollected in std::mem::take(&mut group.uncollected) {
-        if !matches!(uncollected.why, UncollectedReason::NotConnected | UncollectedReason::NoSets) {
+        if !matches!(
+            uncollected.why,
+            UncollectedReason::NotConnected | UncollectedReason::NoSets | UncollectedReason::DaemonDown { .. }
+        ) {
             group.uncollected.push(uncollected);
             continue;
         }

@@ -123,6 +123,9 @@ pub struct Configuration {
 pub struct Gaps {
     pub incidents: usize,
     pub samples: u64,
+    /// The number of `incidents` that lost an unknown number of samples, in addition to `samples`.
+    #[serde(default)]
+    pub uncounted: usize,
     /// When the latest incident ended, in milliseconds since the epoch.
     pub last_ms: u64,
 }
@@ -130,16 +133,17 @@ pub struct Gaps {
 impl Gaps {
     /// Sums the lost samples that these events report.
     pub fn of<'e>(events: impl IntoIterator<Item = &'e LoggedEvent>) -> Gaps {
-        let gaps = events.into_iter().filter_map(|event| event.gap.as_ref());
-        gaps.fold(Gaps::default(), |all, gap| {
-            all.merged_with(&Gaps { incidents: 1, samples: gap.samples, last_ms: gap.until_ms })
+        events.into_iter().filter(|event| event.reports_loss()).fold(Gaps::default(), |all, event| {
+            let (samples, last_ms) = event.gap.as_ref().map_or((0, event.at_ms), |gap| (gap.samples, gap.until_ms));
+            all.merged_with(&Gaps { incidents: 1, samples, uncounted: usize::from(event.is_loss_unknown), last_ms })
         })
     }
 
-    fn merged_with(&self, other: &Gaps) -> Gaps {
+    pub(crate) fn merged_with(&self, other: &Gaps) -> Gaps {
         Gaps {
             incidents: self.incidents + other.incidents,
             samples: self.samples + other.samples,
+            uncounted: self.uncounted + other.uncounted,
             last_ms: self.last_ms.max(other.last_ms),
         }
     }
@@ -194,6 +198,20 @@ impl Status {
     /// Returns the leader, if it is alive and not suspended.
     pub(crate) fn leader(&self) -> Option<&Maestro> {
         self.maestros.iter().find(|maestro| maestro.leads && maestro.is_alive && maestro.suspended.is_none())
+    }
+
+    /// Returns a sentence that says why no instance leads; `None` if one does.
+    pub(crate) fn why_no_leader(&self) -> Option<String> {
+        if self.leader().is_some() {
+            return None;
+        }
+        let (all, up) = (self.maestros.len(), self.maestros.iter().filter(|maestro| maestro.is_alive).count());
+        let problem =
+            if up > 0 && 2 * up <= all { "the maestro instances have no quorum" } else { "no maestro instance leads" };
+        Some(match self.maestros.iter().find_map(|maestro| maestro.suspended.as_ref()) {
+            Some(reason) => format!("{problem}: {reason}"),
+            None => problem.to_owned(),
+        })
     }
 
     /// Returns the aggregators of all groups.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use browser::Browser;
 use maestro::http::{ConfigSource, HttpServer, Overview};
 use maestro::report::EventRecorder;
-use maestro::report::status::{DaemonState, Drained, Status, Uncollected, UncollectedReason};
+use maestro::report::status::{DaemonState, Drained, Gaps, Status, Uncollected, UncollectedReason};
 use maestro::simulation::site::{FreePort, eventually};
 
 use cluster::{cluster, down, exempted, names, samplers_down};
@@ -41,6 +41,7 @@ fn overview_of(status: Status) -> Overview {
         is_starting: false,
         is_waiting: false,
         others: Vec::new(),
+        gaps_of_absent: Gaps::default(),
     }
 }
 

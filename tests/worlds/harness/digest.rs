@@ -69,7 +69,7 @@ impl Digest {
                     self.json(condition);
                 }
             }
-            Action::Publish { daemon, source } => self.json(&("publish", daemon, source)),
+            Action::Publish(bulletin) => self.json(&("publish", bulletin)),
         }
     }
 

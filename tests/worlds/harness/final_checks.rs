@@ -142,19 +142,26 @@ impl World {
         failed
     }
 
-    /// Returns the verdict and summary that operators see: from the only instance, or from the leader after it has
-    /// queried the other instances.
-    pub(crate) fn verdict(&mut self) -> (Verdict, String) {
+    /// Returns the status that operators see: from the only instance, or from the leader after it has queried the
+    /// other instances.
+    pub(crate) fn joined_status(&mut self) -> Status {
         let count = self.etcd.as_ref().map_or(0, |etcd| etcd.names.len());
-        let leader = (1..=count).find(|instance| self.role_of(*instance) == Some(Role::Leader));
-        let others = (1..=count).filter(|instance| Some(*instance) != leader).map(|instance| {
+        let running: Vec<usize> = (1..=count).filter(|instance| self.role_of(*instance).is_some()).collect();
+        let leader = running.iter().copied().find(|instance| self.role_of(*instance) == Some(Role::Leader));
+        let asked = leader.or(running.first().copied()).unwrap_or(self.instance);
+        let others = running.into_iter().filter(|instance| *instance != asked).map(|instance| {
             self.switch_to(instance);
             PeerStatus { maestro: format!("maestro-{instance}").into(), status: Ok(self.status()) }
         });
         let others: Vec<PeerStatus> = others.collect();
-        self.switch_to(leader.unwrap_or(self.instance));
+        self.switch_to(asked);
         let me = Maestro { name: Name::from("m"), is_alive: true, leads: true, suspended: None, silent: None };
-        let status = Status { maestros: vec![me], ..self.status() }.join(others, &self.cluster);
+        Status { maestros: vec![me], ..self.status() }.join(others, &self.cluster)
+    }
+
+    /// Returns the verdict and the summary of [`World::joined_status`].
+    pub(crate) fn verdict(&mut self) -> (Verdict, String) {
+        let status = self.joined_status();
         (status.verdict(0), status.assessment.sentence)
     }
 

@@ -92,6 +92,11 @@ impl Scenario {
     }
 }
 
+/// Returns whether this is a long run, in which scenarios try all their cases instead of a few.
+pub(crate) fn is_exhaustive() -> bool {
+    std::env::var_os(VARIANT).is_some()
+}
+
 /// Runs a scenario once in each of these variants.
 pub(crate) fn in_each(variants: &[Variant], run: impl Fn()) {
     for variant in variants {

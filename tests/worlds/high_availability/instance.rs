@@ -2,8 +2,8 @@
 //! do and which daemons it manages.
 
 use maestro::config_store::{Absence, LiveMember, Topic};
-use maestro::controller::{CheckpointEntries, Event, SourceView};
-use maestro::ha::{Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role};
+use maestro::controller::{Bulletin, CheckpointEntries, Event};
+use maestro::ha::{Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role, decode_bulletin, encode_bulletin};
 use maestro::report::EventRecorder;
 use maestro::util::Name;
 
@@ -189,16 +189,11 @@ impl World {
     fn on_published(&mut self, publisher: usize, topic: Topic, text: Option<String>) {
         let name = self.etcd().names[publisher - 1].clone();
         let Some(member) = self.member() else { return };
-        match topic {
-            Topic::Itself => {
-                let statement = text.map(|text| serde_json::from_str(&text).unwrap());
-                member.coordinator.on_member_record(&name, statement);
-            }
-            Topic::Sampler(daemon) => {
-                if let Some(text) = text {
-                    self.deliver_event(Event::PeerReport { daemon, source: serde_json::from_str(&text).unwrap() });
-                }
-            }
+        let value = text.map(|text| serde_json::from_str::<serde_json::Value>(&text).unwrap());
+        if topic == Topic::Itself {
+            member.coordinator.on_member_record(&name, value.map(|value| serde_json::from_value(value).unwrap()));
+        } else if let Some(bulletin) = decode_bulletin(&name, topic, value) {
+            self.deliver_event(Event::Published { member: name, bulletin });
         }
     }
 
@@ -222,9 +217,7 @@ impl World {
     /// first.
     pub(crate) fn update_coordinator(&mut self, event: &Event) {
         if let Some(member) = self.member() {
-            if let Event::Daemon { daemon, event } = event {
-                member.coordinator.on_report(daemon, event);
-            }
+            member.coordinator.on_event(event);
             self.review_peers();
         }
     }
@@ -268,18 +261,18 @@ impl World {
         let Some(member) = self.member_of(process) else { return };
         member.is_probing = false;
         let hosts = member.coordinator.probe_targets();
-        let is_reached = sees && hosts.iter().any(|(host, _)| self.network.daemon(host).is_some());
+        let is_reached = sees && hosts.iter().any(|(host, _)| !self.network.is_silent(host));
         if let Some(member) = self.member_of(process).filter(|_| !hosts.is_empty()) {
             member.coordinator.on_probe_result(is_reached);
         }
     }
 
-    /// Publishes the controller's view of a sampler to the other instances.
-    pub(crate) fn publish_source(&mut self, sampler: Name, source: Option<SourceView>) {
+    /// Publishes a bulletin for the other instances.
+    pub(crate) fn publish_bulletin(&mut self, bulletin: Bulletin) {
         let Some(member) = self.member() else { return };
         let since_revision = member.coordinator.since_revision();
-        let text = source.map(|source| serde_json::to_string(&source).unwrap());
-        self.call(Call::Publish { since_revision, topic: Topic::Sampler(sampler), text });
+        let (topic, value) = encode_bulletin(bulletin);
+        self.call(Call::Publish { since_revision, topic, text: value.map(|value| value.to_string()) });
     }
 
     /// Checks that a controller requests changes only while it is not suspended, and only for its own daemons or those
@@ -327,6 +320,14 @@ impl World {
         {
             self.violation(format!("{instance} sends to {daemon}, and so does {other}"));
         }
+    }
+
+    /// Returns why a running instance reports itself as inactive, if it does.
+    pub(crate) fn inactivity_of(&mut self, instance: usize) -> Option<String> {
+        let now_us = self.now_us();
+        let member = &self.etcd().members[&instance];
+        let (me, all) = member.coordinator.maestros(&member.liveness(now_us));
+        all.into_iter().find(|each| each.name == me)?.suspended
     }
 
     /// Returns the role of `instance`, or `None` if it is not running.

@@ -11,7 +11,8 @@ use maestro::util::Name;
 use super::faults::PeerFault;
 use crate::configuration::subscriptions::{without_messages, without_streams};
 use crate::failover::single_faults::{name, running};
-use crate::harness::clusters::{fixture, generated};
+use crate::harness::clusters::{TREE, fixture, generated, read};
+use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
@@ -369,18 +370,67 @@ fn removed_aggregator_hands_over_its_producers() {
 }
 
 #[test]
-fn aggregator_failure_and_return_need_no_message_to_other_instances() {
+fn alike_samplers_are_published_together_and_a_cluster_at_rest_publishes_nothing() {
     as_written("instances exchange the weights of sets and the connections of advertisers");
-    let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
-    world.start_instances(3);
-    world.run_for(20 * SECOND_US);
-    let published_bytes = world.etcd().published_bytes;
-    assert!(published_bytes < 1_000, "{published_bytes}");
-    world.kill(&name("l1-agg-2"));
-    world.run_for(20 * SECOND_US);
-    world.restart(&name("l1-agg-2"));
-    world.run_for(40 * SECOND_US);
-    assert_eq!(world.etcd().published_bytes, published_bytes);
-    assert_eq!(world.faults_of_state(), [""; 0]);
+    let bytes_for = |samplers| {
+        let mut world = World::new(1, LdmsVersion::Main, generated(samplers, 5, 2));
+        world.start_instances(3);
+        world.run_for(30 * SECOND_US);
+        let published_bytes = world.etcd().published_bytes;
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.etcd().published_bytes, published_bytes);
+        world.skip_convergence_check();
+        published_bytes
+    };
+    let (few, many) = (bytes_for(12), bytes_for(96));
+    assert!(many < 2 * few, "{few} and {many}");
+}
+
+#[test]
+fn samplers_that_are_off_suspend_no_instance() {
+    for kind in [FaultKind::Dead, FaultKind::WithoutPower] {
+        let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+        world.start_instances(3);
+        world.run_for(20 * SECOND_US);
+        let nodes: Vec<Name> = (1..=6).map(|number| name(&format!("node-{number}"))).collect();
+        nodes.iter().for_each(|node| world.begin_fault(node, kind));
+        for second in 0..90 {
+            if second == 60 {
+                nodes.iter().for_each(|node| world.recovers(node, kind));
+            }
+            world.run_for(SECOND_US);
+            let reasons: Vec<String> = (1..=3).filter_map(|instance| world.inactivity_of(instance)).collect();
+            assert_eq!(reasons, [""; 0], "{kind:?}, after {second} s");
+        }
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn instance_whose_samplers_another_one_reaches_reports_its_isolation() {
+    let mut world = converged_world(1);
+    let follower = leader(&mut world) % 3 + 1;
+    world.inject_peer_fault(PeerFault::Blind(follower));
+    world.run_for(30 * SECOND_US);
+    assert!(world.inactivity_of(follower).is_some());
+    world.inject_peer_fault(PeerFault::See(follower));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.inactivity_of(follower), None);
     world.assert_converges();
+}
+
+#[test]
+fn aggregators_that_advertise_themselves_belong_to_the_instance_of_their_downstream_group() {
+    as_written("the aggregators advertise themselves, and the samplers do not matter");
+    let pull = r#"peers: [ { endpoints: "agg-[1-3]-ep", reconnect: 1s,"#;
+    let advertise = r#"samplers: [ { daemons: "agg-[1-3]", advertise: [ { to: top-ep } ] }, "#;
+    let yaml = TREE.replace(pull, "prdcr_listen: [ { name: below,").replace("samplers: [ ", advertise);
+    let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
+    world.start_instances(3);
+    world.run_for(30 * SECOND_US);
+    let leader = leader(&mut world);
+    world.switch_to(leader);
+    assert_eq!(world.status().groups.len(), 2);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+    world.skip_convergence_check();
 }

@@ -5,7 +5,7 @@ use maestro::ha::Role;
 use maestro::report::TOGETHER_MS;
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::catalog::events::daemons::{Reconfiguration, SamplerRestarted};
-use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
+use maestro::report::status::{DaemonState, Verdict};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
@@ -13,23 +13,9 @@ use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-/// Returns the status of all running instances, as operators see it.
-fn joined_status(world: &mut World) -> Status {
-    let mut responses = Vec::new();
-    for instance in world.instances() {
-        world.switch_to(instance);
-        if world.controller_here().is_some() {
-            responses.push(PeerStatus { maestro: name("other"), status: Ok(world.status()) });
-        }
-    }
-    let first = responses.remove(0).status.unwrap();
-    let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
-    Status { maestros: vec![maestro], ..first }.join(responses, &world.cluster)
-}
-
 /// Returns since when a daemon has been down; `None` if it is up, or if the time of its failure is unknown.
 fn down_since_ms(world: &mut World, daemon: &Name) -> Option<u64> {
-    let status = joined_status(world);
+    let status = world.joined_status();
     if let Some(down) = status.samplers.down.iter().find(|down| down.daemons.contains(daemon)) {
         return (!down.is_older).then_some(down.since_ms);
     }
@@ -140,7 +126,7 @@ fn drained_advertiser_that_is_off_raises_no_alert_after_a_restart() {
         world.run_for(20 * SECOND_US);
         world.drain(&sampler);
         restart_maestro(&mut world);
-        let status = joined_status(&mut world);
+        let status = world.joined_status();
         assert_eq!(status.verdict(0), Verdict::Ok, "{:#?}", status.assessment);
         assert_eq!(status.groups[0].producers, 6);
     }
@@ -155,7 +141,7 @@ fn drained_advertiser_that_is_off_raises_no_alert_after_a_change_of_leader() {
         world.kill(&sampler);
         world.run_for(20 * SECOND_US);
         stop_leader(&mut world);
-        let status = joined_status(&mut world);
+        let status = world.joined_status();
         assert_eq!(status.verdict(0), Verdict::Ok, "{sampler}: {:#?}", status.assessment);
     }
 }
@@ -170,7 +156,7 @@ fn undrained_advertiser_that_is_off_is_reported_by_its_name_after_a_restart() {
     world.kill(&name("sampler-5"));
     world.run_for(20 * SECOND_US);
     restart_maestro(&mut world);
-    let status = joined_status(&mut world);
+    let status = world.joined_status();
     let problems = status.assessment.matters.iter().filter(|condition| condition.is_warning());
     let problems: Vec<_> = problems.map(|problem| (problem.code.clone(), problem.daemons().folded())).collect();
     assert_eq!(problems, [(SamplerDown::CODE, "sampler-5".to_owned())]);

@@ -6,6 +6,9 @@
 //! /maestro/PREFIX/instances/live/alone                   the live key of a standalone instance
 //! /maestro/PREFIX/instances/itself/HOST:PORT             the member's own record, on the same lease
 //! /maestro/PREFIX/instances/samplers/HOST:PORT/SAMPLER   the member's report on a sampler, on the same lease
+//! /maestro/PREFIX/instances/cohorts/HOST:PORT/KEY        its report on daemons that are alike, on the same lease
+//! /maestro/PREFIX/instances/findings/HOST:PORT           the problems of its daemons, on the same lease
+//! /maestro/PREFIX/instances/plugins/HOST:PORT            how plugins behave on its daemons, on the same lease
 //! /maestro/PREFIX/instances/writing/HOST:PORT            keeps the member's writes in order, on the same lease
 //! ```
 //!
@@ -104,6 +107,10 @@ pub enum Topic {
     Itself,
     /// One of the samplers that the maestro instance manages.
     Sampler(Name),
+    /// Some daemons of the instance that are alike, under a key that the instance chooses.
+    Cohort(String),
+    Findings,
+    Plugins,
 }
 
 /// A change to a value that a maestro instance has published in etcd.

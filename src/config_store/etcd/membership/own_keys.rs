@@ -80,21 +80,25 @@ impl LocalMember {
         match topic {
             Topic::Itself => format!("{instances}itself/{me}"),
             Topic::Sampler(name) => format!("{instances}samplers/{me}/{}", escape(name.as_str())),
+            Topic::Cohort(key) => format!("{instances}cohorts/{me}/{key}"),
+            Topic::Findings => format!("{instances}findings/{me}"),
+            Topic::Plugins => format!("{instances}plugins/{me}"),
         }
     }
 
     /// Parses a membership key. Returns `None` unless it is a live key or a published value.
     pub(super) fn parse_key(&self, key: &str) -> Option<MemberKey> {
         let segments: Vec<&str> = key.strip_prefix(&self.keys.instances_root())?.split('/').collect();
-        match *segments.as_slice() {
-            ["live", member] => Some(MemberKey::Live(member.into())),
-            ["itself", member] => Some(MemberKey::Published { member: member.into(), topic: Topic::Itself }),
-            ["samplers", member, sampler] => {
-                let topic = Topic::Sampler(unescape(sampler).into_owned().into());
-                Some(MemberKey::Published { member: member.into(), topic })
-            }
-            _ => None,
-        }
+        let (member, topic) = match *segments.as_slice() {
+            ["live", member] => return Some(MemberKey::Live(member.into())),
+            ["itself", member] => (member, Topic::Itself),
+            ["samplers", member, sampler] => (member, Topic::Sampler(unescape(sampler).into_owned().into())),
+            ["cohorts", member, key] => (member, Topic::Cohort(key.to_owned())),
+            ["findings", member] => (member, Topic::Findings),
+            ["plugins", member] => (member, Topic::Plugins),
+            _ => return None,
+        };
+        Some(MemberKey::Published { member: member.into(), topic })
     }
 }
 

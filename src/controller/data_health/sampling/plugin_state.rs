@@ -68,6 +68,8 @@ pub(super) struct PluginState {
     pub(super) resumed_at: Option<MonoTime>,
     /// Whether the plugin has been found to have stopped sampling, and has not sampled since.
     pub(super) is_interrupted: bool,
+    /// Whether the checkpoint lists the plugin as interrupted, and it has not sampled since.
+    pub(super) was_interrupted: bool,
     pub(super) run_state: RunState,
     /// The number of `start` commands since the newest sample.
     pub(super) start_attempts: u32,
@@ -75,10 +77,14 @@ pub(super) struct PluginState {
 }
 
 impl PluginState {
+    pub(super) fn has_ever_sampled(&self) -> bool {
+        self.sampled_at.is_some() || self.was_interrupted
+    }
+
     /// Returns the schedule of the samples, or `None` without a sample or an interval.
     pub(super) fn ticks(&self) -> Option<Ticks> {
-        if self.interval.is_zero() {
-            return None;
+        if self.was_interrupted || self.interval.is_zero() {
+            return self.configured_ticks();
         }
         Some(Ticks::through(self.sampled_at?, self.interval))
     }
@@ -104,6 +110,7 @@ impl PluginState {
         self.waiting_since = now;
         self.start_attempts = 0;
         self.is_interrupted = false;
+        self.was_interrupted = false;
         self.run_state = RunState::Unknown;
     }
 

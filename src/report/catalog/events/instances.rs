@@ -39,15 +39,12 @@ events! {
             .advice("The instance is taking over its share of the daemons.")
     }
 
-    /// A maestro instance cannot reach any of its aggregators, or any of its samplers if it has no aggregators.
-    INSTANCE_ISOLATED = InstanceIsolated {
-        instance: Name,
-        /// The number of these daemons, which only the instance itself knows.
-        daemons: Option<usize>,
-    } => {
-        let daemons = daemons.map_or_else(|| "daemons".to_owned(), |count| pluralize(count, "daemon"));
+    /// A maestro instance cannot reach any of its aggregators, or any of its samplers if it has no aggregators, and
+    /// another instance can.
+    INSTANCE_ISOLATED = InstanceIsolated { instance: Name, daemons: usize } => {
+        let daemons = pluralize(*daemons, "daemon");
         ClusterEvent::warning(format!("maestro instance {instance} cannot reach any of its {daemons}"))
-            .advice("Instances that can still reach daemons are taking over. Check the network of its host.")
+            .advice("Another instance reaches them, and has taken over. Check the network of its host.")
     }
 
     /// A maestro instance that could reach none of its daemons can reach one again.
@@ -91,7 +88,7 @@ events! {
     /// The description of a sampler's metric sets exceeds 1 MiB, so the other instances get only a summary.
     SAMPLER_REPORT_TOO_LARGE = SamplerReportTooLarge { sampler: Name } => {
         ClusterEvent::warning(format!("{sampler} has too many metric sets to list them for the other instances"))
-            .advice("The other instances see only its total load, and cannot split the sampler.")
+            .advice("The other instances see only its total load. They cannot split the sampler or check its schemas.")
             .of([sampler])
     }
 

@@ -149,9 +149,13 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
     let Status { maestros, configuration, gaps, .. } = status;
     let mut lines = Vec::new();
     if gaps.incidents > 0 {
+        let samples = match (gaps.samples, gaps.uncounted) {
+            (samples, 0) => format!("about {}", pluralize(samples, "sample")),
+            (0, _) => "an unknown number of samples".to_owned(),
+            (samples, _) => format!("about {} and an unknown number of others", pluralize(samples, "sample")),
+        };
         lines.push(format!(
-            "lost in the last 24 h: about {} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
-            pluralize(gaps.samples, "sample"),
+            "lost in the last 24 h: {samples} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
             pluralize(gaps.incidents, "incident"),
             format_elapsed(status.at_ms.saturating_sub(gaps.last_ms))
         ));

@@ -128,7 +128,7 @@ impl World {
                     self.record_event(condition.started());
                 }
             }
-            Action::Publish { daemon, source } => self.publish_source(daemon, source),
+            Action::Publish(bulletin) => self.publish_bulletin(bulletin),
         }
     }
 

@@ -1,0 +1,54 @@
+//! What one maestro instance tells the others through etcd. Each bulletin is published when it changes, and never
+//! merely because time has passed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::data_health::PluginBehavior;
+use super::finding::FindingTotals;
+use super::sampler_report::{Profile, SamplerReport};
+use super::view::SourceView;
+use crate::report::ConditionId;
+use crate::util::{Name, NameSet};
+
+/// A value of `None` withdraws an earlier bulletin.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub enum Bulletin {
+    /// What the commands for other daemons depend on. It is published at once, and only for the daemons that need it.
+    Source { daemon: Name, source: Option<SourceView> },
+    /// The reports of some daemons. `key` is unique within the instance.
+    Cohort { key: String, cohort: Option<Cohort> },
+    /// The extent of each problem on the instance's own daemons.
+    Findings(Option<Findings>),
+    /// How each plugin behaves on the instance's own daemons.
+    Plugins(Option<BTreeMap<Name, PluginBehavior>>),
+}
+
+pub(super) type Findings = Vec<(ConditionId, FindingTotals)>;
+
+/// Daemons that have the same [`Profile`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cohort {
+    pub(crate) daemons: NameSet,
+    /// The start of each daemon's set names, unless that is the name of the daemon.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) stems: BTreeMap<Name, Name>,
+    pub(crate) profile: Profile,
+}
+
+impl Cohort {
+    pub(crate) fn is_up(&self) -> bool {
+        self.profile.down.is_none()
+    }
+
+    pub(super) fn into_reports(self) -> Vec<(Name, SamplerReport)> {
+        let profile = Arc::new(self.profile);
+        let report = |daemon: &Name| SamplerReport {
+            stem: self.stems.get(daemon).unwrap_or(daemon).clone(),
+            profile: Arc::clone(&profile),
+        };
+        self.daemons.iter().map(|daemon| (daemon.clone(), report(daemon))).collect()
+    }
+}

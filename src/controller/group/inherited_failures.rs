@@ -1,0 +1,60 @@
+//! Takes up the failures that happened before the first plan of a group, so that they are handled like any other.
+//!
+//! The checkpoint tells which aggregators have failed or restarted without a reported failover
+//! ([`Checkpoint::has_open_failover`]), and which producers they should have had.
+//!
+//! [`Checkpoint::has_open_failover`]: crate::controller::checkpoint::Checkpoint::has_open_failover
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::GroupPlanner;
+use super::eligibility::Failure;
+use super::state::{GroupState, Moves};
+use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
+use crate::util::Name;
+
+impl GroupPlanner {
+    /// Begins a takeover for each open failover. A producer that runs nowhere gets its previous owner back, from which
+    /// the plan then moves it. Returns the failures that leave such producers without an aggregator.
+    pub(super) fn inherit_failures(&mut self, context: PlanContext<'_>, outcome: &mut PlanOutcome) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        let mut settled = Moves::default();
+        for (aggregator, producers) in interrupted_producers(&self.state, context) {
+            for producer in &producers {
+                let owner = self.state.owners.entry(producer.clone()).or_insert_with(|| aggregator.clone());
+                if context.views.is_up(owner) {
+                    settled.add(aggregator, owner, producer);
+                }
+            }
+            self.takeovers.follow(context, aggregator, &producers);
+            if self.state.owned_by(aggregator).next().is_some()
+                && let Some(reason) = context.views.of(aggregator).and_then(|view| view.source.down.clone())
+            {
+                failures.push(Failure { aggregator: aggregator.clone(), reason });
+            }
+        }
+        outcome.moved.extend(settled.into_grouped().map(|moving| (MovePhase::Lost, moving)));
+        failures
+    }
+}
+
+/// Returns the producers that each aggregator with an open failover was probably collecting.
+fn interrupted_producers<'a>(state: &GroupState, context: PlanContext<'a>) -> BTreeMap<&'a Name, BTreeSet<Name>> {
+    let aggregators = context.group.aggregators.iter();
+    let failed: Vec<&Name> = aggregators.filter(|name| context.checkpoint.has_open_failover(name)).collect();
+    let mut interrupted: BTreeMap<&Name, BTreeSet<Name>> = BTreeMap::new();
+    for (producer, home) in state.homes.iter().filter(|_| !failed.is_empty()) {
+        let is_drained = context.drains.is_drained(home);
+        let previous = match failed.iter().find(|failed| **failed == home) {
+            Some(home) if !is_drained => Some(home),
+            _ if state.owners.contains_key(producer) => None,
+            // The checkpoint does not record which aggregator stood in for the preferred one.
+            _ if is_drained || !context.views.is_up(home) => failed.first(),
+            _ => None,
+        };
+        if let Some(previous) = previous {
+            interrupted.entry(previous).or_default().insert(producer.clone());
+        }
+    }
+    interrupted
+}

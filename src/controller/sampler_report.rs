@@ -1,0 +1,91 @@
+//! What the checks of other daemons may know about a daemon's own metric sets.
+//!
+//! The checks read only this report, so they work alike whichever maestro instance manages the daemon. A report holds
+//! nothing that changes with each sample, because each change is written to etcd.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::agent::DownReason;
+use crate::ldmsd::status::SetAccess;
+use crate::util::Name;
+
+/// The part of a report that thousands of samplers have in common.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Profile {
+    /// Why the daemon is down. The other fields then describe it before the failure.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) down: Option<DownReason>,
+    /// By set name, without the daemon's [`SamplerReport::stem`].
+    pub(crate) sets: BTreeMap<String, SetReport>,
+    /// The sampler plugins that have not created a set.
+    pub(super) plugins_without_sets: BTreeSet<Name>,
+}
+
+/// One metric set on its sampler.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SetReport {
+    /// Empty if the daemon's directory does not list the set yet.
+    pub(super) schema: String,
+    /// A fingerprint of the set's list of metrics; `None` if the daemon does not report one.
+    pub(super) metrics: Option<u64>,
+    /// The memory that a copy of the set needs.
+    pub(super) size_bytes: u64,
+    pub(super) access: Option<SetAccess>,
+    pub(super) has_lists: bool,
+    pub(super) plugin: Option<Name>,
+    pub(super) interval: Option<Duration>,
+    /// The plugin is still sampling when the set is fetched, so ldmsd discards the fetch.
+    pub(super) is_too_slow: bool,
+    /// The plugin should be sampling and is not.
+    pub(super) is_overdue: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct SamplerReport {
+    /// The start that all set names share. It is usually the name of the daemon or of its host.
+    pub(super) stem: Name,
+    pub(super) profile: Arc<Profile>,
+}
+
+impl SamplerReport {
+    /// Creates the report of a daemon that is up. `sets` has the full names.
+    pub(super) fn new(
+        daemon: &Name,
+        sets: BTreeMap<&str, SetReport>,
+        plugins_without_sets: BTreeSet<Name>,
+    ) -> SamplerReport {
+        let first = sets.keys().next().map_or(daemon.as_str(), |set| set.split_once('/').map_or("", |(stem, _)| stem));
+        let stem = if sets.keys().all(|set| set.starts_with(first)) { first } else { "" };
+        let stem = if stem == daemon.as_str() { daemon.clone() } else { Name::from(stem) };
+        let sets = sets.into_iter().map(|(name, set)| (name[stem.len()..].to_owned(), set)).collect();
+        SamplerReport { stem, profile: Arc::new(Profile { down: None, sets, plugins_without_sets }) }
+    }
+
+    /// Creates the report of a daemon that is down, from its previous report if there is one.
+    pub(super) fn down(daemon: &Name, reason: DownReason, previous: Option<&SamplerReport>) -> SamplerReport {
+        let profile = previous.map(|previous| Profile::clone(&previous.profile)).unwrap_or_default();
+        SamplerReport {
+            stem: previous.map_or(daemon, |previous| &previous.stem).clone(),
+            profile: Arc::new(Profile { down: Some(reason), ..profile }),
+        }
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.profile.down.is_none()
+    }
+
+    pub(super) fn set(&self, name: &str) -> Option<&SetReport> {
+        self.profile.sets.get(name.strip_prefix(self.stem.as_str())?)
+    }
+
+    /// Returns all sets, with their full names.
+    pub(super) fn sets(&self) -> impl Iterator<Item = (String, &SetReport)> {
+        self.profile.sets.iter().map(|(rest, set)| (format!("{}{rest}", self.stem), set))
+    }
+}
