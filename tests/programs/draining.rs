@@ -1,10 +1,14 @@
 //! Tests draining daemons, ending drains, and pausing.
 
+use std::fs::{self, File};
+use std::process::Stdio;
+
 use maestro::cli::operator;
-use maestro::report::status::Verdict;
+use maestro::report::status::{DaemonState, Verdict};
+use maestro::simulation::site::{FreePort, eventually};
 
 use crate::site::{
-    AGGREGATORS, DEFAULT_PLACEMENT, Finished, Maestro, SLOWER, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND,
+    AGGREGATORS, DEFAULT_PLACEMENT, Finished, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND,
     has_line_with,
 };
 
@@ -95,4 +99,35 @@ async fn pause_leaves_daemons_alone_and_expires() {
     let ended = ctrl(&["resume"]);
     assert!(ended.code == Some(0) && ended.stdout.contains("agg-1"), "{ended:?}");
     maestro.until("none is paused", |status| status.paused.is_empty()).await;
+}
+
+#[tokio::test]
+async fn wait_continues_through_a_restart_of_maestro() {
+    let site = Site::start().await;
+    let port = FreePort::reserve();
+    let address = port.endpoint();
+    let arguments = [&WITH_FILE[..], &["--listen", &address]].concat();
+    let mut maestro = site.maestro(&arguments);
+    maestro.until_healthy().await;
+    let selection = format!("--address {address}");
+    site.ctrl_ok(&format!("drain agg-2 --wait {selection}"));
+    site.sim_command("kill", &["agg-2"]);
+    maestro
+        .until("agg-2 is down", |status| matches!(status.groups[0].aggregators[1].state, DaemonState::Down { .. }))
+        .await;
+
+    let mut undrain = site.ctrl_command(&format!("undrain agg-2 --wait {selection}"));
+    let mut undrain =
+        undrain.stdout(Stdio::null()).stderr(File::create(site.path("waiting")).unwrap()).spawn().unwrap();
+    let until_it_says = async |text: &str| {
+        let says = async || fs::read_to_string(site.path("waiting")).unwrap().contains(text).then_some(());
+        eventually(text, TIMEOUT, says).await;
+    };
+    until_it_says("waiting for agg-2").await;
+    drop(maestro);
+    until_it_says("waiting for maestro, for at most 60 s").await;
+    site.sim_command("start", &["agg-2"]);
+    let _maestro = site.maestro(&arguments);
+    assert!(undrain.wait().unwrap().success());
+    assert_eq!(site.reports()["agg-2"].collects.len(), 3);
 }

@@ -41,6 +41,14 @@ pub(super) struct ExemptionUpdate {
     pub(super) changes: ExemptionChanges,
 }
 
+/// A change is stored, but no maestro instance can apply it.
+#[derive(Debug, thiserror::Error)]
+#[error("the change for {names} is stored, and takes effect when a maestro instance leads again. Now {reason}")]
+pub(super) struct NoLeader {
+    names: String,
+    reason: String,
+}
+
 impl ExemptionTarget {
     /// Resolves the cluster, and names it on standard error.
     pub(super) async fn open(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
@@ -107,6 +115,17 @@ impl ExemptionTarget {
     pub(super) async fn change(
         &self,
         kind: StateKind,
+        decide: impl FnMut(&ExemptionMap) -> anyhow::Result<ExemptionChanges>,
+    ) -> anyhow::Result<ExemptionUpdate> {
+        let changed = self.store_change(kind, decide).await?;
+        self.wait_until_shown(kind, &changed.changes).await?;
+        Ok(changed)
+    }
+
+    /// The first half of [`ExemptionTarget::change`].
+    pub(super) async fn store_change(
+        &self,
+        kind: StateKind,
         mut decide: impl FnMut(&ExemptionMap) -> anyhow::Result<ExemptionChanges>,
     ) -> anyhow::Result<ExemptionUpdate> {
         let mut changed = ExemptionUpdate::default();
@@ -129,13 +148,14 @@ impl ExemptionTarget {
             Ok(Update { changes, command, depends_on_others })
         });
         update.await.map_err(with_advice)?;
-        if !changed.changes.is_empty() {
-            self.wait_until_shown(kind, &changed.changes).await?;
-        }
         Ok(changed)
     }
 
-    async fn wait_until_shown(&self, kind: StateKind, changes: &ExemptionChanges) -> anyhow::Result<()> {
+    /// The second half of [`ExemptionTarget::change`].
+    pub(super) async fn wait_until_shown(&self, kind: StateKind, changes: &ExemptionChanges) -> anyhow::Result<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
         let mut maestro = self.maestro.clone();
         loop {
@@ -167,6 +187,9 @@ impl ExemptionTarget {
                 return Ok(());
             }
             if is_last_attempt {
+                if let Some(reason) = status.why_no_leader() {
+                    return Err(NoLeader { names: missing.excerpt(), reason }.into());
+                }
                 bail!(
                     "the change for {} is stored, but the running maestro has not applied it within {} s. maestro may \
                      have lost its connection to etcd, use another state directory, or be an earlier release. Check \

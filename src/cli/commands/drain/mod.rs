@@ -15,10 +15,10 @@ use clap::Args;
 use serde::Serialize;
 
 use self::takeover::{find_group_without_takeover, readiness_by_name};
-use self::wait::{pending_handover, pending_return, poll_until_done};
+use self::wait::{pending_handover, pending_return, poll_until_done, query, status_with_leader};
 use super::Selection;
 use super::exemption_options::{ExemptionOptions, combine};
-use super::exemptions::shell_argument;
+use super::exemptions::{ExemptionUpdate, NoLeader, shell_argument};
 use super::plan::describe_unstored;
 use super::printing::{json, print};
 use super::target::ExemptionTarget;
@@ -130,7 +130,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     let unstored = unstored_after_drain(&target, &aggregators).await;
     let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
     // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.
-    let changed = target.change(StateKind::Drained, |drained| {
+    let changed = target.store_change(StateKind::Drained, |drained| {
         if is_guarded
             && let Some(reason) = find_group_without_takeover(&aggregators, &target.cluster, drained, &readiness)
         {
@@ -139,6 +139,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
         Ok(combine(&names, drained, &requested).into_iter().map(|(name, drain)| (name, Some(drain))).collect())
     });
     let changed = changed.await?;
+    confirm(&target, &changed, arguments.wait && !aggregators.is_empty()).await?;
     let mut result = DrainResult::of(&names, true, &changed.before);
     // All new drains have the same terms.
     result.until_ms = result.changed.first().and_then(|name| changed.changes.get(name)?.as_ref()?.until_ms);
@@ -178,8 +179,10 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     if arguments.wait && !aggregators.is_empty() {
         errln!("waiting for the handover. If you interrupt this command, the drain stays active");
         let mut noticed = BTreeSet::new();
-        poll_until_done(async || {
-            Ok(pending_handover(&target.maestro.query("/status").await?, &aggregators, &mut noticed))
+        poll_until_done("drain", async || {
+            Ok(status_with_leader(&target.maestro)
+                .await
+                .map_or_else(Some, |status| pending_handover(&status, &aggregators, &mut noticed)))
         })
         .await?;
         if !arguments.json {
@@ -198,8 +201,10 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
 pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> anyhow::Result<ExitCode> {
     let target = ExemptionTarget::open(selection).await?;
     let names = target.daemons_or_departed(&arguments.daemons, StateKind::Drained).await?;
-    let changed =
-        target.change(StateKind::Drained, |_| Ok(names.iter().map(|name| (name.clone(), None)).collect())).await?;
+    let changed = target
+        .store_change(StateKind::Drained, |_| Ok(names.iter().map(|name| (name.clone(), None)).collect()))
+        .await?;
+    confirm(&target, &changed, arguments.wait && !aggregators_of(&target.cluster, &names).is_empty()).await?;
     let result = DrainResult::of(&names, false, &changed.before);
     if arguments.json {
         print(&json(&result)?)?;
@@ -220,9 +225,12 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
     }
     let names = aggregators_of(&target.cluster, &names);
     if arguments.wait && !names.is_empty() {
-        poll_until_done(async || {
-            let placement = target.maestro.query("/placement").await?;
-            pending_return(&target.maestro.query("/status").await?, &placement, &names)
+        poll_until_done("undrain", async || {
+            let status = status_with_leader(&target.maestro).await;
+            match (status, query(&target.maestro, "/placement").await) {
+                (Ok(status), Ok(placement)) => pending_return(&status, &placement, &names),
+                (Err(awaited), _) | (_, Err(awaited)) => Ok(Some(awaited)),
+            }
         })
         .await?;
         if !arguments.json {
@@ -231,6 +239,14 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Waits until maestro shows a change. If the command `keeps_waiting` afterwards, a missing leader is no error yet.
+async fn confirm(target: &ExemptionTarget, changed: &ExemptionUpdate, keeps_waiting: bool) -> anyhow::Result<()> {
+    match target.wait_until_shown(StateKind::Drained, &changed.changes).await {
+        Err(error) if keeps_waiting && error.is::<NoLeader>() => Ok(()),
+        outcome => outcome,
+    }
 }
 
 /// Returns the producers whose rows end if these aggregators are drained; none if maestro does not respond.

@@ -5,9 +5,11 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::bail;
-use tokio::time::sleep;
+use serde::de::DeserializeOwned;
+use tokio::time::{Instant, sleep};
 
 use crate::cli::commands::exemptions::shell_argument;
+use crate::cli::commands::finder::Finder;
 use crate::cli::output::errln;
 use crate::placement::PlacementInput;
 use crate::report::status::{Aggregator, DaemonState, Group, Status};
@@ -17,6 +19,8 @@ use crate::util::{Name, NameSet, hostlist};
 /// What `--wait` is waiting for.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Awaited {
+    /// No maestro instance responds or leads, for this reason.
+    Maestro(String),
     /// maestro does not show the drain or undrain of these aggregators yet.
     Change(NameSet),
     /// A description of the producers that each drained aggregator still has.
@@ -36,6 +40,9 @@ pub(super) enum Awaited {
 impl fmt::Display for Awaited {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Awaited::Maestro(reason) => {
+                write!(f, "waiting for maestro, for at most {} s: {reason}", PATIENCE.as_secs())
+            }
             Awaited::Change(names) => write!(f, "waiting for maestro to apply the change to {}", names.folded()),
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
@@ -57,19 +64,47 @@ impl fmt::Display for Awaited {
 /// The time between two queries of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Polls `awaited` until it returns `None`. Prints what is awaited whenever that changes.
+/// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Returns the status if an instance leads, and otherwise what to wait for.
+pub(super) async fn status_with_leader(maestro: &Finder) -> Result<Status, Awaited> {
+    let status: Status = query(maestro, "/status").await?;
+    match status.why_no_leader() {
+        Some(reason) => Err(Awaited::Maestro(reason)),
+        None => Ok(status),
+    }
+}
+
+pub(super) async fn query<T: DeserializeOwned>(maestro: &Finder, path: &str) -> Result<T, Awaited> {
+    maestro.query(path).await.map_err(|error| Awaited::Maestro(format!("{error:#}")))
+}
+
+/// Polls `awaited` until it returns `None`. Prints what is awaited whenever that changes. `change` is the word for
+/// what the command has stored.
 ///
 /// # Errors
-/// `awaited` fails, for example because no maestro responds.
+/// `awaited` fails, or there is no leader for [`PATIENCE`].
 pub(super) async fn poll_until_done(
+    change: &str,
     mut awaited: impl AsyncFnMut() -> anyhow::Result<Option<Awaited>>,
 ) -> anyhow::Result<()> {
     let mut previous = None;
+    let mut last_answer = Instant::now();
     loop {
         // Sleep first, because maestro needs time to see the change that the command has just written.
         sleep(POLL_INTERVAL).await;
         let current = awaited().await?;
         let Some(text) = &current else { return Ok(()) };
+        match text {
+            Awaited::Maestro(reason) if last_answer.elapsed() > PATIENCE => bail!(
+                "gave up waiting after {} s: {reason}\nThe {change} is stored, and continues when a maestro instance \
+                 leads again",
+                PATIENCE.as_secs()
+            ),
+            Awaited::Maestro(_) => {}
+            _ => last_answer = Instant::now(),
+        }
         if previous != current {
             errln!("{text}");
         }
