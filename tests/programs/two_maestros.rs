@@ -16,7 +16,8 @@ async fn second_maestro_waits_for_first_to_exit_not_for_its_lease() {
     let mut second = site.maestro(&arguments);
     second.until_waiting().await;
     let finished = site.maestro_ctrl(&["status", "--address", &second.address]);
-    assert!(finished.code == Some(2) && finished.stdout.contains(&second.address), "{finished:?}");
+    assert!(finished.code == Some(0) && finished.stdout.contains(&second.address), "{finished:?}");
+    assert_eq!(site.maestro_ctrl(&["status", "--json", "--address", &second.address]).code, Some(3));
     let counters = site.until_stable().await;
     let address = Some(first.address.clone());
     assert_eq!(first.end("TERM").await, Some(0));

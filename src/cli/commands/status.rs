@@ -75,8 +75,12 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
         let (text, exit_status) = match outcome {
             Ok((json, verdict)) if arguments.json => (json, verdict as u8),
             Ok((text, verdict)) => (escape_for_nagios(colorize(&text, verdict)), verdict as u8),
+            Err(error) if is_spare(&error) && arguments.names.is_empty() && !arguments.json => {
+                (colorize(&format!("{}: {error}\n", Verdict::Ok), Verdict::Ok), Verdict::Ok as u8)
+            }
             Err(error) => {
                 let is_usage_error = error.is::<BadEtcdFile>()
+                    || is_spare(&error)
                     || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(QueryError::Refused(_))));
                 let exit_status = if is_usage_error { EXIT_UNKNOWN } else { Verdict::Critical as u8 };
                 if arguments.json {
@@ -99,6 +103,11 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
         tokio::time::sleep(REFRESH_INTERVAL).await;
         deadline = Instant::now() + TIMEOUT;
     }
+}
+
+/// Returns whether the queried instance is a healthy spare, which knows nothing about the daemons.
+fn is_spare(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(QueryError::Waiting { .. }))
 }
 
 /// Replaces `|` with `¦`, except on a terminal. Nagios and Icinga read everything after a `|` as performance data.
