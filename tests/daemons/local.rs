@@ -8,6 +8,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use maestro::desired::startup::{OptionError, StartupError};
+use maestro::report::catalog::configuration::FileInvalid;
+use maestro::report::catalog::etcd::EtcdUnreachable;
 use maestro::report::catalog::events::supervision::{
     LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
     VariablesIgnored,
@@ -318,9 +320,9 @@ async fn nothing_starts_without_ldmsd_or_daemons() {
 }
 
 #[tokio::test]
-async fn configuration_can_come_from_etcd() {
+async fn configuration_comes_from_etcd_or_from_its_copy() {
     let machine = Machine::new();
-    let etcd = Etcd::start().await;
+    let mut etcd = Etcd::start().await;
     let (endpoint, member) = (etcd.endpoint(), machine.path("etcd.yaml"));
     let (host, port) = endpoint.split_once(':').unwrap();
     fs::write(member, format!("cluster: test\nmembers:\n  - {{ host: {host}, port: {port} }}\n")).unwrap();
@@ -331,6 +333,27 @@ async fn configuration_can_come_from_etcd() {
     assert_eq!(fs::read_to_string(machine.path("files/agg.conf")).unwrap(), machine.generated("agg"));
     supervisor.signal("TERM");
     assert_eq!(supervisor.exit_code().await, Some(0));
+
+    etcd.stop();
+    let supervisor = machine.supervise_from_etcd("etcd.yaml");
+    supervisor.until_event(&EtcdUnreachable::CODE, &[]).await;
+    machine.until_up(&["agg", "sampler-1"]).await;
+}
+
+#[tokio::test]
+async fn invalid_file_is_replaced_by_its_last_good_configuration() {
+    let machine = Machine::new();
+    let mut supervisor = machine.supervise(&[]);
+    machine.until_up(&["agg", "sampler-1"]).await;
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
+
+    let expected = machine.generated("agg");
+    machine.append("aggregators: [");
+    let supervisor = machine.supervise(&[]);
+    supervisor.until_event(&FileInvalid::CODE, &[]).await;
+    machine.until_up(&["agg", "sampler-1"]).await;
+    assert_eq!(fs::read_to_string(machine.path("files/agg.conf")).unwrap(), expected);
 }
 
 #[test]

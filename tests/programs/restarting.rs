@@ -4,7 +4,7 @@ use std::net::TcpListener;
 
 use maestro::simulation::site::FreePort;
 
-use crate::site::{AGGREGATORS, DEFAULT_PLACEMENT, Maestro, Site, WITH_ETCD, WITH_FILE};
+use crate::site::{AGGREGATORS, DEFAULT_PLACEMENT, Maestro, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
 
 /// Restarts maestro with the same configuration, and then with one that has changed while no maestro ran.
 async fn restart(with: [&str; 2]) {
@@ -45,6 +45,32 @@ async fn restart_with_file_touches_no_daemon_and_applies_pending_changes() {
 #[tokio::test]
 async fn restart_with_etcd_touches_no_daemon_and_applies_pending_changes() {
     restart(WITH_ETCD).await;
+}
+
+#[tokio::test]
+async fn restart_with_unusable_file_uses_the_last_good_configuration() {
+    let (site, mut maestro) = Site::with_maestro().await;
+    for code in ["CONFIG_INVALID", "CONFIG_UNREADABLE"] {
+        assert_eq!(maestro.end("TERM").await, Some(0));
+        site.write_text("cluster.yaml", "daemons: [");
+        if code == "CONFIG_UNREADABLE" {
+            std::fs::remove_file(site.path("cluster.yaml")).unwrap();
+        }
+        site.sim_command("kill", &["agg-2"]);
+        maestro = site.maestro(&WITH_FILE);
+        maestro.until_condition(code).await;
+        site.until_placed(WITHOUT_SECOND).await;
+        assert_eq!(site.ctrl("--ldms_config cluster.yaml --check").code, Some(1));
+
+        site.write("cluster.yaml", &[]);
+        maestro.until_cleared(code).await;
+        site.sim_command("start", &["agg-2"]);
+        site.until_placed(DEFAULT_PLACEMENT).await;
+    }
+
+    site.write_text("other.yaml", "daemons: [");
+    let other = site.command(env!("CARGO_BIN_EXE_maestro")).args(["--ldms_config", "other.yaml"]).output().unwrap();
+    assert_eq!(other.status.code(), Some(1), "the copy belongs to another file");
 }
 
 #[tokio::test]

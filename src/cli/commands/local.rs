@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::Selection;
 use super::generate::warn_about_omissions;
-use super::target::read_cluster;
+use super::local_configuration::LocalConfiguration;
 use crate::cli;
 use crate::config::model::Cluster;
 use crate::desired::startup::StartupFiles;
@@ -32,17 +32,18 @@ const MAX_HOSTS_SHOWN: usize = 5;
 /// `directory` holds the files, and defaults to the user's home directory. `ldmsd` defaults to the first in `PATH`.
 ///
 /// # Errors
-/// ldmsd is not found, the cluster cannot be read, no daemon is configured for this host, a v4 file cannot express a
-/// daemon's configuration, or the files cannot be written. No daemon has been started in these cases.
+/// ldmsd is not found, the cluster cannot be read and has no copy, no daemon is configured for this host, a v4 file
+/// cannot express a daemon's configuration, or the files cannot be written. No daemon has been started in these cases.
 pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
     let program = &LdmsdProgram::inspect(find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?).await;
-    let cluster = &read_cluster(selection).await?;
+    let directory = cli::directory_or_home(directory)?;
+    let configuration = LocalConfiguration::read(selection, &directory).await?;
+    let cluster = &configuration.cluster;
     let machine = ThisHost::query()?;
     let local_daemons = supervisor::local_daemons(cluster.daemons.values().collect(), &machine).await;
     if local_daemons.is_empty() {
         bail!("no daemon is configured for this host, {machine}; {}", describe_hosts(cluster));
     }
-    let directory = cli::directory_or_home(directory)?;
     // Shells set HOSTNAME, but seldom export it.
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
     let files = StartupFiles::of(&Arc::new(cluster.clone()))?.for_version(program.version.unwrap_or(Numbering::V45));
@@ -56,13 +57,15 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     if let Some(withheld) = withheld_variables(local_daemons.iter().copied()) {
         withheld.log();
     }
-    let status = format!("supervising {} of {}", daemons.len(), pluralize(cluster.daemons.len(), "daemon"));
+    let recorder = EventRecorder::default();
+    configuration.put_in_use(&recorder);
+    let source = if configuration.trouble.is_some() { ", from the last good configuration" } else { "" };
+    let status = format!("supervising {} of {}{source}", daemons.len(), pluralize(cluster.daemons.len(), "daemon"));
     ClusterEvent::from(SupervisionStarted { local: daemons.len(), all: cluster.daemons.len(), directory }).log();
     let notify_systemd = || {
         // The notification is optional, because the process may not run under systemd.
         let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&status)]);
     };
-    let recorder = EventRecorder::default();
     // Pass only the local daemons, so that no other host names are resolved.
     let here = local_daemons.iter().map(|daemon| (daemon.name.clone(), (*daemon).clone()));
     let (_configured, clusters) = watch::channel(Arc::new(Cluster { daemons: here.collect(), ..cluster.clone() }));

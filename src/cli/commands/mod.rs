@@ -16,6 +16,7 @@ mod import;
 mod known_instances;
 mod load;
 mod local;
+mod local_configuration;
 mod name_query;
 mod new_prefix;
 mod nodes;

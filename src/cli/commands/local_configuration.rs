@@ -1,0 +1,78 @@
+//! Reads the configuration for `--local`, and keeps a copy from which the ldmsds can start when its source fails.
+
+use std::path::Path;
+
+use super::Selection;
+use super::target::for_reading;
+use crate::cli;
+use crate::cli::output::errln;
+use crate::config::model::Cluster;
+use crate::config_store::{LocalCopies, layout};
+use crate::report::catalog::configuration::StoredConfigUnreadable;
+use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
+use crate::report::{Condition, EventRecorder};
+use crate::runtime::{is_outage, needs_load, read_file_or_copy, state_file_stem};
+
+/// The subdirectory of `--local_path` that holds the copies.
+const COPIES_DIRECTORY: &str = ".maestro-local";
+
+pub(super) struct LocalConfiguration {
+    pub(super) cluster: Cluster,
+    /// Why `cluster` comes from the copy, if it does.
+    pub(super) trouble: Option<Condition>,
+    copies: LocalCopies,
+    /// The name of the copy.
+    name: String,
+}
+
+impl LocalConfiguration {
+    /// Reads the cluster from the selected source or, if that fails, from the copy of that source in `directory`.
+    ///
+    /// # Errors
+    /// The source cannot be read, and there is no copy.
+    pub(super) async fn read(selection: &Selection, directory: &Path) -> anyhow::Result<LocalConfiguration> {
+        let directory = directory.join(COPIES_DIRECTORY);
+        if let Some(path) = &selection.ldms_config {
+            let copies = LocalCopies::of_files(directory);
+            let name = state_file_stem(path);
+            let (cluster, trouble) = match cli::read_cluster(path) {
+                Ok(cluster) => (cluster, None),
+                Err(error) => match read_file_or_copy(path, Some(&copies)).await {
+                    Ok(start) if start.trouble.is_some() => (start.cluster, start.trouble),
+                    _ => return Err(error),
+                },
+            };
+            return Ok(LocalConfiguration { cluster, trouble, copies, name });
+        }
+        let finder = selection.finder();
+        let copies = LocalCopies::of_etcd(directory, &finder.store()?.endpoints());
+        let read = async {
+            let target = for_reading(selection).await?;
+            anyhow::Ok((target.read().await?, target.prefix))
+        };
+        let error = match read.await {
+            Ok((cluster, name)) => return Ok(LocalConfiguration { cluster, trouble: None, copies, name }),
+            Err(error) if is_outage(&error) || needs_load(&error) => error,
+            Err(error) => return Err(error),
+        };
+        let Some(prefix) = finder.prefix.or_else(|| copies.only_cluster()) else { return Err(error) };
+        let Some(cluster) = copies.read_cluster(&prefix) else { return Err(error) };
+        let (name, reason) = (prefix.clone(), format!("{error:#}"));
+        let trouble = if is_outage(&error) {
+            EtcdUnreachable { reason, fallback: Fallback::Supervising { prefix } }.into()
+        } else {
+            StoredConfigUnreadable { prefix, reason }.into()
+        };
+        Ok(LocalConfiguration { cluster, trouble: Some(trouble), copies, name })
+    }
+
+    /// Reports that the configuration comes from the copy, or else replaces the copy.
+    pub(super) fn put_in_use(&self, recorder: &EventRecorder) {
+        if let Some(trouble) = &self.trouble {
+            recorder.raise(trouble.clone());
+        } else if let Err(error) = self.copies.write(&self.name, &layout::write(&self.cluster)) {
+            let directory = self.copies.directory().display();
+            errln!("warning: cannot write to {directory}: {error}. The next start needs a readable configuration");
+        }
+    }
+}
