@@ -3,6 +3,7 @@
 use maestro::dry_run::Scenario;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::daemon_settings::DuplicateUpdaters;
+use maestro::report::catalog::events::daemons::ExternalChangeDetected;
 use maestro::report::catalog::metric_sets::{SetMemoryFull, SetsNotDelivered};
 use maestro::report::status::Verdict;
 use maestro::report::{EventFilter, LoggedEvent, Severity};
@@ -68,11 +69,13 @@ fn updater_of_an_operator_is_not_taken_for_a_second_cluster() {
         assert_eq!(world.samples_missing(begin_us), [""; 0]);
         assert!(world.history.commands_since(begin_us).all(|sent| sent.command.verb == Verb::AuthAdd));
 
+        let changes = world.history.count::<ExternalChangeDetected>();
         let command = |verb| Command::new(verb).with(Attribute::Name, "test_updtr_1");
         world.meddle(&name("agg-1"), &command(Verb::UpdtrPrdcrAdd).with(Attribute::Regex, ".*"));
         world.meddle(&name("agg-1"), &command(Verb::UpdtrStart));
         world.run_for(60 * SECOND_US);
         assert_eq!(world.history.count::<DuplicateUpdaters>(), 1);
+        assert!(world.history.count::<ExternalChangeDetected>() > changes, "manual changes are still noticed");
         world.skip_convergence_check();
     });
 }

@@ -130,7 +130,8 @@ fn node_that_returns_under_another_host_name_keeps_its_aggregator() {
 
 #[test]
 fn node_that_was_off_with_its_aggregator_is_soon_collected_again() {
-    in_each(&Variant::ALL, || {
+    // A configured producer that connects to a host without power has to wait for TCP's backoff.
+    in_each(&Variant::ADVERTISING, || {
         let mut world = converged_world(1, read(TREE));
         let node = name("node-6");
         let rack = [rows(&world)[&node].aggregator.clone().unwrap(), node];
@@ -141,7 +142,7 @@ fn node_that_was_off_with_its_aggregator_is_soon_collected_again() {
         world.run_for(30 * SECOND_US);
         let times = &world.history.series[&("top".to_owned(), "node-6/meminfo".to_owned())];
         let first_us = times.iter().find(|time_us| **time_us > on_us).unwrap();
-        assert!(first_us - on_us < 10 * SECOND_US, "{} ms", (first_us - on_us) / MS_US);
+        assert!(first_us - on_us < 6 * SECOND_US, "{} ms", (first_us - on_us) / MS_US);
         world.assert_converges();
     });
 }
