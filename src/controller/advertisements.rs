@@ -12,8 +12,8 @@ use super::state::ClusterState;
 use super::view::{DaemonViews, SourceView};
 use crate::util::{Name, NameSet, Now};
 
-/// What a listening aggregator publishes for the daemons that advertise themselves to it. [`SourceView`] describes the
-/// fields.
+/// The state that a listening aggregator publishes for the daemons that advertise themselves to it. [`SourceView`]
+/// describes the fields.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Reception {
     pub(super) disconnected_advertisers: NameSet,

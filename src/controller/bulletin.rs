@@ -1,5 +1,4 @@
-//! What one maestro instance tells the others through etcd. Each bulletin is published when it changes, and never
-//! merely because time has passed.
+//! The messages that maestro instances exchange through etcd. A bulletin is published only when its content changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +15,8 @@ use crate::util::{Name, NameSet};
 /// A value of `None` withdraws an earlier bulletin.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum Bulletin {
-    /// What the commands for other daemons depend on. It is published at once, and only for the daemons that need it.
+    /// The state of a daemon on which commands to other daemons depend. It is published without delay, and only if
+    /// another instance needs it.
     Source { daemon: Name, source: Option<SourceView> },
     /// The reports of some daemons. `key` is unique within the instance.
     Cohort { key: String, cohort: Option<Cohort> },

@@ -1,4 +1,4 @@
-//! What the checks of other daemons may know about a daemon's own metric sets.
+//! Describes a sampler's metric sets for the checks of its aggregators and stores.
 //!
 //! The checks read only this report, so they work alike whichever maestro instance manages the daemon. A report holds
 //! nothing that changes with each sample, because each change is written to etcd.

@@ -31,7 +31,7 @@ pub(crate) struct PluginStats {
     counts_by_plugin: BTreeMap<Name, SampleCounts>,
     /// Whether a behavior that follows from these counts has changed since it was last published.
     has_changed: bool,
-    /// What other instances have found. It applies where this instance has seen too few samples.
+    /// The classification of each plugin by other instances. It applies until this instance has seen enough samples.
     learned: BTreeMap<Name, PluginBehavior>,
     has_lists_by_schema: BTreeMap<String, bool>,
 }

@@ -13,7 +13,7 @@ use crate::controller::plan::PlanContext;
 use crate::controller::sampler_report::SamplerReport;
 use crate::util::Name;
 
-/// What the aggregators that are up report about one advertised producer.
+/// The combined reports of all running aggregators on one advertised producer.
 #[derive(Debug, Default)]
 pub(super) struct Sighting<'a> {
     /// The number of aggregators to which the daemon is connected.

@@ -209,7 +209,7 @@ impl Controller {
 
     pub(in crate::controller) fn on_sharded(&mut self, shard: Shard, now: Now) {
         if self.assigned_shard.is_suspended && !shard.is_suspended {
-            // What was published may have expired with the etcd lease.
+            // The published reports may have expired with the etcd lease.
             self.state.daemons.reports_mut().republish();
             self.state.plugin_stats.republish();
             self.conditions.republish();

@@ -52,7 +52,7 @@ struct Case {
     is_loss_counted: bool,
 }
 
-/// What operators are told in one run.
+/// The statuses and notifications of one run.
 #[derive(Debug, Default, PartialEq)]
 struct Told {
     /// The result and the conditions, once the fault has lasted and once it has been repaired.
