@@ -17,7 +17,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 /// How long the connections of a daemon are probed after the daemon responds again.
 const PROBE_WINDOW: Duration = Duration::from_secs(10);
 /// The time between two probes. A healthy fetch takes a few milliseconds.
-const PROBE_INTERVAL: Duration = Duration::from_millis(150);
+const DEAD_CONNECTION_PROBE_INTERVAL: Duration = Duration::from_millis(150);
 const MAX_PRODUCERS_PER_PROBE: usize = 50;
 /// The backoff between restarts of a producer whose metric sets are stuck.
 const STUCK_BACKOFF: ExponentialBackoff =
@@ -160,7 +160,7 @@ impl ConnectionRepair {
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        if self.suspects.is_empty() { None } else { Some(self.last_probe_at + PROBE_INTERVAL) }
+        if self.suspects.is_empty() { None } else { Some(self.last_probe_at + DEAD_CONNECTION_PROBE_INTERVAL) }
     }
 }
 

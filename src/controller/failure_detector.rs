@@ -32,7 +32,7 @@ use crate::report::catalog::events::failover::{AggregatorResponding, AggregatorU
 use crate::util::{MonoTime, Name};
 
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
-const PROBE_INTERVAL: Duration = Duration::from_millis(150);
+const SUSPECT_PROBE_INTERVAL: Duration = Duration::from_millis(150);
 /// How long probing continues after a failure. The downstream aggregator disconnects only once its fetch certainly
 /// hangs.
 const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
@@ -382,7 +382,7 @@ impl Suspect {
 
     /// Returns the time of the next urgent probe, or `None` if the routine probes are enough.
     fn next_probe(&self) -> Option<MonoTime> {
-        let next = self.last_probe_at + PROBE_INTERVAL;
+        let next = self.last_probe_at + SUSPECT_PROBE_INTERVAL;
         match self.phase {
             Phase::Late if self.proof.is_none() => Some(next),
             Phase::TimedOut { .. } if self.has_only_old_sample() && next < self.since + PROBING_AFTER_TIMEOUT => {

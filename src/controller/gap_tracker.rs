@@ -9,6 +9,7 @@ use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
 use crate::config::model::Ticks;
 use crate::controller::data_health::{GapEstimate, SetCopies, SetCopy, newest_arrived};
+use crate::ldmsd::timing::SETTLING_TIME;
 use crate::report::Gap;
 use crate::util::{MonoTime, Name, Now, WallTime};
 
@@ -16,7 +17,7 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 ///
 /// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the
 /// set about 0.2 s late. The downstream levels look the set up in the meantime.
-pub(super) const FIRST_FETCH_DELAY: Duration = Duration::from_millis(900);
+pub(super) const FIRST_FETCH_DELAY: Duration = SETTLING_TIME.saturating_sub(Duration::from_millis(100));
 /// The maximum spread between the timestamps of samplers that sample on the same tick.
 const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 

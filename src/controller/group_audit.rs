@@ -24,7 +24,7 @@ use crate::util::{MonoTime, Name};
 /// more.
 const AUDIT_DELAY: Duration = Duration::from_secs(10);
 /// The time between audits of a group that has findings, or in which many producers deliver nothing.
-const RETRY_INTERVAL: Duration = Duration::from_secs(20);
+const AUDIT_RETRY_INTERVAL: Duration = Duration::from_secs(20);
 /// Policies and updaters are checked only if at most this percentage of the producers delivers no metric sets.
 const MAX_MISSING_PERCENT: usize = 10;
 
@@ -107,7 +107,7 @@ impl GroupAudit {
             findings.extend(unmatched);
         }
         if needs_retry {
-            self.queue.schedule(&name, now + RETRY_INTERVAL, "the last audit was not clean");
+            self.queue.schedule(&name, now + AUDIT_RETRY_INTERVAL, "the last audit was not clean");
         }
         Some(AuditResult { group: name, findings, is_complete, since: now - AUDIT_DELAY })
     }

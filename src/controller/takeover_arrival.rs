@@ -21,7 +21,7 @@ use crate::util::{MonoTime, Name, NameSet, Now};
 /// The usual time from a set's first fetch on the new owner until the downstream levels have the set.
 const USUAL_DOWNSTREAM_DELAY: Duration = Duration::from_secs(1);
 /// How long a takeover waits for its samples, in addition to the sampling and fetch intervals along their path.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The takeovers whose producers are being collected, but whose samples have not been seen on the last level.
 #[derive(Debug, Default)]
@@ -130,7 +130,7 @@ impl TakeoverArrivals {
             pending.tracers = tracers;
         }
         let has_ended = |pending: &mut PendingTakeover| {
-            let deadline = pending.collected_at + TIMEOUT + longest_arrival_interval(&state.site);
+            let deadline = pending.collected_at + ARRIVAL_TIMEOUT + longest_arrival_interval(&state.site);
             (pending.tracers.is_empty() && !pending.awaits_survey) || now.mono >= deadline
         };
         self.pending.extract_if(.., has_ended).map(|pending| pending.into_event(state, now)).collect()

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use crate::config::model::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
+use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME};
 use crate::util::time::fraction;
 use crate::util::{Interval, Name, WallTime};
 
 /// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
-/// less. A fetch can be outstanding for about 45 ms.
-pub(super) const TICK_MARGIN: Duration = Duration::from_millis(250);
+/// less.
+pub(super) const TICK_MARGIN: Duration = TICK_TIME.saturating_add(DELETION_WINDOW).saturating_add(FETCH_TIME);
 /// How much of [`TICK_MARGIN`] is spare: a deletion is still safe if it is sent this much later than planned.
 pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
 /// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of
@@ -19,13 +20,11 @@ pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
 const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
 /// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new
 /// owner's sets, and does not update a set during the first second after that.
-const LOOKUP_TIME: Duration = Duration::from_millis(1_250);
+const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
-/// A tick counts as done this long after its time, because clocks differ by a few milliseconds.
-const TICK_DURATION: Duration = Duration::from_millis(100);
 /// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
-pub(super) const MAX_FAST_INTERVAL: Duration = Duration::from_secs(2);
+pub(super) const MAX_FAST_INTERVAL: Duration = SETTLING_TIME.saturating_mul(2);
 
 /// For each group, the ticks of all updaters that fetch its sets: its own, and those of every downstream level.
 #[derive(Debug, Default)]
@@ -118,7 +117,7 @@ pub(super) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Durat
     if offset.is_zero() || offset >= interval {
         return Duration::ZERO;
     }
-    let done = offset + TICK_DURATION.min(fraction(interval - offset, 2));
+    let done = offset + TICK_TIME.min(fraction(interval - offset, 2));
     done.saturating_sub(now.phase(interval))
 }
 

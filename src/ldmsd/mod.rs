@@ -17,6 +17,7 @@ pub(crate) mod plugin_library;
 pub mod protocol;
 pub mod session;
 pub mod status;
+pub(crate) mod timing;
 pub mod verb;
 mod version;
 

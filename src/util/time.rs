@@ -131,8 +131,8 @@ impl Now {
 }
 
 /// Converts a duration to whole microseconds, saturating at `u64::MAX`.
-pub fn micros(duration: Duration) -> u64 {
-    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+pub const fn micros(duration: Duration) -> u64 {
+    duration.as_secs().saturating_mul(1_000_000).saturating_add(duration.subsec_micros() as u64)
 }
 
 /// Converts a duration to whole milliseconds, saturating at `u64::MAX`.

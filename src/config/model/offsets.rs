@@ -7,17 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
+use crate::ldmsd::timing::{FETCH_TIME, HINT_DELAY, TICK_TIME};
+use crate::util::time::micros;
 use crate::util::{Interval, Name};
 
 /// The delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
-const LEVEL_DELAY_US: u64 = 150_000;
+const LEVEL_DELAY_US: u64 = MIN_DELAY_US + FETCH_DURATION_US;
 /// The minimum delay between a source's sample or fetch and the updater's fetch. A configured offset that gives a
 /// shorter delay is a [`Collision`].
-const MIN_DELAY_US: u64 = 100_000;
+const MIN_DELAY_US: u64 = micros(TICK_TIME);
 /// A fetch that begins less than this long before the tick of a source may still be running at that tick.
-const FETCH_DURATION_US: u64 = 50_000;
+const FETCH_DURATION_US: u64 = micros(FETCH_TIME);
 /// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
-const AFTER_HINT_US: u64 = 100_000;
+const AFTER_HINT_US: u64 = micros(HINT_DELAY);
 
 /// An updater whose configured offset is too close to that of its sources.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,10 +10,11 @@ use super::slow_reconnects::if_slow;
 use crate::controller::view::{DaemonView, ProducerView};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::{Observation, ProducerState};
+use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::{MonoTime, Name};
 
 /// An aggregator that has accepted an advertisement reports the connection within this time.
-const ACCEPT_TIMEOUT: Duration = Duration::from_millis(1_500);
+const ACCEPT_TIMEOUT: Duration = CONNECT_TIME.saturating_add(Duration::from_millis(500));
 
 /// What the aggregators to which a daemon advertises itself report about their connections to it.
 #[derive(Debug, Default)]

@@ -14,15 +14,16 @@ use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
 use crate::desired::{BoostConfig, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
+use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, Now};
 
 /// How long a boost (a temporary fast updater) runs, unless [`MIN_TICKS`] takes longer.
-const BOOST_DURATION: Duration = Duration::from_millis(3_500);
+const BOOST_DURATION: Duration = CONNECT_TIME.saturating_add(SETTLING_TIME).saturating_add(Duration::from_millis(1500));
 const MIN_TICKS: u32 = 4;
 /// How long a daemon may take to start a boost (a temporary fast updater). A busy daemon takes seconds, and a refusal
 /// must not be retried forever.
-const START_TIMEOUT: Duration = Duration::from_secs(15);
+const BOOST_START_TIMEOUT: Duration = Duration::from_secs(15);
 /// With more sets than this, a boost selects the same sets as the regular updaters. A long regular expression costs a
 /// daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
 const MAX_NAMED_SETS: usize = 500;
@@ -163,7 +164,7 @@ impl Boosts {
         let sets = set_matches(&named, updaters);
         self.active.push(Boost {
             config: BoostConfig { name, producers, sets, interval_us: micros(interval).cast_signed() },
-            ends_at: now.mono + START_TIMEOUT,
+            ends_at: now.mono + BOOST_START_TIMEOUT,
             has_started: false,
             is_bulk_start,
             ready_producer_count: None,

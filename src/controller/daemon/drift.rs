@@ -21,7 +21,7 @@ use crate::util::{ExponentialBackoff, MonoTime};
 const CORRECTION_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
 /// The count of corrections is reset when none has been needed for this long.
-const CONFLICT_TIMEOUT: Duration = Duration::from_secs(600);
+const WRITER_CONFLICT_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a new assignment or configuration bypasses the backoff.
 const BYPASS_DURATION: Duration = Duration::from_secs(30);
 /// The number of resyncs (resends of the state that a daemon does not report) that are allowed without a pause.
@@ -94,7 +94,7 @@ impl ConflictBackoff {
         if !self.is_active() {
             return None;
         }
-        Some(self.correction_at? + CONFLICT_TIMEOUT)
+        Some(self.correction_at? + WRITER_CONFLICT_TIMEOUT)
     }
 
     /// Ends a conflict that has timed out. Returns whether it did.
@@ -125,7 +125,7 @@ impl ConflictBackoff {
         if !is_correction || is_bypassed || is_counted {
             return None;
         }
-        if self.correction_at.is_some_and(|previous| now > previous + CONFLICT_TIMEOUT) {
+        if self.correction_at.is_some_and(|previous| now > previous + WRITER_CONFLICT_TIMEOUT) {
             self.corrections = 0;
         }
         self.corrections += 1;

@@ -16,6 +16,7 @@ use crate::controller::view::{CollectionState, ProducerView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
+use crate::ldmsd::timing::FETCH_TIME;
 use crate::util::time::times;
 use crate::util::{MonoTime, Name, Now};
 
@@ -27,7 +28,7 @@ const UNREADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of unready producers that are polled at a time, unless the group is waiting for their sets.
 const MAX_UNREADY_PER_POLL: usize = 50;
 /// A metric set becomes ready at an updater tick, and is polled this much later.
-const DELAY_AFTER_TICK: Duration = Duration::from_millis(60);
+const DELAY_AFTER_TICK: Duration = FETCH_TIME.saturating_add(Duration::from_millis(10));
 /// The limits of the poll interval for a producer that is being handed over.
 const MIN_HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_HANDOVER_POLL_INTERVAL: Duration = Duration::from_secs(10);

@@ -22,7 +22,7 @@ const EINVAL: i32 = 22;
 /// The first delay after EBUSY, which usually clears on its own.
 const INITIAL_BUSY_DELAY: Duration = Duration::from_millis(100);
 /// The first delay after any other result.
-const INITIAL_DELAY: Duration = Duration::from_secs(1);
+const INITIAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(60);
 /// The longest delay of an accepted change that stops something. Each repetition loses samples, so a
 /// minute is too short.
@@ -30,7 +30,7 @@ const MAX_STOP_DELAY: Duration = Duration::from_secs(3_600);
 /// An object that still responds with EBUSY when its retry delay has grown to this is considered permanently busy.
 const PERMANENTLY_BUSY_DELAY: Duration = INITIAL_BUSY_DELAY.saturating_mul(8);
 /// How long a change that is no longer needed is remembered, counted from its retry time.
-const RETENTION: Duration = Duration::from_secs(60);
+const REFUSAL_RETENTION: Duration = Duration::from_secs(60);
 /// After this number of changes to an object, any further change waits. That allows three rounds of two changes each,
 /// such as a deletion and an addition.
 const FREE_ATTEMPTS: u32 = 6;
@@ -58,7 +58,7 @@ struct Attempt {
     /// The number of changes of any kind that were sent without bringing the object to a stable desired state.
     count: u32,
     was_accepted: bool,
-    /// The earliest time of a retry. [`RETENTION`] counts from here too, so "immediately" is a time in the past.
+    /// The earliest time of a retry. [`REFUSAL_RETENTION`] counts from here too, so "immediately" is a time in the past.
     retry_at: MonoTime,
     delay: Duration,
 }
@@ -85,7 +85,7 @@ impl Attempt {
     fn after(previous: Option<Attempt>, change: &Change, result: &Outcome, now: MonoTime) -> Attempt {
         let was_accepted = matches!(result, Outcome::Applied | Outcome::AlreadyApplied);
         let is_busy = matches!(result, Outcome::Refused { code: EBUSY, .. });
-        let initial_delay = if is_busy { INITIAL_BUSY_DELAY } else { INITIAL_DELAY };
+        let initial_delay = if is_busy { INITIAL_BUSY_DELAY } else { INITIAL_RETRY_DELAY };
         let max_delay = if was_accepted && stops_something(change) { MAX_STOP_DELAY } else { MAX_DELAY };
         // `ExponentialBackoff` does not fit: the limits depend on the result, so the previous delay is doubled instead.
         let delay = match &previous {
@@ -220,7 +220,7 @@ impl Retries {
     /// Forgets the changes that have not been needed for a while. A change that is needed again sooner
     /// keeps its backoff.
     pub(super) fn expire(&mut self, now: MonoTime) {
-        self.attempts.retain(|_, attempt| attempt.is_needed || now < attempt.retry_at + RETENTION);
+        self.attempts.retain(|_, attempt| attempt.is_needed || now < attempt.retry_at + REFUSAL_RETENTION);
         if self.attempts.is_empty() {
             // Frees the capacity.
             self.attempts = LiteMap::new();

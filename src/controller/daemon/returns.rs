@@ -15,12 +15,13 @@ use super::{ReconcileOutcome, Reconciler};
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
+use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{MonoTime, Name, Now};
 
 /// The minimum time between two batches of boosts (temporary fast updaters).
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a temporary fast updater takes to look a set up and to fetch it.
-const FIRST_FETCH_TIME: Duration = Duration::from_millis(1_500);
+const FIRST_FETCH_TIME: Duration = SETTLING_TIME.saturating_add(Duration::from_millis(500));
 
 /// The metric sets that have reappeared, and that one aggregator has yet to fetch with a boost (a temporary fast
 /// updater).

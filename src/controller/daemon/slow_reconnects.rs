@@ -10,13 +10,14 @@ use super::Reconciler;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::ProducerState;
+use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::Interval;
 use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
 
 /// A restart saves no time if the `reconnect` interval is no longer than this.
-const MAX_RECONNECT_WAIT: Duration = Duration::from_secs(2);
+const MAX_RECONNECT_WAIT: Duration = CONNECT_TIME.saturating_mul(2);
 /// How long a producer that has just been started may take for its first attempt, on a busy aggregator.
-const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
+const FIRST_ATTEMPT_TIMEOUT: Duration = CONNECT_TIME.saturating_mul(3);
 /// A producer is restarted only on a report that is this recent, because it may have connected since.
 const MAX_REPORT_AGE: Duration = Duration::from_millis(500);
 /// The delay between restarts of a producer. Restarts end once it has outgrown the `reconnect` interval.

@@ -14,7 +14,7 @@ use crate::util::Name;
 /// A set is late if it has had no new sample for two periods plus this margin.
 const LATE_MARGIN: Duration = Duration::from_secs(5);
 /// The time that an aggregator may take to look up a set.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+const SET_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time that a set may take to become ready if its updaters have no interval.
 const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// If at most this fraction of an aggregator's set memory is free, lack of memory explains a set that is not ready.
@@ -167,7 +167,7 @@ impl SetCheck<'_> {
             .copies
             .first()
             .and_then(|first| self.level.fetch_interval_of(self.sampler_of(first.copy), self.set, &first.copy.schema));
-        fetch_interval.map_or(DEFAULT_READY_TIMEOUT, |interval| 2 * interval + LOOKUP_TIMEOUT)
+        fetch_interval.map_or(DEFAULT_READY_TIMEOUT, |interval| 2 * interval + SET_LOOKUP_TIMEOUT)
     }
 
     /// Returns whether the aggregator that holds a copy is supposed to collect it.

@@ -14,14 +14,15 @@ use crate::agent::Collected;
 use crate::config::model::{PolicyFilter, Ticks};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory, SetState, StoredSet};
+use crate::ldmsd::timing::FETCH_TIME;
 use crate::util::Name;
 use crate::util::shared::ShrinkToFit;
 use crate::util::time::{MonoTime, WallTime};
 
 /// A fetch is stuck if this many consecutive polls find it in progress. The copy then receives no more samples.
 const SET_STUCK_AFTER_POLLS: u32 = 3;
-/// Polls that are closer together count as one: they may both see the same healthy fetch, which takes up to 45 ms.
-const MIN_POLL_SPACING: Duration = Duration::from_millis(100);
+/// Polls that are closer together count as one: they may both see the same healthy fetch.
+const MIN_POLL_SPACING: Duration = FETCH_TIME.saturating_mul(2);
 
 /// An aggregator's copy of a metric set of one producer.
 #[derive(Debug, Default)]

@@ -27,7 +27,7 @@ use crate::util::time::{MonoTime, WallTime};
 use crate::util::{ExponentialBackoff, Name};
 
 /// A sample is late after two intervals plus this margin.
-const LATE_MARGIN: Duration = Duration::from_secs(1);
+const LATE_SAMPLE_MARGIN: Duration = Duration::from_secs(1);
 /// The delay before a plugin is started again if the previous start did not make it sample.
 const RESTART_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(10), max: Duration::from_secs(600) };
@@ -36,7 +36,7 @@ const MIN_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Returns whether a plugin that should sample every `interval` is overdue after `stalled_for` without a sample.
 fn is_late(stalled_for: Duration, interval: Duration) -> bool {
-    stalled_for > 2 * interval + LATE_MARGIN
+    stalled_for > 2 * interval + LATE_SAMPLE_MARGIN
 }
 
 /// How a plugin that has stopped sampling is restarted.

@@ -13,12 +13,14 @@ use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::update_schedule::fetch_interval;
 use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView};
+use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::status::UncollectedReason;
 use crate::util::{MonoTime, Name, address};
 
 /// Metric sets are configured, looked up and fetched for the first time within this time plus one update interval.
-const FIRST_FETCH_DELAY: Duration = Duration::from_secs(3);
+const FIRST_SAMPLE_TIMEOUT: Duration =
+    CONNECT_TIME.saturating_add(SETTLING_TIME).saturating_add(Duration::from_secs(1));
 /// How long a group that has just started waits for the first sample of each producer, unless two update intervals are
 /// longer. Also how long a connection may be missing before the network is suspected.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -109,7 +111,8 @@ impl<'a> Diagnosis<'a> {
         // process.
         let available_since =
             self.context.daemon_of(name).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN);
-        if context.now.mono < available_since + fetch_interval(context.group).unwrap_or_default() + FIRST_FETCH_DELAY {
+        if context.now.mono < available_since + fetch_interval(context.group).unwrap_or_default() + FIRST_SAMPLE_TIMEOUT
+        {
             return None;
         }
         let view = context.views.running(owner, name);

@@ -13,12 +13,13 @@ use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{slowest_interval, until_best_handover};
 use crate::controller::view::{CollectionState, ProducerView};
 use crate::ldmsd::observation::ObservedProducer;
+use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::report::Moving;
 use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::util::{MonoTime, Name, Now};
 
 /// A set is not updated during its first second. The rest is a margin for the tick itself.
-const MIN_FIRST_UPDATE_DELAY: Duration = Duration::from_millis(1_200);
+const MIN_FIRST_UPDATE_DELAY: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(2));
 /// The longest time until the next tick of a temporary updater.
 const MAX_BOOST_TICK_WAIT: Duration = Duration::from_millis(200);
 /// How long the new owner's temporary updater can be relied on, from the start of a handover. Sets that are ready too

@@ -21,7 +21,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(5), max: Duration::from_secs(300) };
 /// The additional time for starting a producer or looking up its sets, beyond one update interval.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+const STALLED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long balancing avoids an aggregator that has failed to collect a producer.
 const AVOID_DURATION: Duration = Duration::from_secs(300);
 
@@ -88,7 +88,7 @@ impl Attempts {
 
     /// Returns whether a producer may yet be given to another owner, so that its progress must be watched.
     pub(super) fn may_retry(&self, context: PlanContext<'_>) -> bool {
-        let last_report = lookup_deadline(self.deadline(), context) + LOOKUP_TIMEOUT;
+        let last_report = lookup_deadline(self.deadline(), context) + STALLED_LOOKUP_TIMEOUT;
         !self.pending.is_empty() && context.now.mono <= last_report
     }
 
@@ -157,7 +157,7 @@ impl Attempts {
 
 /// Returns by when a producer must have ready sets, if it had to connect by `deadline`.
 fn lookup_deadline(deadline: MonoTime, context: PlanContext<'_>) -> MonoTime {
-    deadline + slowest_interval(&context.group.updaters) + LOOKUP_TIMEOUT
+    deadline + slowest_interval(&context.group.updaters) + STALLED_LOOKUP_TIMEOUT
 }
 
 /// Returns how `owner` fails to collect a producer that it should have been connected to by `deadline`. Returns `None`

@@ -4,9 +4,11 @@
 use super::{match_add, remove};
 use crate::desired::change::{Change, Step, Subject};
 use crate::desired::config::{BoostConfig, DaemonConfig};
+use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME};
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::util::Name;
 use crate::util::alternation::{MAX_NAMES_PER_ALTERNATION, alternations};
+use crate::util::time::micros;
 
 pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
     for boost in &config.boosts {
@@ -45,10 +47,10 @@ fn add_and_start_steps(boost: &BoostConfig) -> Vec<Step> {
 ///
 /// A set is first updated at the first tick that is at least a second after the tick that looked it up. Ten intervals
 /// of 105 ms are just more than a second; ten of 100 ms would be just less.
-const MIN_INTERVAL_US: u64 = 105_000;
+const MIN_INTERVAL_US: u64 = JUST_MORE_THAN_A_SECOND_US / 10;
 /// Every interval of a temporary updater is an integer fraction or a multiple of this time, so that a tick falls just
 /// after the one-second delay between the lookup of a set and its first update.
-pub(crate) const JUST_MORE_THAN_A_SECOND_US: u64 = 10 * MIN_INTERVAL_US;
+pub(crate) const JUST_MORE_THAN_A_SECOND_US: u64 = micros(SETTLING_TIME.saturating_add(FETCH_TIME));
 /// The time that a daemon takes to fetch a set, and to match a set against an alternation of a few hundred names. Both
 /// are at least twice the measured times (4 µs and 0.3 µs at 2,000 sets per second, on the development branch).
 const FETCH_US: u64 = 10;

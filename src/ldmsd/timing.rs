@@ -1,0 +1,16 @@
+//! How long an ldmsd takes to connect, to look metric sets up and to fetch them.
+//!
+//! These are measured facts ([`super::operations::ticks`]). Every duration that depends on one is derived from it.
+
+use std::time::Duration;
+
+/// A producer that has been started connects within this time, whatever its `reconnect` interval.
+pub(crate) const CONNECT_TIME: Duration = Duration::from_secs(1);
+/// No updater fetches a metric set for this long after its lookup.
+pub(crate) const SETTLING_TIME: Duration = Duration::from_secs(1);
+/// How long a fetch of a few metric sets over one connection may be outstanding. The measured time is 45 ms.
+pub(crate) const FETCH_TIME: Duration = Duration::from_millis(50);
+/// How long after its time a tick with a few metric sets is over, on hosts whose clocks differ by milliseconds.
+pub(crate) const TICK_TIME: Duration = FETCH_TIME.saturating_mul(2);
+/// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
+pub(crate) const HINT_DELAY: Duration = Duration::from_millis(100);
