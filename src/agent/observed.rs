@@ -27,6 +27,10 @@ pub struct Scope {
     pub plugins: bool,
     /// The memory and the threads that the daemon was started with.
     pub at_start: bool,
+    /// The timestamps of all collected metric sets.
+    pub all_samples: bool,
+    /// Collected metric sets whose timestamps to query by name.
+    pub samples: Vec<String>,
 }
 
 impl Scope {
@@ -37,13 +41,15 @@ impl Scope {
     }
 
     /// Extends this scope to the union with `other`.
-    pub(super) fn include(&mut self, other: Scope) {
+    pub(crate) fn include(&mut self, other: Scope) {
         self.all_producers |= other.all_producers;
         self.listeners |= other.listeners;
         self.updaters |= other.updaters;
         self.policies |= other.policies;
         self.plugins |= other.plugins;
         self.at_start |= other.at_start;
+        self.all_samples |= other.all_samples;
+        self.samples.extend(other.samples);
         self.producers.extend(other.producers);
         self.producers.sort_unstable();
         self.producers.dedup();
@@ -88,6 +94,8 @@ pub struct Observed {
     /// The newest sample of each plugin that has metric sets.
     pub newest: Option<LiteMap<Name, NewestSample>>,
     pub at_start: Option<StartupSettings>,
+    /// The collected metric sets whose timestamps were queried.
+    pub samples: Option<Vec<CollectedSet>>,
 }
 
 impl Observed {

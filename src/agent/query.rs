@@ -33,6 +33,8 @@ pub(crate) fn full_scope(sections: Sections) -> Scope {
         policies: sections.aggregates,
         plugins: true,
         at_start: sections.starts_with,
+        all_samples: false,
+        samples: Vec::new(),
     }
 }
 
@@ -92,6 +94,10 @@ impl StatusQuery {
             commands.extend([Verb::PrdcrStats, Verb::PrdcrStatus].map(Command::new));
         }
         commands.extend(scope.producers.iter().map(|name| Command::new(Verb::PrdcrStatus).with(Attribute::Name, name)));
+        if scope.all_samples {
+            commands.push(Command::new(Verb::PrdcrSetStatus));
+        }
+        commands.extend(scope.samples.iter().map(|set| metric_sets::command_for_set(set)));
         if self.queries_branch {
             commands.push(Command::new(Verb::StrgpPiStats).with(Attribute::Name, NO_POLICY));
         }
@@ -153,6 +159,10 @@ impl StatusQuery {
             .iter()
             .filter_map(|name| Some((name.clone(), parse_named_producer(responses.next()?)?)))
             .collect();
+        let listings = usize::from(scope.all_samples) + scope.samples.len();
+        if listings > 0 {
+            observed.samples = Some(metric_sets::parse_sets(responses.by_ref().take(listings)));
+        }
         if self.queries_branch {
             observed.is_development_branch = responses.next().map(|response| response.code != NOT_IMPLEMENTED);
         }

@@ -13,10 +13,10 @@ use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
 use super::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, DaemonViews};
 use crate::config::model::AggregatorGroup;
 use crate::report::Moving;
-use crate::util::Name;
+use crate::util::{Name, WallTime};
 
 /// The schemas of some metric sets, by set name.
-type SchemasBySet = BTreeMap<String, String>;
+pub(super) type SchemasBySet = BTreeMap<String, String>;
 
 /// A request for a boost: a temporary fast updater on one aggregator.
 #[derive(Debug)]
@@ -27,26 +27,57 @@ pub(super) struct BoostRequest {
     pub(super) sets: Arc<SchemasBySet>,
     /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
     pub(super) offered: Option<usize>,
+    pub(super) kind: BoostKind,
+    /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
+    /// were no old copies ([`super::served_ticks`]).
+    pub(super) served_until: Option<WallTime>,
+}
+
+/// The reason for a boost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum BoostKind {
+    /// The sets arrive by a new path.
+    Move,
+    /// The sets have reappeared.
+    Return,
+    /// The group is starting, and so are its sources.
+    Start,
+    /// Sets arrive by a new path, but their names are unknown.
+    UnknownSets,
+    /// The sets are not new. Their fetch tests a connection.
+    Probe,
+}
+
+impl BoostKind {
+    /// Returns whether the boost is complete once the sets that it can see have a sample.
+    pub(super) fn knows_its_sets(self) -> bool {
+        matches!(self, BoostKind::Move | BoostKind::Return)
+    }
 }
 
 /// Returns the boosts (temporary fast updaters) for one move of producers, ordered from upstream to downstream.
-pub(super) fn for_move(state: &ClusterState, phase: MovePhase, moving: &Moving) -> Vec<BoostRequest> {
+pub(super) fn for_move(
+    state: &ClusterState,
+    phase: MovePhase,
+    moving: &Moving,
+    served_until: Option<WallTime>,
+) -> Vec<BoostRequest> {
     let Some(group) = state.site.group_of(&moving.to) else { return Vec::new() };
     let mut requests = Vec::new();
     // A share (part of a split sampler) that stays on the aggregator of its whole producer can be fetched only once the
     // whole producer has stopped.
-    if phase != MovePhase::TakenOver || moving.from == moving.to {
-        requests.extend(for_new_owner(state, group, phase, moving));
+    if matches!(phase, MovePhase::Lost | MovePhase::Starting) || moving.from == moving.to {
+        requests.extend(for_new_owner(state, group, phase, moving, served_until));
     }
     if phase != MovePhase::Starting {
-        requests.extend(for_downstream(state, &moving.to, &Arc::new(moved_sets(state, group, moving))));
+        requests.extend(for_downstream(state, &moving.to, &Arc::new(moved_sets(state, group, moving)), served_until));
     }
     requests
 }
 
 /// Returns the boosts (temporary fast updaters) for the aggregators that reconnect to a daemon after a deliberate
 /// disconnection.
-pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostRequest> {
+pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name, served_until: Option<WallTime>) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     for (group, producer) in state.site.relations.collected_by(daemon) {
         if let Some(owner) = owner_of(state, group, producer) {
@@ -55,6 +86,7 @@ pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostReq
                 state,
                 MovePhase::Lost,
                 &Moving { from: owner.clone(), to: owner.clone(), producers },
+                served_until,
             ));
         }
     }
@@ -66,7 +98,7 @@ pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name) -> Vec<BoostReq
 pub(super) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRequest> {
     let failing_over = state.planners.iter().filter(|(_, planner)| planner.is_failing_over());
     let new_owners = failing_over.flat_map(|(group, _)| state.members(group)).filter(|member| state.has_work(member));
-    let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default()));
+    let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default(), None));
     let is_in_placed = |request: &BoostRequest| state.members(placed).contains(&request.aggregator);
     paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
 }
@@ -110,6 +142,8 @@ pub(super) fn for_suspect(state: &ClusterState, suspect: &Name) -> Vec<BoostRequ
                 producers: [producer.clone()].into(),
                 sets: Arc::new(sets),
                 offered: Some(view.offered),
+                kind: BoostKind::Probe,
+                served_until: None,
             });
         }
     }
@@ -131,13 +165,27 @@ pub(super) fn for_released_sets(
     if !replaced.contains(&config.daemon) || !state.schedule.is_fetched_slowly(&state.site.relations, &config.daemon) {
         return Vec::new();
     }
-    let sets = Arc::new(observed_sets(state, aggregator, [producer].into_iter()));
-    if sets.is_empty() {
+    // The last report of the replaced aggregator shows which new owner has each set.
+    let (Some(failed), Some(planner)) = (state.daemons.get(&config.daemon), state.planner_of(&config.daemon)) else {
         return Vec::new();
+    };
+    let mut moves: BTreeMap<&Name, SchemasBySet> = BTreeMap::new();
+    let mut unplaced = observed_sets(state, aggregator, [producer].into_iter());
+    for (moved, owner) in planner.owners().iter().filter(|(moved, _)| failed.observed().producers.contains_key(*moved))
+    {
+        let sets = observed_sets(state, &config.daemon, [moved].into_iter()).into_keys();
+        moves.entry(owner).or_default().extend(sets.filter_map(|set| unplaced.remove_entry(&set)));
     }
     let members = state.site.group_of(&config.daemon).into_iter().flat_map(|group| &group.aggregators);
-    let new_owners = members.filter(|member| state.has_work(member) && !replaced.contains(*member));
-    new_owners.flat_map(|owner| for_downstream(state, owner, &sets)).collect()
+    let mut requests = Vec::new();
+    for owner in members.filter(|member| state.has_work(member) && !replaced.contains(*member)) {
+        let mut sets = moves.remove(owner).unwrap_or_default();
+        sets.extend(unplaced.clone());
+        if !sets.is_empty() {
+            requests.extend(for_downstream(state, owner, &Arc::new(sets), failed.view().served_until));
+        }
+    }
+    requests
 }
 
 fn for_new_owner(
@@ -145,6 +193,7 @@ fn for_new_owner(
     group: &AggregatorGroup,
     phase: MovePhase,
     moving: &Moving,
+    served_until: Option<WallTime>,
 ) -> Vec<BoostRequest> {
     let Moving { from, to, producers } = moving;
     let mut whole = BTreeSet::new();
@@ -158,6 +207,8 @@ fn for_new_owner(
                 producers,
                 sets: Arc::clone(sets),
                 offered: Some(sets.len()),
+                kind: BoostKind::Move,
+                served_until,
             });
         } else {
             whole.insert(producer.clone());
@@ -169,13 +220,21 @@ fn for_new_owner(
             0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
             known => Some(known),
         };
-        requests.insert(0, BoostRequest { aggregator: to.clone(), producers: whole, sets: Arc::default(), offered });
+        let kind = if offered.is_some() { BoostKind::Move } else { BoostKind::Start };
+        let sets = Arc::default();
+        requests
+            .insert(0, BoostRequest { aggregator: to.clone(), producers: whole, sets, offered, kind, served_until });
     }
     requests
 }
 
 /// Returns a boost (temporary fast updater) of `sets` for each aggregator on the path from `aggregator` to the stores.
-fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<SchemasBySet>) -> Vec<BoostRequest> {
+fn for_downstream(
+    state: &ClusterState,
+    aggregator: &Name,
+    sets: &Arc<SchemasBySet>,
+    served_until: Option<WallTime>,
+) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     let mut to_visit = vec![aggregator];
     let mut visited = BTreeSet::from([aggregator]);
@@ -188,6 +247,8 @@ fn for_downstream(state: &ClusterState, aggregator: &Name, sets: &Arc<SchemasByS
                     producers: [producer.clone()].into(),
                     sets: Arc::clone(sets),
                     offered: Some(observed.producers.get(producer).map_or(0, |producer| producer.sets.len())),
+                    kind: if sets.is_empty() { BoostKind::UnknownSets } else { BoostKind::Move },
+                    served_until,
                 });
             }
             if visited.insert(owner) {
@@ -242,7 +303,7 @@ mod tests {
         let state = collecting();
         let moving = Moving { from: name("a-1"), to: name("a-2"), producers: [name("s-1-ep")].into_iter().collect() };
         let boosted = |phase| -> Vec<Name> {
-            for_move(&state, phase, &moving).into_iter().map(|boost| boost.aggregator).collect()
+            for_move(&state, phase, &moving, None).into_iter().map(|boost| boost.aggregator).collect()
         };
         assert_eq!(boosted(MovePhase::Starting), [name("a-2")]);
         assert_eq!(boosted(MovePhase::TakenOver), [name("top")]);

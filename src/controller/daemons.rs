@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::daemon::Reconciler;
+use super::daemon::{Boosts, Reconciler};
 use super::report_table::ReportTable;
 use super::sampler_report::SamplerReport;
 use super::view::{DaemonView, DaemonViews, SourceView};
@@ -133,6 +133,10 @@ impl DaemonViews for Daemons {
 
     fn report(&self, daemon: &Name) -> Option<&SamplerReport> {
         self.reports.get(daemon)
+    }
+
+    fn boosts(&self, aggregator: &Name) -> Option<&Boosts> {
+        self.get(aggregator).map(Reconciler::boosts)
     }
 
     fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {

@@ -54,8 +54,8 @@ pub(super) enum Transition {
     Started(Name),
     /// All connections to `daemon` have closed, so the `waiting` daemons may delete their sets.
     Disconnected { daemon: Name, waiting: Vec<Name> },
-    /// The downstream aggregators may reconnect to this daemon.
-    Ended(Name),
+    /// The downstream aggregators, which were told at `since` to disconnect from `daemon`, may reconnect.
+    Ended { daemon: Name, since: MonoTime },
 }
 
 /// The references that one daemon has dropped from its connections.
@@ -141,6 +141,7 @@ impl DeletionGuard {
     #[must_use]
     pub(super) fn disconnect(&mut self, daemon: &Name, waiting: Option<&Name>, now: MonoTime) -> Transition {
         let disconnection = self.disconnections.entry(daemon.clone()).or_insert_with(|| Disconnection {
+            since: now,
             until: now + PHASE_TIMEOUT,
             is_complete: false,
             waiting: BTreeMap::new(),
@@ -190,7 +191,7 @@ impl DeletionGuard {
             let has_ended =
                 disconnection.is_complete && (disconnection.waiting.is_empty() || now >= disconnection.until);
             if has_ended {
-                transitions.push(Transition::Ended(daemon.clone()));
+                transitions.push(Transition::Ended { daemon: daemon.clone(), since: disconnection.since });
             }
             !has_ended
         });
@@ -380,7 +381,9 @@ mod tests {
 
         let applied = ObserveOutcome { order_completed: true, ..ObserveOutcome::default() };
         guard.on_observed(&state, &daemon, &applied, at(13).mono);
-        assert_eq!(guard.poll(&state, at(13).mono), [Transition::Ended(daemon)]);
+        assert!(
+            matches!(&guard.poll(&state, at(13).mono)[..], [Transition::Ended { daemon: ended, .. }] if *ended == daemon)
+        );
     }
 
     #[test]

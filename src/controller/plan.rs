@@ -7,7 +7,7 @@ use super::checkpoint::Checkpoint;
 use super::daemons::collectors;
 use super::drains::Drains;
 use super::settings::Settings;
-use super::update_schedule::UpdateSchedule;
+use super::update_schedule::{ExactTiming, UpdateSchedule};
 use super::view::{CollectionState, DaemonView, DaemonViews, Health};
 use crate::config::model::{AggregatorGroup, Daemon, Share};
 use crate::desired::{Assignment, IndexedCluster};
@@ -83,6 +83,36 @@ impl<'a> PlanContext<'a> {
             }
         }
         self.paused_among(reached)
+    }
+
+    /// Returns when the earliest boost starts, or has started, that awaits the first samples of a producer on
+    /// `aggregator` or downstream of it.
+    pub(super) fn first_fetch_start(self, aggregator: &Name, producer: &Name) -> Option<MonoTime> {
+        let observed = self.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+        let sets: Vec<&str> = observed.into_iter().flat_map(|found| &found.sets).map(|set| &*set.instance).collect();
+        let mut start = self.views.boosts(aggregator).and_then(|boosts| boosts.start_for(producer));
+        let mut reached = BTreeSet::new();
+        let mut pending = vec![aggregator];
+        while let Some(upstream) = pending.pop() {
+            for (downstream, producer) in collectors(self.site, upstream) {
+                start =
+                    earlier(start, self.views.boosts(downstream).and_then(|all| all.start_for_sets(producer, &sets)));
+                if reached.insert(downstream) {
+                    pending.push(downstream);
+                }
+            }
+        }
+        start
+    }
+
+    /// Returns whether the sets of a producer are deliberately left unready on an aggregator until their missed tick,
+    /// and a boost has yet to finish with them.
+    pub(super) fn awaits_missed_tick(self, aggregator: &Name, producer: &Name) -> bool {
+        self.views.boosts(aggregator).is_some_and(|boosts| boosts.is_deferred(producer))
+    }
+
+    pub(super) fn exact_timing(self) -> &'a ExactTiming {
+        self.schedule.exact(self.name)
     }
 
     pub(super) fn daemon_of(self, producer: &Name) -> Option<&'a Name> {
@@ -164,11 +194,14 @@ pub(super) enum MovePhase {
     Starting,
     /// The new aggregator has taken over, and the previous one is stopping. The downstream levels need a boost.
     TakenOver,
+    /// Like `TakenOver`, but the previous aggregator may not have delivered the latest samples.
+    Released,
 }
 
 /// A period in which no aggregator is connected to a daemon, so that metric sets can be deleted safely.
 #[derive(Debug)]
 pub(super) struct Disconnection {
+    pub(super) since: MonoTime,
     /// The deadline of the current phase: disconnecting or, once that is complete, deleting.
     pub(super) until: MonoTime,
     /// Whether all connections have closed.

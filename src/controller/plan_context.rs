@@ -10,7 +10,7 @@ use super::set_weights::is_balanced_by_sets;
 use super::state::ClusterState;
 use crate::util::{MonoTime, Name, Now};
 
-/// The longest time for which the handovers of one level delay those of the next.
+/// The longest time for which the handovers of one level delay those of the next, at short intervals.
 const MAX_HANDOVER_BLOCK: Duration = Duration::from_secs(60);
 
 /// What planners read from other components. The fields are described at [`PlanContext`].
@@ -73,8 +73,10 @@ fn is_upstream_ready(state: &ClusterState, group: &Name) -> bool {
 /// Neighboring levels hand over one after the other. An aggregator that gives up producers while it is being handed
 /// over itself can leave copies downstream that are never fetched again.
 fn handovers_blocked_until(state: &ClusterState, group: &Name, now: MonoTime) -> Option<MonoTime> {
-    let since =
-        neighbors(state, group).iter().filter_map(|group| state.planners.get(group)?.oldest_handover_start()).max()?;
-    let until = since + MAX_HANDOVER_BLOCK;
+    let until_of = |neighbor: &Name| {
+        let since = state.planners.get(neighbor)?.oldest_handover_start()?;
+        Some(since + state.schedule.move_timeout(neighbor, MAX_HANDOVER_BLOCK))
+    };
+    let until = neighbors(state, group).iter().filter_map(until_of).max()?;
     (now < until).then_some(until)
 }

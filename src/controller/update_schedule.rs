@@ -1,13 +1,16 @@
 //! Computes when updaters tick. That determines when metric sets can be deleted safely, and when an updater can be
 //! replaced.
 
+mod exact;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+pub(super) use self::exact::ExactTiming;
 use crate::config::model::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
-use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME};
-use crate::util::time::fraction;
+use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME, TICK_TIME_PER_SET};
+use crate::util::time::{fraction, times};
 use crate::util::{Interval, Name, WallTime};
 
 /// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
@@ -17,25 +20,52 @@ pub(super) const TICK_MARGIN: Duration = TICK_TIME.saturating_add(DELETION_WINDO
 pub(super) const DELETION_WINDOW: Duration = Duration::from_millis(100);
 /// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of
 /// thousands of sets. It waits at most this long after a tick.
-const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
+pub(super) const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
 /// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new
 /// owner's sets, and does not update a set during the first second after that.
 const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
+/// A move may wait for a tick to look its sets up, and for another one to fetch them. The third is a margin.
+const INTERVALS_PER_MOVE: u32 = 3;
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
 /// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
 pub(super) const MAX_FAST_INTERVAL: Duration = SETTLING_TIME.saturating_mul(2);
 
-/// For each group, the ticks of all updaters that fetch its sets: its own, and those of every downstream level.
+/// When the updaters of each group tick.
 #[derive(Debug, Default)]
 pub(super) struct UpdateSchedule {
+    /// The ticks of all updaters that fetch a group's sets: its own, and those of every downstream level.
     groups: BTreeMap<Name, BTreeSet<Ticks>>,
+    exact: BTreeMap<Name, ExactTiming>,
 }
 
 impl UpdateSchedule {
     pub(super) fn of(site: &IndexedCluster) -> UpdateSchedule {
-        let groups = site.cluster.groups.keys().map(|name| (name.clone(), own_and_downstream_ticks(site, name)));
-        UpdateSchedule { groups: groups.collect() }
+        let in_step = site.cluster.updaters_in_step(&site.relations);
+        let mut schedule = UpdateSchedule::default();
+        for name in site.cluster.groups.keys() {
+            let downstream = all_downstream_groups(site, name);
+            let groups = downstream.iter().copied().chain([name]).filter_map(|group| site.cluster.groups.get(group));
+            let updaters = groups.flat_map(|group| &group.updaters);
+            let ticks = updaters.flat_map(|updater| [ticks_of(updater), in_step.get(&updater.name).copied()]);
+            schedule.groups.insert(name.clone(), ticks.flatten().collect());
+            schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &downstream, &in_step));
+        }
+        schedule
+    }
+
+    pub(super) fn exact(&self, group: &Name) -> &ExactTiming {
+        self.exact.get(group).unwrap_or(const { &ExactTiming::NONE })
+    }
+
+    /// Returns the longest interval of the updaters that fetch a group's sets, on any level.
+    pub(super) fn longest_interval(&self, group: &Name) -> Duration {
+        self.groups.get(group).into_iter().flatten().map(|ticks| ticks.interval()).max().unwrap_or_default()
+    }
+
+    /// Returns how long a move in a group may take: `at_least`, or [`INTERVALS_PER_MOVE`] intervals if that is longer.
+    pub(super) fn move_timeout(&self, group: &Name, at_least: Duration) -> Duration {
+        at_least.max(self.longest_interval(group).saturating_mul(INTERVALS_PER_MOVE))
     }
 
     /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
@@ -54,20 +84,20 @@ impl UpdateSchedule {
     }
 }
 
-/// Returns the ticks of a group and of all groups downstream of it.
-fn own_and_downstream_ticks(site: &IndexedCluster, first: &Name) -> BTreeSet<Ticks> {
-    let mut ticks = BTreeSet::new();
-    let mut visited = BTreeSet::from([first]);
+/// Returns the other groups that the sets of a group reach, directly or indirectly.
+fn all_downstream_groups<'a>(site: &'a IndexedCluster, first: &'a Name) -> BTreeSet<&'a Name> {
+    let mut reached = BTreeSet::new();
     let mut to_visit = vec![first];
     while let Some(group) = to_visit.pop().and_then(|name| site.cluster.groups.get(name)) {
-        ticks.extend(group.updaters.iter().filter_map(ticks_of));
-        for downstream in group.aggregators.iter().flat_map(|aggregator| site.relations.groups_above(aggregator)) {
-            if visited.insert(downstream) {
-                to_visit.push(downstream);
-            }
-        }
+        let next = group.aggregators.iter().flat_map(|aggregator| site.relations.groups_above(aggregator));
+        to_visit.extend(next.filter(|downstream| *downstream != first && reached.insert(*downstream)));
     }
-    ticks
+    reached
+}
+
+/// Returns how long after its time a tick may still be fetching and storing this number of metric sets.
+pub(super) fn tick_duration(sets: usize) -> Duration {
+    TICK_MARGIN + times(TICK_TIME_PER_SET, sets)
 }
 
 /// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
@@ -101,6 +131,11 @@ pub(super) fn until_next_tick(updaters: &[Updater], now: WallTime) -> Duration {
     updaters.iter().filter_map(ticks_of).map(|ticks| ticks.until_next(now)).min().unwrap_or_default()
 }
 
+/// Returns the time since the latest tick of any of these updaters; `None` if only the daemon knows their schedules.
+pub(super) fn since_last_tick(updaters: &[Updater], now: WallTime) -> Option<Duration> {
+    updaters.iter().filter_map(ticks_of).map(|ticks| ticks.since_last(now)).min()
+}
+
 /// Returns the time until an updater has ticked in the current interval, which began at the last multiple of the
 /// interval.
 ///
@@ -121,35 +156,38 @@ pub(super) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Durat
     done.saturating_sub(now.phase(interval))
 }
 
-/// Returns the wait until `time` is clear of one schedule's ticks, or `None` if it already is.
-fn until_clear_of_ticks(ticks: Ticks, time: WallTime) -> Option<Duration> {
-    let margin = TICK_MARGIN.min(fraction(ticks.interval(), 4));
-    if ticks.since_last(time) < margin {
-        Some(margin - ticks.since_last(time))
-    } else if ticks.until_next(time) < margin {
-        Some(ticks.until_next(time) + margin)
+/// Returns the wait until `time` is clear of one schedule's ticks, or `None` if it already is. A tick that fetches
+/// `sets` metric sets counts as running for at most half of the interval.
+fn until_clear_of_ticks(ticks: Ticks, sets: usize, time: WallTime) -> Option<Duration> {
+    let before = TICK_MARGIN.min(fraction(ticks.interval(), 4));
+    let after = (before + times(TICK_TIME_PER_SET, sets)).min(fraction(ticks.interval(), 2));
+    if ticks.since_last(time) < after {
+        Some(after - ticks.since_last(time))
+    } else if ticks.until_next(time) < before {
+        Some(ticks.until_next(time) + after)
     } else {
         None
     }
 }
 
-/// Returns the wait until a time that is clear of all ticks. If there is none soon, only the fastest updater counts.
-pub(super) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
+/// Returns the wait until a time that is clear of all ticks, each of which stores `sets` metric sets. If there is none
+/// soon, only the fastest updater counts.
+pub(super) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
     let mut wait = Duration::ZERO;
     for _ in 0..MAX_SEARCH_STEPS {
-        match ticks.iter().filter_map(|ticks| until_clear_of_ticks(*ticks, from + wait)).max() {
+        match ticks.iter().filter_map(|ticks| until_clear_of_ticks(*ticks, sets, from + wait)).max() {
             Some(longer) => wait += longer,
             None => return wait,
         }
     }
     let fastest = ticks.iter().min_by_key(|ticks| ticks.interval());
-    fastest.and_then(|fastest| until_clear_of_ticks(*fastest, from)).unwrap_or_default()
+    fastest.and_then(|fastest| until_clear_of_ticks(*fastest, sets, from)).unwrap_or_default()
 }
 
 /// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
 /// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it.
 pub(super) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
-    let until_safe = until_deletion_is_safe(from, ticks);
+    let until_safe = until_deletion_is_safe(from, ticks, 0);
     let safe_at = from + until_safe;
     let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(safe_at)).min() else { return until_safe };
     let until_next = ticks.iter().map(|ticks| ticks.until_next(safe_at)).min().unwrap_or_default();
@@ -186,7 +224,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn safe_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
-        micros(until_deletion_is_safe(WallTime::from_micros(wall_us), ticks))
+        micros(until_deletion_is_safe(WallTime::from_micros(wall_us), ticks, 0))
     }
 
     fn best_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
@@ -216,6 +254,16 @@ mod tests {
         let wait_us = safe_in_us(500_000, &[fast, slow].into());
         assert!(distance_us(fast, 500_000 + wait_us) >= 250_000, "{wait_us}");
         assert!(distance_us(slow, 500_000 + wait_us) >= 250_000, "{wait_us}");
+    }
+
+    #[test]
+    fn deletion_waits_until_a_tick_has_stored_all_its_sets() {
+        let wait_ms = |interval_us: u64, sets: usize| {
+            let ticks = [Ticks { interval_us, offset_us: 0 }].into();
+            until_deletion_is_safe(WallTime::from_micros(60_300_000), &ticks, sets).as_millis()
+        };
+        assert_eq!([8, 3_000].map(|sets| wait_ms(10_000_000, sets)), [0, 700]);
+        assert_eq!(wait_ms(1_000_000, 3_000), 200, "half of the interval is the limit");
     }
 
     #[test]

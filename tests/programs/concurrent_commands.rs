@@ -2,9 +2,10 @@
 
 use std::process::{Child, Stdio};
 
+use maestro::simulation::site::eventually;
 use regex::Regex;
 
-use crate::site::{AGGREGATORS, Finished, Site, WITH_ETCD, WITH_FILE, has_line_with};
+use crate::site::{AGGREGATORS, Finished, Site, TIMEOUT, WITH_ETCD, WITH_FILE, has_line_with};
 
 fn run_together(site: &Site, lines: impl Iterator<Item = String>) -> Vec<Finished> {
     let start = |line: String| site.ctrl_command(&line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -66,7 +67,12 @@ async fn names_exceeding_url_limit_get_same_response_as_their_hostlist() {
     let (site, maestro) = Site::with_maestro().await;
     let words = "sampler-1 sampler-2 sampler-3 ".repeat(4_000);
     let ctrl = |line: &str| site.ctrl_ok(&format!("--address {} {line}", maestro.address));
-    assert!(ctrl(&format!("status {words}")).starts_with("OK: all 3 daemons"));
+    // The status of a few daemons has no grace period, so it can differ from the cluster's for a moment.
+    eventually("the three samplers are OK", TIMEOUT, async || {
+        let status = site.ctrl(&format!("--address {} status {words}", maestro.address));
+        (status.code == Some(0) && status.stdout.starts_with("OK: all 3 daemons")).then_some(())
+    })
+    .await;
     assert_eq!(ctrl(&format!("nodes --output name {words}")), "sampler-1\nsampler-2\nsampler-3\n");
     let drained = site.ctrl_json(&format!("--address {} drain --json {words}", maestro.address));
     assert_eq!(drained["changed"]["names"], "sampler-[1-3]");

@@ -14,8 +14,12 @@ pub(in crate::agent) fn command_for_set(set: &str) -> Command {
 
 /// Parses the responses to [`command_for_set`], one for each of `names`.
 pub(in crate::agent) fn parse_named(names: Vec<String>, responses: &[Response]) -> Collected {
-    let sets = responses.iter().filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect();
-    Collected { sets, queried_sets: Some(names), ..Collected::default() }
+    Collected { sets: parse_sets(responses.iter()), queried_sets: Some(names), ..Collected::default() }
+}
+
+/// Parses responses to `prdcr_set_status`.
+pub(super) fn parse_sets<'r>(responses: impl Iterator<Item = &'r Response>) -> Vec<CollectedSet> {
+    responses.filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect()
 }
 
 /// Returns the queries for all collected metric sets, and optionally for the write statistics of the storage policies.

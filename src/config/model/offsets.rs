@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
-use crate::ldmsd::timing::{FETCH_TIME, HINT_DELAY, TICK_TIME};
+use crate::ldmsd::timing::{FETCH_TIME, HINT_DELAY, SETTLING_TIME, TICK_TIME};
 use crate::util::time::micros;
 use crate::util::{Interval, Name};
 
@@ -20,6 +20,8 @@ const MIN_DELAY_US: u64 = micros(TICK_TIME);
 const FETCH_DURATION_US: u64 = micros(FETCH_TIME);
 /// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
 const AFTER_HINT_US: u64 = micros(HINT_DELAY);
+/// How long after a tick its sample must still be on offer, so that a copy that the tick looks up can fetch it.
+const FIRST_FETCH_WINDOW_US: u64 = micros(SETTLING_TIME) + 2 * LEVEL_DELAY_US;
 
 /// An updater whose configured offset is too close to that of its sources.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,6 +70,12 @@ impl Cluster {
     pub(crate) fn collisions(&self, relations: &Relations) -> Vec<Collision> {
         OffsetPass::through(self, relations).collisions
     }
+
+    /// Returns when each updater fetches, if it is *in step* with its sources: each tick finds a new sample, which is
+    /// still there when a metric set that the tick has looked up can first be fetched.
+    pub(crate) fn updaters_in_step(&self, relations: &Relations) -> BTreeMap<Name, Ticks> {
+        OffsetPass::through(self, relations).in_step
+    }
 }
 
 impl Updater {
@@ -105,6 +113,7 @@ struct OffsetPass {
     /// The chosen offsets of the updaters that have no configured offset, in microseconds.
     offsets: BTreeMap<Name, u64>,
     collisions: Vec<Collision>,
+    in_step: BTreeMap<Name, Ticks>,
 }
 
 impl OffsetPass {
@@ -114,6 +123,7 @@ impl OffsetPass {
         let levels = groups.last().map_or(0, |(name, _)| relations.level_of(name));
         let mut pass = OffsetPass::default();
         let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
+        let mut upstream_ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
         for (name, group) in groups {
             let daemons = group.producers.values().map(|producer| &producer.daemon);
             let daemons = daemons.chain(relations.daemons_advertising_to(name));
@@ -122,11 +132,18 @@ impl OffsetPass {
             let samplers = samplers.into_iter().filter_map(|group| cluster.samplers.get(group));
             let mut below = plugin_ticks(cluster, samplers.flat_map(|group| &group.plugins));
             below.extend(relations.groups_below(name).filter_map(|group| ticks.get(group)).flatten());
+            let mut upstream = below.clone();
+            upstream.extend(relations.groups_below(name).filter_map(|group| upstream_ticks.get(group)).flatten());
             let mut own = plugin_ticks(cluster, &group.plugins);
-            own.extend(
-                group.updaters.iter().flat_map(|updater| pass.schedule_updater(name, updater, &below, levels.into())),
-            );
+            for updater in &group.updaters {
+                let fetches = pass.schedule_updater(name, updater, &below, levels.into());
+                if let Some(fetches) = ticks_if_in_step(updater, &fetches, &upstream) {
+                    pass.in_step.insert(updater.name.clone(), fetches);
+                }
+                own.extend(fetches);
+            }
             ticks.insert(name, own);
+            upstream_ticks.insert(name, upstream);
         }
         pass
     }
@@ -157,6 +174,19 @@ impl OffsetPass {
         }
         BTreeSet::from([ticks])
     }
+}
+
+/// Returns the only schedule on which an updater `fetches`, if it follows the schedules of all `upstream` levels closely
+/// enough. Schedules with another interval do not matter, as for [`collision_delay_us`].
+fn ticks_if_in_step(updater: &Updater, fetches: &BTreeSet<Ticks>, upstream: &BTreeSet<Ticks>) -> Option<Ticks> {
+    let ticks = *fetches.first()?;
+    let is_periodic = matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto)
+        && fetches.len() == 1
+        && updater.interval.duration() == Some(ticks.interval());
+    let delays_us = MIN_DELAY_US..=ticks.interval_us.checked_sub(FIRST_FETCH_WINDOW_US)?;
+    let mut sources = upstream.iter().filter(|source| source.interval_us == ticks.interval_us);
+    (is_periodic && !upstream.is_empty() && sources.all(|source| delays_us.contains(&after_us(ticks, *source))))
+        .then_some(ticks)
 }
 
 fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Name>) -> BTreeSet<Ticks> {

@@ -45,6 +45,11 @@ impl Ticks {
         self.interval() - self.since_last(time)
     }
 
+    /// Returns the first tick after `time`.
+    pub(crate) fn next_after(self, time: WallTime) -> WallTime {
+        time + self.until_next(time)
+    }
+
     /// Returns the microseconds from the latest tick until `wall_us`, which counts from the Unix epoch.
     pub(super) fn since_us(self, wall_us: u64) -> u64 {
         (wall_us + self.interval_us - self.offset_us) % self.interval_us

@@ -1,327 +1,170 @@
-//! Runs temporary fast updaters (boosts), which shorten the gap in the data after a producer has moved.
+//! Runs temporary fast updaters (boosts), which fetch the first sample of metric sets that arrive by a new path.
 //!
 //! A daemon looks a set up only at an updater's tick, and does not update the set during its first second
-//! ([`crate::ldmsd::operations::ticks`]). An updater for just the moved sets, with an interval of 0.1 s, shortens the
-//! gap from several seconds to little more than one. A producer connects within a second, its sets are looked up at the
-//! next tick, and they are updated a second later. A boost therefore ends after a fixed time, without a query.
+//! ([`crate::ldmsd::operations::ticks`]). The regular updaters alone would therefore miss a sample.
+//!
+//! A boost is *pending* until the missed tick of its sets ([`ExactTiming`]), or starts at once if that is unknown. It
+//! runs until its sets have a sample, or make no more progress.
+
+mod boost;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::config::model::{Coverage, parse_share_name};
-use crate::config::model::{SetMatch, Updater};
-use crate::controller::update_schedule::slowest_interval;
-use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
-use crate::desired::{BoostConfig, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
+use self::boost::{Boost, RegularUpdater};
+use crate::agent::Scope;
+use crate::config::model::Updater;
+use crate::controller::boosting::{BoostKind, BoostRequest};
+use crate::controller::update_schedule::ExactTiming;
+use crate::desired::BoostConfig;
 use crate::ldmsd::Observation;
-use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
-use crate::util::time::micros;
+use crate::ldmsd::status::CollectedSet;
+use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, Now};
 
-/// How long a boost (a temporary fast updater) runs, unless [`MIN_TICKS`] takes longer.
-const BOOST_DURATION: Duration = CONNECT_TIME.saturating_add(SETTLING_TIME).saturating_add(Duration::from_millis(1500));
-const MIN_TICKS: u32 = 4;
-/// How long a daemon may take to start a boost (a temporary fast updater). A busy daemon takes seconds, and a refusal
-/// must not be retried forever.
-const BOOST_START_TIMEOUT: Duration = Duration::from_secs(15);
-/// With more sets than this, a boost selects the same sets as the regular updaters. A long regular expression costs a
-/// daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
-const MAX_NAMED_SETS: usize = 500;
-/// From this number of new producers on, a boost is a bulk start, which ticks twice a second instead of ten times. New
-/// producers have no gap to shorten, and all hosts are busy when a large cluster starts.
-const MIN_BULK_PRODUCERS: usize = 100;
-/// The shortest interval of a bulk start (a boost for at least [`MIN_BULK_PRODUCERS`] new producers). A set is looked
-/// up at one tick, and updated at the second tick after that.
-const MIN_BULK_INTERVAL: Duration = Duration::from_micros(JUST_MORE_THAN_A_SECOND_US / 2);
+/// The time between two queries for the samples of boosted sets.
+const SAMPLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The additional pause for each set in a response, so that a large aggregator has time for other work.
+const PAUSE_PER_LISTED_SET: Duration = Duration::from_micros(100);
+/// Up to this number of sets are queried by name. A daemon scans all its producers for each name.
+const MAX_SETS_BY_NAME: usize = 50;
 
 /// The boosts (temporary fast updaters) of one daemon.
 #[derive(Debug, Default)]
-pub(super) struct Boosts {
+pub(in crate::controller) struct Boosts {
     active: Vec<Boost>,
     /// The number of boosts so far, which makes their names unique.
     created: u64,
-}
-
-#[derive(Debug)]
-struct Boost {
-    config: BoostConfig,
-    ends_at: MonoTime,
-    has_started: bool,
-    /// Many new producers may take longer to connect, so a bulk start is extended while more of them become ready.
-    is_bulk_start: bool,
-    /// The number of producers that had a ready set when the boost was last due to end.
-    ready_producer_count: Option<usize>,
-    /// The boost is not limited to some sets by name.
-    has_all_sets: bool,
-}
-
-/// An updater from the configuration.
-struct RegularUpdater<'a> {
-    updater: &'a Updater,
-    /// What the updater fetches; `None` if only the daemon can evaluate its expressions.
-    coverage: Option<Coverage>,
-}
-
-impl RegularUpdater<'_> {
-    fn may_include(&self, producer: &Name) -> bool {
-        self.coverage.as_ref().is_none_or(|coverage| coverage.has(producer))
-    }
-
-    fn may_fetch(&self, instance: &str, schema: &str) -> bool {
-        self.coverage.as_ref().is_none_or(|coverage| coverage.may_fetch(instance, schema))
-    }
+    next_poll_at: MonoTime,
 }
 
 impl Boosts {
-    /// Adds boosts for what `updaters` fetch from `producers`.
-    ///
-    /// `sets` limits the boosts to some sets, and gives the schema of each; if it is empty, all sets are
-    /// boosted. `offered` is the number of sets of the producers, or `None` for new producers that no aggregator
-    /// has collected yet.
-    pub(super) fn add(
-        &mut self,
-        updaters: &[Updater],
-        producers: BTreeSet<Name>,
-        sets: &BTreeMap<String, String>,
-        offered: Option<usize>,
-        now: Now,
-    ) {
-        let regular: Vec<RegularUpdater<'_>> =
-            updaters.iter().map(|updater| RegularUpdater { updater, coverage: Coverage::of(updater) }).collect();
-        // Producers that have the same updaters share a boost.
-        let mut by_updaters: BTreeMap<Vec<usize>, BTreeSet<Name>> = BTreeMap::new();
-        for producer in producers {
-            let indices = (0..regular.len()).filter(|index| regular[*index].may_include(&producer)).collect();
-            by_updaters.entry(indices).or_default().insert(producer);
+    /// Adds boosts for the requested sets that `updaters` fetch.
+    pub(super) fn add(&mut self, updaters: &[Updater], timing: &ExactTiming, request: &BoostRequest, now: Now) {
+        let start_of = |updater: &Updater| {
+            let missed_tick = request.served_until.and_then(|until| timing.missed_tick(updater, until));
+            now.mono + missed_tick.map_or(Duration::ZERO, |tick| tick - now.wall)
+        };
+        let regular: Vec<_> = updaters.iter().map(|updater| (RegularUpdater::of(updater), start_of(updater))).collect();
+        // Producers share a boost if they have the same updaters, and these need it at the same time.
+        let mut shared: BTreeMap<(MonoTime, Vec<usize>), BTreeSet<Name>> = BTreeMap::new();
+        for producer in &request.producers {
+            let mut by_start: BTreeMap<MonoTime, Vec<usize>> = BTreeMap::new();
+            for (index, (updater, starts_at)) in regular.iter().enumerate() {
+                if updater.may_include(producer) {
+                    by_start.entry(*starts_at).or_default().push(index);
+                }
+            }
+            for key in by_start {
+                shared.entry(key).or_default().insert(producer.clone());
+            }
         }
-        for (indices, producers) in by_updaters {
-            let updaters: Vec<&RegularUpdater<'_>> = indices.into_iter().map(|index| &regular[index]).collect();
-            self.add_one(&updaters, producers, sets, offered, now);
-        }
-    }
-
-    /// Like [`Self::add`], for metric sets that have reappeared. For many sets, the interval is at least
-    /// [`MIN_BULK_INTERVAL`].
-    pub(super) fn add_batch(
-        &mut self,
-        updaters: &[Updater],
-        producers: BTreeSet<Name>,
-        sets: &BTreeMap<String, String>,
-        offered: usize,
-        now: Now,
-    ) {
-        if producers.is_empty() {
-            return;
-        }
-        let first = self.active.len();
-        self.add(updaters, producers, sets, Some(offered), now);
-        let set_count = if sets.is_empty() { offered } else { sets.len() };
-        if set_count > MAX_NAMED_SETS {
-            for boost in &mut self.active[first..] {
-                boost.config.interval_us = boost.config.interval_us.max(micros(MIN_BULK_INTERVAL).cast_signed());
+        for ((starts_at, indices), producers) in shared {
+            let updaters = indices.into_iter().map(|index| regular[index].0.clone()).collect();
+            // The time keeps the name apart from any boost that an earlier maestro has left behind.
+            let name = format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.created + 1);
+            let Some(mut boost) = Boost::new(name.into(), updaters, producers, request, starts_at) else { continue };
+            boost.is_deferred = !boost.is_due(now.mono);
+            self.created += 1;
+            // All moves of one interval start their boosts at the same tick.
+            match self.active.iter_mut().find(|pending| pending.can_absorb(&boost, now.mono)) {
+                Some(pending) => pending.absorb(boost),
+                None => self.active.push(boost),
             }
         }
     }
 
-    /// Returns whether a temporary updater fetches all sets of a producer until a given time.
-    pub(super) fn covers(&self, producer: &Name, until: MonoTime) -> bool {
-        let has_producer = |boost: &&Boost| boost.has_all_sets && boost.config.producers.contains(producer);
-        self.active.iter().filter(has_producer).any(|boost| boost.ends_at >= until)
+    /// Starts the pending boosts now. Returns whether there were any.
+    pub(super) fn start_pending(&mut self, now: MonoTime) -> bool {
+        let has_pending = self.active.iter().any(|boost| !boost.is_due(now));
+        self.active.iter_mut().for_each(|boost| boost.start_by(now));
+        has_pending
     }
 
-    /// Adds a boost for producers that have the same regular updaters, unless it would gain nothing.
-    fn add_one(
-        &mut self,
-        updaters: &[&RegularUpdater<'_>],
-        producers: BTreeSet<Name>,
-        sets: &BTreeMap<String, String>,
-        offered: Option<usize>,
-        now: Now,
-    ) {
-        let mut named: BTreeSet<String> = sets
-            .iter()
-            .filter(|(instance, schema)| updaters.iter().any(|updater| updater.may_fetch(instance, schema)))
-            .map(|(instance, _)| instance.clone())
-            .collect();
-        if named.is_empty() && !sets.is_empty() {
-            return;
-        }
-        // A share (one part of a split sampler) must not fetch the sets of the other shares.
-        if named.len() > MAX_NAMED_SETS && producers.iter().all(|producer| parse_share_name(producer).is_none()) {
-            named.clear();
-        }
-        let expected_sets = offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER).max(named.len());
-        let fastest = Duration::from_micros(boost_interval_us(named.len(), expected_sets).unsigned_abs());
-        let is_bulk_start = offered.is_none() && producers.len() >= MIN_BULK_PRODUCERS;
-        let interval = if is_bulk_start { fastest.max(MIN_BULK_INTERVAL) } else { fastest };
-        // A boost that is hardly faster than the regular updaters is not worth its cost.
-        if slowest_interval(updaters.iter().map(|regular| regular.updater)) <= 2 * interval {
-            return;
-        }
-        self.created += 1;
-        // The time keeps the name apart from any boost that an earlier maestro has left behind.
-        let name = Name::from(format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.created));
-        let sets = set_matches(&named, updaters);
-        self.active.push(Boost {
-            config: BoostConfig { name, producers, sets, interval_us: micros(interval).cast_signed() },
-            ends_at: now.mono + BOOST_START_TIMEOUT,
-            has_started: false,
-            is_bulk_start,
-            ready_producer_count: None,
-            has_all_sets: named.is_empty(),
-        });
-    }
-
-    /// Ends the temporary updaters whose time is up, and returns those that the daemon should have now.
+    /// Ends the boosts that have timed out, and returns those that the daemon should run now.
     pub(super) fn poll(&mut self, observed: &Observation, now: MonoTime) -> Vec<BoostConfig> {
-        for boost in &mut self.active {
-            boost.update_deadline(observed, now);
-        }
-        self.active.retain(|boost| boost.ends_at > now);
-        self.active.iter().map(|boost| boost.config.clone()).collect()
+        self.active.iter_mut().for_each(|boost| boost.observe(observed, now));
+        self.active.retain(|boost| now < boost.deadline());
+        self.active.iter().filter(|boost| boost.is_due(now)).map(|boost| boost.config().clone()).collect()
     }
 
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.active.iter().map(|boost| boost.ends_at).min()
+    /// Returns the query for the samples of the boosted sets, if it is due.
+    pub(super) fn take_query(&mut self, observed: &Observation, now: MonoTime) -> Option<Scope> {
+        if now < self.next_query_at()? {
+            return None;
+        }
+        let mut names = Some(BTreeSet::new());
+        for boost in self.active.iter_mut().filter(|boost| boost.first_fetch_at().is_some_and(|time| time <= now)) {
+            boost.is_queried = true;
+            names = names.zip(boost.set_names(observed)).map(|(all, own)| &all | &own);
+        }
+        self.next_poll_at = now + SAMPLE_POLL_INTERVAL;
+        Some(match names.filter(|names| names.len() <= MAX_SETS_BY_NAME) {
+            Some(names) => Scope { samples: names.into_iter().collect(), ..Scope::default() },
+            None => Scope { all_samples: true, ..Scope::default() },
+        })
+    }
+
+    /// Takes in the response to [`Self::take_query`]. Returns the producers of the boosts that have ended.
+    pub(super) fn record_samples(&mut self, sets: &[CollectedSet], now: MonoTime) -> BTreeSet<Name> {
+        self.next_poll_at = self.next_poll_at.max(now + times(PAUSE_PER_LISTED_SET, sets.len()));
+        let has_ended = |boost: &mut Boost| std::mem::take(&mut boost.is_queried) && boost.record_samples(sets, now);
+        let ended = self.active.extract_if(.., has_ended).filter(|boost| boost.kind != BoostKind::Probe);
+        ended.flat_map(|boost| boost.config().producers.clone()).collect()
+    }
+
+    /// Returns when a query for samples is next due; `None` while no boost runs.
+    pub(super) fn next_query_at(&self) -> Option<MonoTime> {
+        Some(self.active.iter().filter_map(Boost::first_fetch_at).min()?.max(self.next_poll_at))
+    }
+
+    /// Returns when a boost starts or times out.
+    pub(super) fn next_deadline(&self, now: MonoTime) -> Option<MonoTime> {
+        let starts = self.active.iter().map(Boost::starts_at).filter(|starts_at| now < *starts_at);
+        earlier(starts.min(), self.active.iter().map(Boost::deadline).min())
+    }
+
+    /// Returns when a boost for all sets of a producer starts, or has started.
+    pub(super) fn start_for_all_sets(&self, producer: &Name) -> Option<MonoTime> {
+        self.of_new_copies(producer).filter(|boost| boost.is_for_all_sets()).map(Boost::starts_at).min()
+    }
+
+    /// Returns when the earliest boost for a producer starts, or has started.
+    pub(in crate::controller) fn start_for(&self, producer: &Name) -> Option<MonoTime> {
+        self.of_new_copies(producer).map(Boost::starts_at).min()
+    }
+
+    /// Like [`Self::start_for`], but only for boosts that await one of `sets`.
+    pub(in crate::controller) fn start_for_sets(&self, producer: &Name, sets: &[&str]) -> Option<MonoTime> {
+        self.of_new_copies(producer).filter(|boost| boost.awaits_any(sets)).map(Boost::starts_at).min()
+    }
+
+    /// Returns whether a boost for a producer has had to wait for a tick, or still has to.
+    pub(in crate::controller) fn is_deferred(&self, producer: &Name) -> bool {
+        self.of_new_copies(producer).any(|boost| boost.is_deferred)
+    }
+
+    /// Returns whether a new copy of a metric set is overdue for its first sample.
+    pub(in crate::controller) fn has_overdue_copies(&self, now: MonoTime) -> bool {
+        self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.is_due(now))
+    }
+
+    pub(super) fn is_any_due(&self, now: MonoTime) -> bool {
+        self.active.iter().any(|boost| boost.is_due(now))
+    }
+
+    pub(in crate::controller) fn len(&self) -> usize {
+        self.active.len()
     }
 
     pub(super) fn clear(&mut self) {
         self.active.clear();
     }
-}
 
-impl Boost {
-    /// Starts the countdown when the daemon is first seen to run the temporary updater. Extends a bulk start while more
-    /// of its producers become ready.
-    fn update_deadline(&mut self, observed: &Observation, now: MonoTime) {
-        if !self.has_started && observed.updaters.get(&self.config.name).is_some_and(|updater| updater.running) {
-            let interval = Duration::from_micros(self.config.interval_us.unsigned_abs());
-            self.has_started = true;
-            self.ends_at = now + BOOST_DURATION.max(MIN_TICKS * interval);
-        }
-        if self.is_bulk_start && self.ends_at <= now {
-            let producers = self.config.producers.iter().filter_map(|name| observed.producers.get(name));
-            let ready = producers.filter(|producer| producer.ready_sets().next().is_some()).count();
-            let has_progressed = self.ready_producer_count.is_none_or(|previous| previous < ready);
-            self.ready_producer_count = Some(ready);
-            if has_progressed && ready < self.config.producers.len() {
-                self.ends_at = now + BOOST_DURATION;
-            }
-        }
-    }
-}
-
-/// Returns the match list of a boost: the `named` sets, or else what the regular updaters fetch. An
-/// empty list matches all.
-fn set_matches(named: &BTreeSet<String>, updaters: &[&RegularUpdater<'_>]) -> Vec<SetMatch> {
-    if !named.is_empty() {
-        sets_by_name(named)
-    } else if updaters.iter().any(|regular| regular.updater.sets.is_empty()) {
-        Vec::new()
-    } else {
-        updaters.iter().flat_map(|regular| regular.updater.sets.iter().cloned()).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::model::{MatchField, UpdaterMode};
-    use crate::ldmsd::observation::ObservedUpdater;
-    use crate::util::Interval;
-
-    const SECOND_US: u64 = 1_000_000;
-
-    fn at(us: u64) -> Now {
-        Now::from_micros(us, us)
-    }
-
-    fn updater(producers: &str, interval_us: u64, schemas: &[&str]) -> Updater {
-        let by_schema = |schema: &&str| SetMatch { regex: format!("^{schema}$"), field: MatchField::Schema };
-        Updater {
-            name: "updtr_0".into(),
-            mode: UpdaterMode::Pull,
-            interval: Interval::from_us(interval_us.try_into().unwrap()),
-            offset: None,
-            perm: None,
-            producers: vec![producers.into()],
-            sets: schemas.iter().map(by_schema).collect(),
-        }
-    }
-
-    /// Returns the producers and the sets of each boost, for three producers.
-    fn boosted(updaters: &[Updater], sets: &[(&str, &str)]) -> Vec<String> {
-        let sets = sets.iter().map(|(instance, schema)| ((*instance).to_owned(), (*schema).to_owned())).collect();
-        let mut boosts = Boosts::default();
-        boosts.add(updaters, ["gateway", "s-1", "s-2"].map(Name::from).into(), &sets, Some(4), at(SECOND_US));
-        let text = |boost: BoostConfig| {
-            let sets: Vec<&str> = boost.sets.iter().map(|set| set.regex.as_str()).collect();
-            format!("{}: {}", boost.producers.iter().map(Name::as_str).collect::<Vec<_>>().join(" "), sets.join(" "))
-        };
-        boosts.poll(&Observation::default(), at(SECOND_US).mono).into_iter().map(text).collect()
-    }
-
-    #[test]
-    fn boost_covers_only_what_the_regular_updaters_fetch() {
-        let mem = updater("^s-", 10 * SECOND_US, &["mem"]);
-        assert_eq!(boosted(std::slice::from_ref(&mem), &[]), ["s-1 s-2: ^mem$"]);
-        let sets = [("s-1/a", "mem"), ("s-1/b", "net")];
-        assert_eq!(boosted(std::slice::from_ref(&mem), &sets), ["s-1 s-2: ^s-1/a$"]);
-        assert_eq!(boosted(std::slice::from_ref(&mem), &sets[1..]), [""; 0]);
-        let all = [mem, updater("way$", 10 * SECOND_US, &[])];
-        assert_eq!(boosted(&all, &[]), ["s-1 s-2: ^mem$", "gateway: "]);
-    }
-
-    /// Returns the interval of the boost for a number of producers, if they get one.
-    fn interval_us(producers: usize, offered: Option<usize>, regular_interval_us: u64) -> Option<i64> {
-        let mut boosts = Boosts::default();
-        let updaters = [updater(".*", regular_interval_us, &[])];
-        let producers = (0..producers).map(|number| Name::from(format!("s-{number}"))).collect();
-        boosts.add(&updaters, producers, &BTreeMap::new(), offered, at(SECOND_US));
-        boosts.poll(&Observation::default(), at(SECOND_US).mono).first().map(|boost| boost.interval_us)
-    }
-
-    #[test]
-    fn boost_is_skipped_if_it_would_hardly_be_faster() {
-        assert_eq!(interval_us(1, Some(10), SECOND_US), Some(105_000));
-        assert_eq!(interval_us(1, Some(9_000), 20 * SECOND_US), Some(210_000));
-        assert_eq!(interval_us(1, Some(50_000), SECOND_US), None);
-        assert_eq!(interval_us(1, Some(10), SECOND_US / 10), None);
-    }
-
-    #[test]
-    fn many_new_producers_are_fetched_twice_a_second() {
-        assert_eq!(interval_us(99, None, 10 * SECOND_US), Some(105_000));
-        assert_eq!(interval_us(100, None, 10 * SECOND_US), Some(525_000));
-        assert_eq!(interval_us(100, Some(200), 10 * SECOND_US), Some(105_000), "a lost aggregator had them");
-    }
-
-    /// Returns whether a boost requested at 0 is still wanted at `at_us`, if the daemon runs it since `since_us` or
-    /// never starts it.
-    fn is_wanted(at_us: u64, since_us: Option<u64>) -> bool {
-        let mut boosts = Boosts::default();
-        boosts.add(&[updater(".*", SECOND_US, &[])], ["s-1".into()].into(), &BTreeMap::new(), Some(1), at(0));
-        let wanted = boosts.poll(&Observation::default(), at(0).mono);
-        let updater = ObservedUpdater {
-            name: "u".into(),
-            interval_us: 0,
-            offset_us: None,
-            mode: UpdaterMode::Pull,
-            running: true,
-            producers: BTreeSet::new(),
-            matches: Vec::new(),
-        };
-        let updaters = wanted.iter().map(|boost| (boost.name.clone(), updater.clone())).collect();
-        let running = Observation { updaters, ..Observation::default() };
-        let Some(since_us) = since_us else { return !boosts.poll(&Observation::default(), at(at_us).mono).is_empty() };
-        boosts.poll(&running, at(since_us).mono);
-        !boosts.poll(&running, at(at_us).mono).is_empty()
-    }
-
-    #[test]
-    fn boost_ends_some_seconds_after_the_daemon_started_it() {
-        assert!(is_wanted(3 * SECOND_US, Some(0)) && !is_wanted(4 * SECOND_US, Some(0)));
-        assert!(is_wanted(8 * SECOND_US, Some(5 * SECOND_US)) && !is_wanted(9 * SECOND_US, Some(5 * SECOND_US)));
-        assert!(!is_wanted(20 * SECOND_US, None), "a boost that never starts times out");
+    fn of_new_copies(&self, producer: &Name) -> impl Iterator<Item = &Boost> {
+        let all = self.active.iter().filter(|boost| boost.kind != BoostKind::Probe);
+        all.filter(move |boost| boost.config().producers.contains(producer))
     }
 }

@@ -5,6 +5,7 @@
 //! | Was refused, or had no effect | Its retry ([`super::retries`]) |
 //! | Stops something during a conflict with another writer | The end of the backoff ([`super::drift`]) |
 //! | Deletes metric sets (`prdcr_stop`, `term`) | A gap between updater ticks |
+//! | Stops a producer whose sets are being stored | The end of all updates ([`super::stops`]) |
 //! | Stops a producer that is confirmed to be stuck | No gap |
 //! | Removes an updater that is being replaced | The tick that the new updater misses |
 //!
@@ -40,22 +41,33 @@ pub(super) struct DueChanges {
     pub(super) awaits_tick: bool,
 }
 
+/// The time until metric sets can be deleted safely.
+struct DeletionDelays {
+    any: Duration,
+    /// For the sets that this daemon stores.
+    while_storing: Duration,
+}
+
 impl Reconciler {
-    /// Selects the changes to send now, and requeues the daemon for the others. `deletion_delay` is the time until
-    /// metric sets can be deleted safely.
+    /// Selects the changes to send now, and requeues the daemon for the others.
     pub(super) fn select_due(
         &mut self,
         needed: Vec<Change>,
         config: &DaemonConfig,
-        deletion_delay: Duration,
+        site: &IndexedCluster,
+        schedule: &UpdateSchedule,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> DueChanges {
+        let delays = DeletionDelays {
+            any: self.deletion_delay(site, schedule, 0, now),
+            while_storing: self.storing_stop_delay(site, schedule, now),
+        };
         self.retries.set_needed(&needed, now.mono);
         let reverts_drift = self.view.in_sync && self.conflicts.is_reverting(now.mono);
         let mut due = DueChanges { reverts_drift, ..DueChanges::default() };
         for change in needed {
-            let tick_delay = self.tick_delay(&change, config, deletion_delay, now);
+            let tick_delay = self.tick_delay(&change, config, &delays, now);
             if let Some(retry_at) = self.retries.postponed_until(&change, now.mono) {
                 due.is_backing_off = true;
                 outcome.requeue_by(retry_at);
@@ -75,12 +87,17 @@ impl Reconciler {
     }
 
     /// Returns how long a change must wait because of updater ticks.
-    fn tick_delay(&self, change: &Change, config: &DaemonConfig, deletion_delay: Duration, now: Now) -> Duration {
+    fn tick_delay(&self, change: &Change, config: &DaemonConfig, delays: &DeletionDelays, now: Now) -> Duration {
         if self.stops_stuck_producer(change) {
             // The fetch hangs, so no sample is on its way to a store. Waiting would only lose more samples.
             Duration::ZERO
         } else if deletes_sets(change) {
-            deletion_delay
+            match &change.subject {
+                Subject::ProducerStopped(name) | Subject::Producer(name) if self.is_storing(name) => {
+                    delays.while_storing
+                }
+                _ => delays.any,
+            }
         } else {
             updater_removal_delay(change, config, now)
         }
@@ -92,12 +109,19 @@ impl Reconciler {
         state == Some(CollectionState::Stuck { is_confirmed: true })
     }
 
-    /// Returns the time until the next gap between the ticks of all updaters that fetch the daemon's sets.
-    pub(super) fn deletion_delay(&self, site: &IndexedCluster, schedule: &UpdateSchedule, now: Now) -> Duration {
+    /// Returns the time until the next gap between the ticks of all updaters that fetch the daemon's sets. A tick stores
+    /// `sets` of them.
+    pub(super) fn deletion_delay(
+        &self,
+        site: &IndexedCluster,
+        schedule: &UpdateSchedule,
+        sets: usize,
+        now: Now,
+    ) -> Duration {
         // A process that was suspended first serves the fetches that have queued up meanwhile.
         let catch_up = self.up_since + TICK_MARGIN - now.mono;
         let ticks = schedule.ticks_affecting(&site.relations, self.name());
-        catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks)
+        catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks, sets)
     }
 
     /// Returns the number of metric sets that changes delete. Errs on the high side for sets that are not reported yet.

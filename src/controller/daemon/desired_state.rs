@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{ReconcileOutcome, Reconciler};
 use crate::config::model::UpdaterMode;
 use crate::controller::data_health::PluginStats;
+use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, PluginWanted, Roles, Schedule, SetNaming,
@@ -19,13 +20,20 @@ impl Reconciler {
     pub(super) fn desired_state(
         &mut self,
         site: &IndexedCluster,
+        schedule: &UpdateSchedule,
         assignment: &Arc<Assignment>,
         plugin_stats: &PluginStats,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> (DaemonConfig, Vec<Withheld>) {
-        let roles = self.roles(site, assignment, now);
-        outcome.requeue_by(self.boosts.next_deadline());
+        let boost_count = self.boosts.len();
+        let mut roles = self.roles(site, assignment, now);
+        outcome.has_ended_boosts = self.boosts.len() < boost_count;
+        outcome.requeue_by(self.boosts.next_deadline(now.mono));
+        if let Some(until) = self.boosts_suspended_until(site, schedule, &roles.assignment, now) {
+            roles.boosts.clear();
+            outcome.requeue_by(until);
+        }
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         let idle =
             self.view.producers.iter().filter(|(name, view)| view.is_idle && assignment.advertised.contains(*name));

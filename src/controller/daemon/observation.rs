@@ -10,6 +10,7 @@ use crate::controller::view::{Flow, ProducerView, SetsView};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
+use crate::ldmsd::status::CollectedSet;
 use crate::placement::{Load, Weight};
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, Now, WallTime};
@@ -19,8 +20,9 @@ const DEFAULT_FETCH_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Reconciler {
     /// Merges a full or partial observation into the observed state and the view. Returns what has changed.
-    pub(super) fn record_observation(&mut self, observed: Observed, now: Now) -> ObserveOutcome {
+    pub(super) fn record_observation(&mut self, mut observed: Observed, now: Now) -> ObserveOutcome {
         let mut outcome = ObserveOutcome::default();
+        let collected_samples = observed.samples.take();
         let reported_producers = self.reported_producers(&observed);
         let includes_updaters = observed.updaters.is_some();
 
@@ -50,7 +52,21 @@ impl Reconciler {
                 view.is_idle = is_idle;
             }
         }
+        if let Some(sets) = collected_samples {
+            self.record_collected_samples(&sets, &mut outcome, now.mono);
+        }
         outcome
+    }
+
+    /// Ends the boosts whose metric sets have a sample.
+    fn record_collected_samples(&mut self, sets: &[CollectedSet], outcome: &mut ObserveOutcome, now: MonoTime) {
+        self.abandoned.record(sets);
+        for producer in self.boosts.record_samples(sets, now) {
+            outcome.has_ended_boosts = true;
+            if let Some(view) = self.view.producers.get_mut(&producer) {
+                view.boosted_until = Some(now);
+            }
+        }
     }
 
     /// Returns the producers that an observation covers, including those that it shows to be gone.
@@ -137,6 +153,7 @@ impl Reconciler {
             unready_since,
             ready_since,
             seen_at: if is_outdated { before.and_then(|before| before.seen_at) } else { Some(now) },
+            boosted_until: before.and_then(|before| before.boosted_until),
             flow,
         };
         if view.is_advertising() {

@@ -1,7 +1,6 @@
 //! The results of a reconciler, which the controller applies.
 
-use std::collections::BTreeMap;
-
+use super::ReturnedSets;
 use crate::agent::{ApplyRequest, DownReason, FailureKind};
 use crate::controller::data_health::NewSample;
 use crate::controller::finding::Finding;
@@ -22,6 +21,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) source_changed: bool,
     /// The daemon has applied or refused the changes in flight.
     pub(in crate::controller) order_completed: bool,
+    /// A temporary updater has done its job. Handovers may have been waiting for it.
+    pub(in crate::controller) has_ended_boosts: bool,
     /// The aggregator accepts advertisements from now on.
     pub(in crate::controller) has_begun_listening: bool,
     /// The number of ready metric sets that have disappeared from producers that are still to be collected.
@@ -68,9 +69,10 @@ pub(in crate::controller) struct ReconcileOutcome {
     pub(in crate::controller) needs_replan: bool,
     /// Something has changed that the downstream aggregators must know.
     pub(in crate::controller) source_changed: bool,
-    /// The schemas of the metric sets that have reappeared, by set name. The downstream aggregators must fetch them
-    /// with a temporary fast updater.
-    pub(in crate::controller) returned_sets: BTreeMap<String, String>,
+    /// The metric sets that have reappeared. The downstream aggregators must fetch them with a temporary fast updater.
+    pub(in crate::controller) returned_sets: Option<ReturnedSets>,
+    /// A temporary updater has timed out. Handovers may have been waiting for it.
+    pub(in crate::controller) has_ended_boosts: bool,
     /// All current findings (problems for the operator) of the daemon; `None` while it is changing, so that the
     /// previous findings stand.
     pub(in crate::controller) findings: Option<Vec<Finding>>,

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::{Activity, ReconcileOutcome, Reconciler};
 use crate::agent::{ApplyRequest, Scope};
-use crate::controller::update_schedule::until_next_tick;
+use crate::controller::update_schedule::{MAX_WAIT_AFTER_TICK, since_last_tick, until_next_tick};
 use crate::controller::view::{CollectionState, ProducerView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::Observation;
@@ -32,8 +32,6 @@ const DELAY_AFTER_TICK: Duration = FETCH_TIME.saturating_add(Duration::from_mill
 /// The limits of the poll interval for a producer that is being handed over.
 const MIN_HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_HANDOVER_POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// Replaces [`MAX_HANDOVER_POLL_INTERVAL`] while a temporary updater is looking sets up.
-const MAX_BOOSTED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Above this number of producers, one query for all costs less than a query for each.
 const MAX_PRODUCERS_BY_NAME: usize = 250;
@@ -67,6 +65,10 @@ impl Reconciler {
         awaited.extend(self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser.clone()));
 
         awaited.extend(self.advertisers.awaiting_poll().cloned());
+        let returning: Vec<Name> =
+            self.returns.connecting(now.mono).take(ALWAYS_BY_NAME_PRODUCERS + 1).cloned().collect();
+        let is_restarting = is_restarting || (1..=ALWAYS_BY_NAME_PRODUCERS).contains(&returning.len());
+        awaited.extend(returning);
         let step = if let Some(scope) = self.refresh.take_due(now.mono) {
             PollStep::Query(scope)
         } else {
@@ -75,9 +77,9 @@ impl Reconciler {
             } else if is_at_rest && !self.awaits_sets {
                 UNREADY_POLL_INTERVAL
             } else if self.awaits_connection_or_report(assignment) {
-                self.handover_poll_interval(site, now).min(UNREADY_POLL_INTERVAL)
+                self.handover_poll_interval(site, assignment, now).min(UNREADY_POLL_INTERVAL)
             } else {
-                self.handover_poll_interval(site, now)
+                self.handover_poll_interval(site, assignment, now)
             };
             self.poller.poll(&awaited, &self.observed, interval, now.mono)
         };
@@ -126,11 +128,27 @@ impl Reconciler {
     }
 
     /// Returns the time until another set may be ready. Updaters look sets up at their ticks.
-    fn handover_poll_interval(&self, site: &IndexedCluster, now: Now) -> Duration {
+    fn handover_poll_interval(&self, site: &IndexedCluster, assignment: &Assignment, now: Now) -> Duration {
         let updaters = site.group_of(self.name()).map(|group| group.updaters.as_slice()).unwrap_or_default();
-        let is_boosted = self.boosts.next_deadline().is_some();
-        let max = if is_boosted { MAX_BOOSTED_POLL_INTERVAL } else { MAX_HANDOVER_POLL_INTERVAL };
-        (until_next_tick(updaters, now.wall) + DELAY_AFTER_TICK).clamp(MIN_HANDOVER_POLL_INTERVAL, max)
+        // Many lookups take seconds, and the previous owner must stop before the next tick.
+        let is_looking_up = !assignment.awaiting_tick.is_empty()
+            && since_last_tick(updaters, now.wall).is_some_and(|elapsed| elapsed < MAX_WAIT_AFTER_TICK);
+        if is_looking_up || self.boosts.is_any_due(now.mono) {
+            return MIN_HANDOVER_POLL_INTERVAL;
+        }
+        (until_next_tick(updaters, now.wall) + DELAY_AFTER_TICK)
+            .clamp(MIN_HANDOVER_POLL_INTERVAL, MAX_HANDOVER_POLL_INTERVAL)
+    }
+
+    /// Adds the query for the samples of boosted sets to `outcome`, if it is due.
+    pub(super) fn poll_boosts(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
+        let abandoned = self.abandoned.take_query();
+        for scope in [self.boosts.take_query(&self.observed, now.mono), abandoned].into_iter().flatten() {
+            let session = self.session;
+            let query = || ApplyRequest { session, changes: Arc::default(), scope: Scope::default(), within: None };
+            outcome.order.get_or_insert_with(query).scope.include(scope);
+        }
+        outcome.requeue_by(self.boosts.next_query_at());
     }
 }
 

@@ -49,20 +49,21 @@ impl Reconciler {
         let to_restart = if is_paused { Vec::new() } else { context.disconnected_and_up };
         self.restart_disconnected(site, to_restart, now.mono);
         self.advance_reconnections(&assignment);
+        self.recover_abandoned_sets(site, schedule, &assignment);
         self.boost_returned_sets(site, schedule, &assignment, &mut outcome, now);
 
-        let (config, withheld) = self.desired_state(site, &assignment, plugin_stats, &mut outcome, now);
+        let (config, withheld) = self.desired_state(site, schedule, &assignment, plugin_stats, &mut outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
         let needed = if is_paused { Vec::new() } else { self.needed_changes(&config, plugin_stats, now) };
-        let deletion_delay = self.deletion_delay(site, schedule, now);
-        let due = self.select_due(needed, &config, deletion_delay, &mut outcome, now);
+        let due = self.select_due(needed, &config, site, schedule, &mut outcome, now);
 
         if !due.changes.is_empty() {
             self.record_store_starts(&due.changes, &config, now.mono);
             self.build_apply_request(due, &config, &mut outcome);
         } else if due.awaits_tick {
-            // The wait is short, so nothing is queried meanwhile.
+            // The wait is short, so only the boosts are followed meanwhile.
             outcome.checkpoint = Some(Activity::Busy);
+            self.poll_boosts(&mut outcome, now);
         } else {
             self.mark_configured(site, is_weighed, &mut outcome);
             let has_pending_changes = due.is_backing_off || is_paused || self.hung_plugins.awaits_observation();
@@ -73,6 +74,7 @@ impl Reconciler {
                 outcome.findings = Some(self.findings(site, &config, withheld, context.incompatible_aggregators));
             }
             self.poll(site, &assignment, &mut outcome, now);
+            self.poll_boosts(&mut outcome, now);
         }
         outcome
     }

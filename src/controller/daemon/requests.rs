@@ -1,6 +1,5 @@
 //! Records what other components want of a daemon. These methods send nothing: the next reconciliation acts on them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,8 +7,10 @@ use super::Reconciler;
 use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
 use crate::controller::advertisements::Reception;
+use crate::controller::boosting::BoostRequest;
+use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::{Assignment, IndexedCluster, Subject};
-use crate::util::{MonoTime, Name, Now, Shared};
+use crate::util::{MonoTime, Name, Now, Shared, WallTime};
 
 impl Reconciler {
     /// Sets a new assignment. It bypasses the backoffs that could delay a failover.
@@ -120,20 +121,30 @@ impl Reconciler {
         changes.iter().any(|change| matches!(change.subject, Subject::ProducersStarted(_)))
     }
 
-    /// Requests a temporary fast updater for some producers. For the arguments, see [`super::boosts::Boosts::add`].
+    /// Requests a temporary fast updater.
     pub(in crate::controller) fn boost(
         &mut self,
         site: &IndexedCluster,
-        producers: BTreeSet<Name>,
-        sets: &BTreeMap<String, String>,
-        offered: Option<usize>,
+        schedule: &UpdateSchedule,
+        request: &BoostRequest,
         now: Now,
     ) {
         if self.is_up()
-            && let Some(group) = site.group_of(self.name())
+            && let Some(name) = site.relations.group_of(self.name())
+            && let Some(group) = site.cluster.groups.get(name)
         {
-            self.boosts.add(&group.updaters, producers, sets, offered, now);
+            self.boosts.add(&group.updaters, schedule.exact(name), request, now);
         }
+    }
+
+    /// Starts the temporary updaters that are waiting for a tick. Returns whether there were any.
+    pub(in crate::controller) fn start_pending_boosts(&mut self, now: MonoTime) -> bool {
+        self.boosts.start_pending(now)
+    }
+
+    /// Records up to when this aggregator's sets were stored before the failure that is about to be reported.
+    pub(in crate::controller) fn set_served_until(&mut self, time: Option<WallTime>) {
+        self.view.served_until = time;
     }
 
     /// Requests a poll of this sampler's metric sets, because an aggregator sees other sets than the sampler reported.

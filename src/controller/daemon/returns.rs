@@ -1,64 +1,104 @@
 //! Speeds up the first samples of metric sets that appear without a handover or failover, for example after a daemon
 //! has restarted.
 //!
-//! Each level looks a new set up at one tick and fetches it at the next, so with long intervals the first samples would
-//! reach no store ([`crate::ldmsd::operations::ticks`]). An aggregator therefore runs a temporary fast updater (a
-//! boost) for the producers whose sets have come back, and passes the names of the sets on to the next level, which
-//! does the same.
+//! Each level looks a new set up at one tick and fetches it at a later one, so the first samples would reach no store
+//! ([`crate::ldmsd::operations::ticks`]). An aggregator therefore runs a temporary fast updater (a boost) for the
+//! producers whose sets have come back, and passes the names of the sets on to the next level, which does the same.
 //!
 //! Thousands of nodes may boot together, so an aggregator starts these boosts in batches.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::slow_reconnects::MAX_RECONNECT_WAIT;
 use super::{ReconcileOutcome, Reconciler};
+use crate::controller::boosting::{BoostKind, BoostRequest, SchemasBySet};
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
-use crate::ldmsd::timing::SETTLING_TIME;
-use crate::util::{MonoTime, Name, Now};
+use crate::ldmsd::timing::CONNECT_TIME;
+use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// The minimum time between two batches of boosts (temporary fast updaters).
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a temporary fast updater takes to look a set up and to fetch it.
-const FIRST_FETCH_TIME: Duration = SETTLING_TIME.saturating_add(Duration::from_millis(500));
+/// A daemon that is up again is configured, and its aggregator has connected, within this time.
+const RETURN_TIME: Duration = MAX_RECONNECT_WAIT.saturating_add(CONNECT_TIME);
+
+/// Metric sets that have reappeared on an aggregator.
+#[derive(Debug, Clone)]
+pub(in crate::controller) struct ReturnedSets {
+    pub(super) sets: SchemasBySet,
+    /// As in [`BoostRequest`].
+    pub(super) served_until: Option<WallTime>,
+}
+
+impl ReturnedSets {
+    fn add_to(self, all: &mut Option<ReturnedSets>) {
+        match all {
+            Some(all) => {
+                all.sets.extend(self.sets);
+                all.served_until = all.served_until.min(self.served_until);
+            }
+            None => *all = Some(self),
+        }
+    }
+}
 
 /// The metric sets that have reappeared, and that one aggregator has yet to fetch with a boost (a temporary fast
 /// updater).
 #[derive(Debug, Default)]
 pub(super) struct Returns {
     /// The producers that need a boost as soon as they offer sets.
-    expected: BTreeSet<Name>,
-    /// The producers that stand for upstream aggregators to which sets have come back.
-    upstream: BTreeSet<Name>,
-    /// The schemas of the sets that have come back upstream, by set name.
-    schema_by_upstream_set: BTreeMap<String, String>,
+    expected: BTreeMap<Name, Expected>,
+    /// The producers that have ready sets already, and offer the `named` sets or are about to.
+    extended: BTreeSet<Name>,
+    named: Option<ReturnedSets>,
     next_batch_at: MonoTime,
 }
 
+#[derive(Debug, Default, Clone, Copy)]
+struct Expected {
+    /// When the producer's daemon came back; `None` if only the connection or the sets are new.
+    returned_at: Option<MonoTime>,
+    /// From the view of the producer's daemon.
+    served_until: Option<WallTime>,
+}
+
 impl Returns {
-    /// Records that a producer's sets are about to be new: it has lost them, has just connected, or its daemon is back.
+    /// Records that a producer's sets are about to be new: it has lost them, or has just connected.
     pub(super) fn expect_sets(&mut self, producer: &Name) {
-        self.expected.insert(producer.clone());
+        self.expected.entry(producer.clone()).or_default();
+    }
+
+    pub(super) fn on_source_returned(&mut self, producer: &Name, served_until: Option<WallTime>, now: MonoTime) {
+        self.expected.insert(producer.clone(), Expected { returned_at: Some(now), served_until });
+    }
+
+    /// Returns the producers whose daemons have just come back, and whose sets may appear at any moment.
+    pub(super) fn connecting(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
+        let is_recent = move |expected: &Expected| expected.returned_at.is_some_and(|time| now < time + RETURN_TIME);
+        self.expected.iter().filter(move |(_, expected)| is_recent(expected)).map(|(producer, _)| producer)
     }
 
     /// Forgets the producers whose sets are ready when maestro connects to the aggregator. These sets are not new.
     pub(super) fn forget_ready_producers(&mut self, aggregator: &DaemonView) {
-        self.expected.retain(|producer| aggregator.producers.get(producer).is_some_and(|view| view.ready == 0));
+        self.expected.retain(|producer, _| aggregator.producers.get(producer).is_some_and(|view| view.ready == 0));
+    }
+
+    /// Adds sets of a producer that may have ready sets already to the next batch.
+    pub(super) fn add_named(&mut self, producer: Name, sets: ReturnedSets) {
+        self.extended.insert(producer);
+        sets.add_to(&mut self.named);
     }
 }
 
 impl Reconciler {
     /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch of temporary fast
     /// updaters.
-    pub(in crate::controller) fn on_upstream_sets_returned(
-        &mut self,
-        producer: &Name,
-        sets: &BTreeMap<String, String>,
-    ) {
+    pub(in crate::controller) fn on_upstream_sets_returned(&mut self, producer: &Name, sets: &ReturnedSets) {
         if self.is_up() {
-            self.returns.upstream.insert(producer.clone());
-            self.returns.schema_by_upstream_set.extend(sets.clone());
+            self.returns.add_named(producer.clone(), sets.clone());
         }
     }
 
@@ -74,10 +114,11 @@ impl Reconciler {
     ) {
         let Some(group) = site.group_of(self.name()) else { return };
         if !self.returns.expected.is_empty() && !schedule.is_fetched_slowly(&site.relations, self.name()) {
-            self.returns.expected.clear();
+            // The regular updaters are fast enough, except to shorten the gap of a daemon that has restarted.
+            self.returns.expected.retain(|_, expected| expected.returned_at.is_some());
         }
-        let returned = self.returned_producers(site, assignment, now.mono);
-        if returned.is_empty() && self.returns.upstream.is_empty() {
+        let returned = self.returned_producers(site, assignment);
+        if returned.is_empty() && self.returns.extended.is_empty() {
             return;
         }
         if now.mono < self.returns.next_batch_at {
@@ -86,37 +127,56 @@ impl Reconciler {
         }
         self.returns.next_batch_at = now.mono + BATCH_INTERVAL;
 
-        let mut upstream = std::mem::take(&mut self.returns.upstream);
-        let is_covered = |producer: &Name| self.boosts.covers(producer, now.mono + FIRST_FETCH_TIME);
-        upstream.retain(|producer| collects(assignment, producer) && !is_covered(producer));
-        let mut sets = std::mem::take(&mut self.returns.schema_by_upstream_set);
-        let offered = self.count_offered_sets(&upstream);
-        self.boosts.add_batch(&group.updaters, upstream, &sets, offered, now);
+        let mut extended = std::mem::take(&mut self.returns.extended);
+        let is_covered =
+            |producer: &Name| self.boosts.start_for_all_sets(producer).is_some_and(|time| time <= now.mono);
+        extended.retain(|producer| collects(assignment, producer) && !is_covered(producer));
+        if let Some(named) = self.returns.named.take() {
+            self.boost(site, schedule, &self.request(extended, named.sets.clone(), named.served_until), now);
+            outcome.returned_sets = Some(named);
+        }
 
-        let mut whole = BTreeSet::new();
+        let mut whole: BTreeMap<Option<WallTime>, BTreeSet<Name>> = BTreeMap::new();
         for producer in returned {
-            self.returns.expected.remove(&producer);
-            if let Some(share) = group.producers.get(&producer).and_then(|config| config.share.as_ref()) {
+            let expected = self.returns.expected.remove(&producer).unwrap_or_default();
+            // The sets are new because of the later of the two failures.
+            let served_until = expected.served_until.max(self.view.served_until);
+            let sets = if let Some(share) = group.producers.get(&producer).and_then(|config| config.share.as_ref()) {
                 // The sampler is split, and only the sets of this part may be fetched.
-                self.boosts.add_batch(&group.updaters, [producer].into(), &share.sets, share.sets.len(), now);
-                sets.extend(BTreeMap::clone(&share.sets));
+                let sets = SchemasBySet::clone(&share.sets);
+                self.boost(site, schedule, &self.request([producer].into(), sets.clone(), served_until), now);
+                sets
             } else {
                 let offered = self.observed.producers.get(&producer).into_iter().flat_map(|observed| &observed.sets);
-                sets.extend(offered.map(|set| (set.instance.clone(), set.schema.to_string())));
-                whole.insert(producer);
-            }
+                let sets = offered.map(|set| (set.instance.clone(), set.schema.to_string())).collect();
+                whole.entry(served_until).or_default().insert(producer);
+                sets
+            };
+            ReturnedSets { sets, served_until }.add_to(&mut outcome.returned_sets);
         }
-        let offered = self.count_offered_sets(&whole);
-        self.boosts.add_batch(&group.updaters, whole, &BTreeMap::new(), offered, now);
-        outcome.returned_sets = sets;
+        for (served_until, producers) in whole {
+            self.boost(site, schedule, &self.request(producers, SchemasBySet::new(), served_until), now);
+        }
+    }
+
+    fn request(&self, producers: BTreeSet<Name>, sets: SchemasBySet, served_until: Option<WallTime>) -> BoostRequest {
+        let views = producers.iter().filter_map(|producer| self.view.producers.get(producer));
+        BoostRequest {
+            aggregator: self.name().clone(),
+            offered: Some(views.map(|view| view.offered).sum()),
+            producers,
+            sets: Arc::new(sets),
+            kind: BoostKind::Return,
+            served_until,
+        }
     }
 
     /// Returns the expected producers that have sets now. Forgets those that need no boost.
-    fn returned_producers(&mut self, site: &IndexedCluster, assignment: &Assignment, now: MonoTime) -> Vec<Name> {
+    fn returned_producers(&mut self, site: &IndexedCluster, assignment: &Assignment) -> Vec<Name> {
         let aggregators = site.relations.group_of(self.name()).and_then(|group| site.aggregators_below(group));
         let mut returned = Vec::new();
-        self.returns.expected.retain(|producer| {
-            if !collects(assignment, producer) {
+        self.returns.expected.retain(|producer, _| {
+            if !collects(assignment, producer) || assignment.awaiting_tick.contains(producer) {
                 return false;
             }
             let Some(state) = self.view.producers.get(producer).map(|view| view.state()) else { return true };
@@ -124,8 +184,8 @@ impl Reconciler {
                 // The sets that an upstream aggregator gets later arrive through `on_upstream_sets_returned`.
                 return state != CollectionState::NoSets || aggregators.is_none_or(|all| !all.contains(producer));
             }
-            // A move may have started such a boost, together with those of the downstream levels.
-            let is_needed = !self.boosts.covers(producer, now + FIRST_FETCH_TIME);
+            // A move may have requested such a boost, together with those of the downstream levels.
+            let is_needed = self.boosts.start_for(producer).is_none();
             if is_needed {
                 returned.push(producer.clone());
             }
@@ -133,12 +193,8 @@ impl Reconciler {
         });
         returned
     }
-
-    fn count_offered_sets(&self, producers: &BTreeSet<Name>) -> usize {
-        producers.iter().filter_map(|producer| self.view.producers.get(producer)).map(|view| view.offered).sum()
-    }
 }
 
-fn collects(assignment: &Assignment, producer: &Name) -> bool {
+pub(super) fn collects(assignment: &Assignment, producer: &Name) -> bool {
     assignment.started.contains(producer) || assignment.kept.contains(producer)
 }

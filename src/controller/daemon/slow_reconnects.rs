@@ -7,15 +7,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::Interval;
-use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
+use crate::util::{ExponentialBackoff, MonoTime, Name, Now, WallTime};
 
 /// A restart saves no time if the `reconnect` interval is no longer than this.
-const MAX_RECONNECT_WAIT: Duration = CONNECT_TIME.saturating_mul(2);
+pub(super) const MAX_RECONNECT_WAIT: Duration = CONNECT_TIME.saturating_mul(2);
 /// How long a producer that has just been started may take for its first attempt, on a busy aggregator.
 const FIRST_ATTEMPT_TIMEOUT: Duration = CONNECT_TIME.saturating_mul(3);
 /// A producer is restarted only on a report that is this recent, because it may have connected since.
@@ -47,23 +46,21 @@ pub(in crate::controller) fn if_slow(reconnect: &Interval) -> Option<Duration> {
 }
 
 impl Reconciler {
-    /// Records that the daemon behind a producer is up again. Returns whether the aggregator needs reconciling.
+    /// Records that the daemon behind a producer is up again. `served_until` is from its view. Returns whether the
+    /// aggregator needs reconciling.
     pub(in crate::controller) fn on_source_returned(
         &mut self,
-        site: &IndexedCluster,
-        schedule: &UpdateSchedule,
         producer: &Name,
+        served_until: Option<WallTime>,
         now: Now,
     ) -> bool {
-        let is_slow =
-            self.slow_reconnect(site, producer).is_some() || schedule.is_fetched_slowly(&site.relations, self.name());
-        if !is_slow || !self.is_up() {
+        if !self.is_up() {
             return false;
         }
         self.slow_reconnects.unpolled.insert(producer.clone(), now.mono);
         self.slow_reconnects.restarts.remove(producer);
         // If the connection has died unnoticed, the boost's fetch reveals that.
-        self.returns.expect_sets(producer);
+        self.returns.on_source_returned(producer, served_until, now.mono);
         true
     }
 

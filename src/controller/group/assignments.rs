@@ -92,6 +92,7 @@ fn add_owned(
 
 /// Keeps or stops each moving producer on its previous owner, and has both owners queried about it.
 fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: PlanContext<'_>) {
+    let hands_over_at_ticks = context.exact_timing().hands_over_at_ticks(context.group);
     for (HandoverKey { producer, from }, handover) in &state.handovers {
         if let Some(assignment) = assignments.get_mut(from) {
             if handover.is_stopping || is_stopped_until_back(context, producer, from) {
@@ -104,6 +105,9 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
         for (successor, owner) in state.successors(context.group, producer) {
             if let Some(assignment) = assignments.get_mut(owner) {
                 assignment.awaited.insert(successor.clone());
+                if handover.is_planned && hands_over_at_ticks {
+                    assignment.awaiting_tick.insert(successor.clone());
+                }
             }
         }
     }

@@ -136,6 +136,7 @@ impl<'a> Diagnosis<'a> {
                 self.should_have_sets(self.context.daemon_of(name)?).then_some(UncollectedReason::NoSets)
             }
             CollectionState::NotReady | CollectionState::StandsBy if !self.is_matched_by_updater(owner, name) => None,
+            CollectionState::NotReady if self.context.awaits_missed_tick(owner, name) => None,
             CollectionState::NotReady => Some(UncollectedReason::NotReady),
             CollectionState::StandsBy => Some(down_or(UncollectedReason::NotReady)),
             CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => {

@@ -5,11 +5,11 @@
 //! ([`crate::ldmsd::operations::moving`]):
 //!
 //! 1. The new owner starts the producer.
-//! 2. The producer's sets become ready there *and are updated once*, which happens no sooner than a second after the
-//!    lookup. The downstream aggregators are connected to the new owner.
-//! 3. The previous owner stops the producer, far from the ticks of the downstream updaters. On the development branch,
-//!    a storing daemon crashes if a set is deleted while it is being fetched.
-//! 4. The downstream aggregators look up the sets quickly.
+//! 2. The producer's sets become ready there, and the downstream aggregators are connected to the new owner. A temporary
+//!    updater looks the sets up, or a regular tick if that would store a sample twice.
+//! 3. The previous owner stops the producer once the new one will fetch the next sample, far from the ticks of the
+//!    updaters. On the development branch, a storing daemon crashes if a set is deleted while it is being fetched.
+//! 4. The downstream aggregators fetch the sets with a temporary updater, in time for the next sample.
 //!
 //! This module starts handovers. [`super::handover_progress`] completes them.
 
@@ -28,8 +28,6 @@ use crate::report::catalog::events::balancing::{HandoverCause, HandoverStarted};
 use crate::report::{ClusterEvent, Moving};
 use crate::util::{MonoTime, Name, Now};
 
-/// The number of sets that one temporary updater can fetch in time.
-const MAX_BOOSTED_SETS: usize = 5_000;
 /// How long a producer that has been started may take to have ready sets.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the group is planned while a handover waits for a paused downstream aggregator.
@@ -77,7 +75,6 @@ pub(super) fn change_owners(
     context: PlanContext<'_>,
     outcome: &mut PlanOutcome,
 ) -> Vec<Moving> {
-    let is_boosted = needs_boost(context);
     let mut failovers = Moves::default();
     let mut handovers = Moves::default();
     let mut first_starts = Moves::default();
@@ -99,7 +96,7 @@ pub(super) fn change_owners(
                 }
                 redirect_handovers(state, &producer, &to, context.now);
                 if context.views.running(&from, &producer).is_some() {
-                    let handover = Handover { is_planned: true, is_boosted, ..Handover::unplanned(context.now) };
+                    let handover = Handover { is_planned: true, ..Handover::unplanned(context.now) };
                     state.handovers.insert(HandoverKey::new(&producer, &from), handover);
                     handovers.add(&from, &to, &producer);
                 } else {
@@ -118,8 +115,7 @@ pub(super) fn change_owners(
     }
     for moving in handovers.into_grouped() {
         outcome.events.push(started_event(state, context, &moving));
-        if is_boosted {
-            unboost_if_too_large(state, context, &moving);
+        if needs_boost(context) && !context.exact_timing().hands_over_at_ticks(context.group) {
             outcome.moved.push((MovePhase::Starting, moving));
         }
     }
@@ -169,6 +165,21 @@ fn postpone_if_needed(
     if let Some(until) = held_until(state, context, producer, from).or(context.handovers_blocked_until) {
         outcome.requeue_by(until);
         return true;
+    }
+    if context.views.running(from, producer).is_some_and(|view| view.state().has_sets()) {
+        // Downstream, both owners' copies would be looked up at the same tick ([`crate::ldmsd::operations::moving`]).
+        let awaits_first_fetch = context.first_fetch_start(from, producer).is_some();
+        let timing = context.exact_timing();
+        let delay = if timing.hands_over_at_ticks(context.group) {
+            timing.until_start(context.now.wall)
+        } else {
+            Duration::ZERO
+        };
+        if awaits_first_fetch || !delay.is_zero() {
+            outcome.requeue_by((!awaits_first_fetch).then_some(context.now.mono + delay));
+            state.awaits_tick = true;
+            return true;
+        }
     }
     // More handovers start when some of the current ones have finished.
     state.handovers.len() >= context.settings.max_handovers
@@ -234,19 +245,6 @@ fn fail_over_interrupted_handovers(state: &mut GroupState, context: PlanContext<
         }
     }
     state.handovers.retain(|key, _| context.views.is_up(&key.from));
-}
-
-/// Makes handovers wait for the regular updaters if they have more sets than one temporary updater can fetch in time.
-fn unboost_if_too_large(state: &mut GroupState, context: PlanContext<'_>, moving: &Moving) {
-    let views = moving.producers.iter().filter_map(|producer| context.views.running(&moving.from, producer));
-    if views.map(|view| view.offered).sum::<usize>() <= MAX_BOOSTED_SETS {
-        return;
-    }
-    for producer in &moving.producers {
-        if let Some(handover) = state.handovers.get_mut(&HandoverKey::new(producer, &moving.from)) {
-            handover.is_boosted = false;
-        }
-    }
 }
 
 fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> ClusterEvent {

@@ -14,23 +14,16 @@ use crate::controller::update_schedule::{slowest_interval, until_best_handover};
 use crate::controller::view::{CollectionState, ProducerView};
 use crate::ldmsd::observation::ObservedProducer;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
-use crate::report::Moving;
 use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name};
 
-/// A set is not updated during its first second. The rest is a margin for the tick itself.
-const MIN_FIRST_UPDATE_DELAY: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(2));
-/// The longest time until the next tick of a temporary updater.
-const MAX_BOOST_TICK_WAIT: Duration = Duration::from_millis(200);
-/// How long the new owner's temporary updater can be relied on, from the start of a handover. Sets that are ready too
-/// late for it wait for the regular updaters.
-const RELIABLE_BOOST_WINDOW: Duration = Duration::from_millis(3_400);
-/// How long after a move temporary updaters may be running downstream: their lifetime, and a second for a busy daemon
-/// to start them.
-const DOWNSTREAM_BOOST_DURATION: Duration = Duration::from_millis(4_500);
+/// How long a temporary updater takes to update a set that has just become ready: the rest of its own interval, the
+/// second after the lookup, and the tick itself.
+const BOOSTED_UPDATE_DELAY: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(4));
 /// The longest time until a new connection or a ready set shows in the views.
 const MAX_OBSERVATION_DELAY: Duration = Duration::from_secs(1);
-/// A new owner that is not ready after this time is considered unable to collect the producer.
+/// A new owner that is not ready after this time is considered unable to collect the producer. Long
+/// intervals extend it.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a producer stays where it is after a failed handover.
 const PIN_DURATION: Duration = Duration::from_secs(300);
@@ -58,6 +51,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     let steps: Vec<(HandoverKey, Step)> =
         state.handovers.iter().map(|(key, handover)| (key.clone(), next_step(state, context, key, handover))).collect();
     let mut taken_over = Moves::default();
+    let mut released = Moves::default();
     let mut to_report = Moves::default();
     for (key, step) in steps {
         let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
@@ -77,8 +71,9 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             Step::Stop => {
                 let Some(handover) = state.handovers.get_mut(&key) else { continue };
                 handover.is_stopping = true;
+                let moves = if has_delivered(context, &key, is_planned) { &mut taken_over } else { &mut released };
                 for (successor, owner) in state.successors(context.group, &key.producer) {
-                    taken_over.add(&key.from, owner, successor);
+                    moves.add(&key.from, owner, successor);
                     if is_planned {
                         to_report.add(&key.from, owner, successor);
                     }
@@ -95,6 +90,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
         outcome.events.push(HandoverComplete { group: context.name.clone(), moving }.into());
     }
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
+    outcome.moved.extend(released.into_grouped().map(|moving| (MovePhase::Released, moving)));
 }
 
 /// Gives a producer back to its previous owner, and keeps it there for [`PIN_DURATION`].
@@ -108,7 +104,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
             from: from.clone(),
             is_paused: context.drains.is_paused(&to),
             to,
-            timeout: HANDOVER_TIMEOUT,
+            timeout: handover_timeout(context),
             retry_after: PIN_DURATION,
         };
         outcome.events.push(event.into());
@@ -118,31 +114,27 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
     outcome.requeue_by(pinned_until);
 }
 
-/// Records the producers whose sets are now fetched downstream by a boost (a temporary fast updater). If such a
-/// producer moves again, its stop waits for the end of the boost: no moment is far enough from the ticks of a temporary
-/// updater.
-pub(super) fn record_downstream_boosts(state: &mut GroupState, now: Now, moved: &[(MovePhase, Moving)]) {
-    state.boosted.retain(|_, until| *until > now.mono);
-    for (_, moving) in moved.iter().filter(|(phase, _)| *phase != MovePhase::Starting) {
-        for producer in &moving.producers {
-            state.boosted.insert(producer.clone(), now.mono + DOWNSTREAM_BOOST_DURATION);
-        }
-    }
+fn handover_timeout(context: PlanContext<'_>) -> Duration {
+    context.schedule.move_timeout(context.name, HANDOVER_TIMEOUT)
 }
 
 /// Returns how long the sets of a newly started producer take from being ready to their first update.
 pub(super) fn first_update_delay(context: PlanContext<'_>) -> Duration {
-    if needs_boost(context) { boosted_update_delay() } else { regular_update_delay(context) }
-}
-
-/// Returns how long a temporary updater takes to update a set that has just become ready.
-fn boosted_update_delay() -> Duration {
-    MIN_FIRST_UPDATE_DELAY + MAX_BOOST_TICK_WAIT
+    if needs_boost(context) { BOOSTED_UPDATE_DELAY } else { regular_update_delay(context) }
 }
 
 /// Returns how long the group's regular updaters take to update a set that has just become ready.
 fn regular_update_delay(context: PlanContext<'_>) -> Duration {
-    MIN_FIRST_UPDATE_DELAY.max(2 * slowest_interval(&context.group.updaters))
+    (SETTLING_TIME + 2 * TICK_TIME).max(2 * slowest_interval(&context.group.updaters))
+}
+
+/// Returns whether the previous owner has delivered the latest samples of a producer. It may not have, if it has just
+/// come back from a hang.
+fn has_delivered(context: PlanContext<'_>, key: &HandoverKey, is_planned: bool) -> bool {
+    let returned_at = context.views.up(&key.from).and_then(|view| view.since).filter(|_| !is_planned);
+    context.views.running(&key.from, &key.producer).is_some_and(|view| view.state() == CollectionState::Fresh)
+        && returned_at.is_none_or(|time| time + context.schedule.longest_interval(context.name) < context.now.mono)
+        && context.first_fetch_start(&key.from, &key.producer).is_none_or(|start| context.now.mono < start)
 }
 
 fn next_step(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey, handover: &Handover) -> Step {
@@ -182,7 +174,7 @@ struct PendingHandover<'a> {
 
 impl PendingHandover<'_> {
     fn deadline(&self) -> MonoTime {
-        self.handover.since + HANDOVER_TIMEOUT
+        self.handover.since + handover_timeout(self.context)
     }
 
     /// Returns since when the producer, or each of its parts if it is split, has been ready on its new owner; `None` if
@@ -235,7 +227,13 @@ impl PendingHandover<'_> {
     fn step_when_ready(&self, ready_since: MonoTime) -> Step {
         let context = self.context;
         let now = context.now;
-        let earliest = self.earliest_stop(ready_since);
+        // No moment is far enough from the ticks of a temporary updater. The group is planned again when it ends.
+        let is_boosted =
+            context.first_fetch_start(&self.key.from, &self.key.producer).is_some_and(|start| start <= now.mono);
+        if is_boosted && !context.disconnections.contains_key(&self.key.from) {
+            return Step::WaitUntil(self.deadline().max(now.mono + MAX_OBSERVATION_DELAY));
+        }
+        let earliest = self.earliest_stop(ready_since).max(now.mono);
         let needs_disconnection = || now.mono < self.deadline() && self.may_lose_sets_downstream(ready_since);
         if let Some(disconnection) = context.disconnections.get(&self.key.from) {
             if !disconnection.is_complete {
@@ -257,41 +255,31 @@ impl PendingHandover<'_> {
         }
     }
 
-    /// Returns the first time, from now on, at which the new owner has updated the sets and no temporary fast updater
-    /// is running downstream.
+    /// Returns from when the new owner supplies every sample that the downstream levels have not fetched yet.
     fn earliest_stop(&self, ready_since: MonoTime) -> MonoTime {
-        let context = self.context;
-        let mut earliest = self.first_update_at(ready_since).max(context.now.mono);
-        // With long intervals, sets that have only just appeared on the previous owner are boosted, too.
-        if self.handover.is_planned && context.schedule.is_fetched_slowly(&context.site.relations, &self.key.from) {
-            earliest = earliest.max(self.previous.ready_since + DOWNSTREAM_BOOST_DURATION);
-        }
-        self.state.boosted.get(&self.key.producer).map_or(earliest, |boosted_until| earliest.max(*boosted_until))
-    }
-
-    /// Returns when the new owner will have updated the sets once.
-    fn first_update_at(&self, ready_since: MonoTime) -> MonoTime {
-        let handover = self.handover;
-        if !handover.is_planned && self.have_successors_samples() {
-            return ready_since + boosted_update_delay();
-        }
+        let PendingHandover { context, handover, .. } = *self;
         // Sets that the new owner has kept through an outage of its own are trusted no more than those of a new
         // connection.
         let start = if handover.is_planned { ready_since.max(handover.since) } else { ready_since };
-        let boosted_update = start + boosted_update_delay();
-        if handover.is_boosted && boosted_update <= handover.since + RELIABLE_BOOST_WINDOW {
-            boosted_update
+        let now = context.now;
+        let by_regular_updaters = match context.exact_timing().last_tick_to_serve(now.wall_at(start)) {
+            Some(tick) => now.mono + (tick - now.wall),
+            None => start + regular_update_delay(context),
+        };
+        if self.all_successors(|view| view.boosted_until > Some(start)) {
+            now.mono
+        } else if !handover.is_planned && self.all_successors(|view| view.flow.age.is_some()) {
+            by_regular_updaters.min(ready_since + BOOSTED_UPDATE_DELAY)
         } else {
-            start + regular_update_delay(self.context)
+            by_regular_updaters
         }
     }
 
-    /// Returns whether a poll of metric sets has shown a sample of the producer, or of each of its parts if it is
-    /// split, on the new owner.
-    fn have_successors_samples(&self) -> bool {
+    /// Returns whether the producer, or each of its parts if it is split, meets a condition on its new owner.
+    fn all_successors(&self, condition: impl Fn(&ProducerView) -> bool) -> bool {
         let successors = self.state.successors(self.context.group, &self.key.producer);
         let mut views = successors.iter().map(|(successor, owner)| self.context.views.running(owner, successor));
-        views.all(|view| view.is_some_and(|view| view.flow.age.is_some()))
+        views.all(|view| view.is_some_and(&condition))
     }
 
     /// Returns whether a downstream aggregator may have looked up the producer's sets on both owners at the same time.

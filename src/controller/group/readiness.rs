@@ -92,8 +92,14 @@ fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContex
             && !context.is_connected_downstream(aggregator)
             && state.substitute_owners(aggregator).next().is_some()
     };
+    let awaits_tick = |(producer, owner)| {
+        context.awaits_missed_tick(owner, producer)
+            && context.views.running(owner, producer).is_none_or(|view| view.ready == 0)
+    };
     state.handovers.is_empty()
         && state.awaited_pauses.is_empty()
+        && !state.awaits_tick
+        && !state.owners.iter().any(awaits_tick)
         && !state.owners.is_empty()
         && balancer::are_weights_known(context)
         && context.up().next().is_some()

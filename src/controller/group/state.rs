@@ -23,8 +23,8 @@ pub(super) struct GroupState {
     pub(super) avoided: BTreeMap<Name, MonoTime>,
     /// The aggregators that are back from an outage or a drain, and may not have all their producers yet.
     pub(super) returned: BTreeSet<Name>,
-    /// The producers that have just moved, and until when temporary updaters may be fetching their sets downstream.
-    pub(super) boosted: BTreeMap<Name, MonoTime>,
+    /// Whether the latest plan has left a producer where it is until a tick.
+    pub(super) awaits_tick: bool,
     /// The paused downstream aggregators for which the latest plan has delayed a handover.
     pub(super) awaited_pauses: NameSet,
     /// Whether the aggregators already had ready metric sets when this maestro instance began to manage the group.
@@ -57,8 +57,6 @@ pub(super) struct Handover {
     /// The planner chose this move, so it is reported to operators. `false` for a producer that was found running on
     /// the wrong aggregator.
     pub(super) is_planned: bool,
-    /// The new owner first fetches the sets with a temporary fast updater.
-    pub(super) is_boosted: bool,
     /// The owner has taken over, and the previous aggregator is stopping the producer. The handover is kept until the
     /// stop succeeds. Otherwise a producer whose stop fails would be mistaken for a misplaced one.
     pub(super) is_stopping: bool,
@@ -66,7 +64,7 @@ pub(super) struct Handover {
 
 impl Handover {
     pub(super) fn unplanned(now: Now) -> Handover {
-        Handover { since: now.mono, is_planned: false, is_boosted: false, is_stopping: false }
+        Handover { since: now.mono, is_planned: false, is_stopping: false }
     }
 }
 

@@ -13,7 +13,8 @@ use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::FailoverIncomplete;
 use crate::util::{MonoTime, Name, NameSet};
 
-/// The producers that are still not being collected this long after a failure are reported.
+/// The producers that are still not being collected this long after a failure are reported. Long intervals
+/// extend it.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The takeovers in progress in one group, oldest first.
@@ -70,7 +71,7 @@ impl Takeovers {
             failed_at: context.now.mono,
             attempts: Attempts::new(aggregator, &producers, context),
             producers,
-            awaited_until: context.now.mono + TAKEOVER_TIMEOUT,
+            awaited_until: context.now.mono + timeout(context),
             is_overdue: false,
         });
     }
@@ -151,11 +152,11 @@ impl Takeover {
         }
         let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
         if let Some(returned_at) = owners.filter_map(|owner| context.views.up(owner)?.since).max() {
-            self.awaited_until = self.awaited_until.max(returned_at + TAKEOVER_TIMEOUT);
+            self.awaited_until = self.awaited_until.max(returned_at + timeout(context));
         }
-        let deadlines = [self.failed_at + TAKEOVER_TIMEOUT, self.awaited_until];
+        let deadlines = [self.failed_at + timeout(context), self.awaited_until];
         outcome.requeue_by(deadlines.into_iter().find(|deadline| *deadline > context.now.mono));
-        if elapsed >= TAKEOVER_TIMEOUT && !self.is_overdue {
+        if elapsed >= timeout(context) && !self.is_overdue {
             self.is_overdue = true;
             outcome.events.push(self.overdue_event(state, context, missing, elapsed));
         }
@@ -194,4 +195,8 @@ impl Takeover {
         }
         .into()
     }
+}
+
+fn timeout(context: PlanContext<'_>) -> Duration {
+    context.schedule.move_timeout(context.name, TAKEOVER_TIMEOUT)
 }

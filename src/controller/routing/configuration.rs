@@ -33,6 +33,7 @@ impl Controller {
         match self.configuration.replace(&self.state, cluster, now.mono) {
             ConfigChange::Plugins { daemons, event } => {
                 self.state.site.reschedule(self.configuration.cluster());
+                self.state.schedule = UpdateSchedule::of(&self.state.site);
                 for daemon in &daemons {
                     if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
                         reconciler.on_plugins_changed();
@@ -155,6 +156,7 @@ impl Controller {
             configuration: _,
             assigned_shard: _,
             health_events: _,
+            boosted_for_exit: _,
         } = self;
         scheduler.retain(state);
         failure_detector.retain(state);

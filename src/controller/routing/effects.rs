@@ -1,16 +1,18 @@
 //! Applies the effects that several components request.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::agent::Message;
 use crate::controller::advertisements::Reception;
-use crate::controller::boosting::{self, BoostRequest};
+use crate::controller::boosting::{self, BoostKind, BoostRequest};
 use crate::controller::connection_repair::Repair;
+use crate::controller::daemon::ReturnedSets;
 use crate::controller::daemons::collectors;
 use crate::controller::deletion_guard::Transition;
 use crate::controller::state::Connection;
-use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, subscriptions};
+use crate::controller::view::DaemonViews;
+use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, served_ticks, subscriptions};
 use crate::util::{Name, Now};
 
 /// How long an aggregator's reconciliation waits after a daemon has returned, so that it handles many returns at once.
@@ -71,11 +73,32 @@ impl Controller {
     }
 
     pub(super) fn apply_boosts(&mut self, requests: Vec<BoostRequest>, now: Now) {
-        for BoostRequest { aggregator, producers, sets, offered } in requests {
-            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
-                reconciler.boost(&self.state.site, producers, &sets, offered, now);
+        for request in requests {
+            if let Some(reconciler) = self.state.daemons.get_mut(&request.aggregator) {
+                reconciler.boost(&self.state.site, &self.state.schedule, &request, now);
             }
-            self.scheduler.reconcile_first(&aggregator, "metric sets reach it by a new path");
+            self.scheduler.reconcile_first(&request.aggregator, "metric sets reach it by a new path");
+        }
+    }
+
+    /// Starts the temporary updaters that are waiting for a tick, which this maestro instance may not live to see.
+    pub(in crate::controller) fn start_pending_boosts(&mut self, now: Now) {
+        let aggregators = self.state.planners.keys().flat_map(|group| self.state.members(group));
+        for aggregator in aggregators.cloned().collect::<Vec<_>>() {
+            if self.state.daemons.get_mut(&aggregator).is_some_and(|daemon| daemon.start_pending_boosts(now.mono)) {
+                self.scheduler.reconcile_first(&aggregator, "maestro is about to exit");
+                self.boosted_for_exit.get_or_insert_default().insert(aggregator);
+            }
+        }
+    }
+
+    /// Queues the groups that may have been waiting for a temporary updater of `aggregator`.
+    pub(super) fn on_boost_ended(&mut self, aggregator: &Name, now: Now) {
+        let own = self.state.site.relations.group_of(aggregator);
+        for (group, planner) in &self.state.planners {
+            if planner.has_moves() || own == Some(group) {
+                self.scheduler.plan_soon(&self.state, group, (aggregator, "has fetched its new sets"), now.mono);
+            }
         }
     }
 
@@ -94,9 +117,10 @@ impl Controller {
 
     /// Informs the aggregators that collect from a daemon that it is up again.
     pub(super) fn on_source_returned(&mut self, daemon: &Name, now: Now) {
+        let served_until = self.state.daemons.of(daemon).and_then(|view| view.served_until);
         for Connection { aggregator, producer } in boosting::planned_connections(&self.state, daemon) {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator)
-                && reconciler.on_source_returned(&self.state.site, &self.state.schedule, &producer, now)
+                && reconciler.on_source_returned(&producer, served_until, now)
             {
                 self.scheduler.reconcile_by(&aggregator, now.mono + RETURN_BATCH_DELAY, (daemon, "is up again"));
             }
@@ -104,7 +128,7 @@ impl Controller {
     }
 
     /// Passes the metric sets that have come back to an aggregator on to the next level.
-    pub(super) fn on_sets_returned(&mut self, upstream: &Name, sets: &BTreeMap<String, String>) {
+    pub(super) fn on_sets_returned(&mut self, upstream: &Name, sets: &ReturnedSets) {
         for Connection { aggregator, producer } in boosting::downstream_connections(&self.state, upstream) {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
                 reconciler.on_upstream_sets_returned(&producer, sets);
@@ -140,8 +164,15 @@ impl Controller {
                     for producer in &producers {
                         reconciler.reconnect(producer);
                     }
-                    let offered = Some(producers.len());
-                    reconciler.boost(&self.state.site, producers, &BTreeMap::new(), offered, now);
+                    let request = BoostRequest {
+                        aggregator: aggregator.clone(),
+                        offered: Some(producers.len()),
+                        producers,
+                        sets: Arc::default(),
+                        kind: BoostKind::UnknownSets,
+                        served_until: None,
+                    };
+                    reconciler.boost(&self.state.site, &self.state.schedule, &request, now);
                     self.scheduler.reconcile_first(&aggregator, "some of its connections are dead");
                     self.restart_advertisers(&advertisers, &aggregator, now);
                 }
@@ -176,9 +207,10 @@ impl Controller {
                 }
                 self.scheduler.plan_group_now(&self.state, &daemon, "is disconnected", now.mono);
             }
-            Transition::Ended(daemon) => {
+            Transition::Ended { daemon, since } => {
                 self.scheduler.plan_downstream_now(&self.state, &daemon, "has deleted its sets", now.mono);
-                self.apply_boosts(boosting::for_reconnect(&self.state, &daemon), now);
+                let served_until = served_ticks::at_disconnection(&self.state, &daemon, since, now);
+                self.apply_boosts(boosting::for_reconnect(&self.state, &daemon, served_until), now);
             }
         }
     }

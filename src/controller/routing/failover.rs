@@ -22,7 +22,7 @@ use crate::controller::conditions::Location;
 use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::state::Connection;
-use crate::controller::{Action, Controller, boosting, sample_flow};
+use crate::controller::{Action, Controller, boosting, sample_flow, served_ticks};
 use crate::util::{MonoTime, Name, Now};
 
 impl Controller {
@@ -79,7 +79,11 @@ impl Controller {
     pub(super) fn mark_down(&mut self, failure: Failure, now: Now) {
         let daemon = &failure.daemon;
         let AgentError { reason, kind, is_connected } = failure.error;
+        let served_until = served_ticks::at_failure(&self.state, daemon, failure.since, now);
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
+        if reconciler.is_up() {
+            reconciler.set_served_until(served_until);
+        }
         let is_reported = self.health_events.on_down(&reason, kind);
         let mut outcome = reconciler.on_down(reason, kind, now);
         if !is_reported && matches!(outcome.health_change, Some(HealthChange::Down(..))) {

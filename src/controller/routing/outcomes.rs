@@ -25,6 +25,9 @@ impl Controller {
         if outcome.has_begun_listening {
             self.on_accepting_advertisements(daemon, now);
         }
+        if outcome.has_ended_boosts {
+            self.on_boost_ended(daemon, now);
+        }
         if outcome.order_interrupted {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);
         }

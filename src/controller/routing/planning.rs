@@ -5,7 +5,7 @@ use crate::agent::{DownReason, FailureKind};
 use crate::controller::advertisements::Reception;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::plan::PlanOutcome;
-use crate::controller::{Controller, boosting, effective, plan_context};
+use crate::controller::{Controller, boosting, effective, plan_context, served_ticks};
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -141,7 +141,9 @@ impl Controller {
             }
         }
         for (phase, moving) in &outcome.moved {
-            self.apply_boosts(boosting::for_move(&self.state, *phase, moving), now);
+            let served_until =
+                served_ticks::at_move(&self.state, self.deletion_guard.disconnections(), *phase, &moving.from, now);
+            self.apply_boosts(boosting::for_move(&self.state, *phase, moving, served_until), now);
         }
         for aggregator in &outcome.to_disconnect {
             let transition = self.deletion_guard.disconnect(aggregator, Some(aggregator), now.mono);

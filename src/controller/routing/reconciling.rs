@@ -64,8 +64,11 @@ impl Controller {
             self.actions.push(Action::Send { daemon: daemon.clone(), message });
         }
         self.scheduler.on_reconciled(daemon, outcome.requeue_at, now.mono);
-        if !outcome.returned_sets.is_empty() {
-            self.on_sets_returned(daemon, &outcome.returned_sets);
+        if let Some(sets) = &outcome.returned_sets {
+            self.on_sets_returned(daemon, sets);
+        }
+        if outcome.has_ended_boosts {
+            self.on_boost_ended(daemon, now);
         }
         if let Some(findings) = outcome.findings {
             self.conditions.replace(Location::Daemon(daemon.clone()), findings, now.mono);

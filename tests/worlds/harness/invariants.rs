@@ -1,11 +1,12 @@
 //! The invariants of every world. Some are checked at each step, and the rest after all faults have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use maestro::config::model::{AggregatorGroup, parse_share_name};
 use maestro::desired::{Change, Subject};
 use maestro::ldmsd::Verb;
-use maestro::ldmsd::observation::ProducerState;
+use maestro::ldmsd::observation::{ObservedProducer, ProducerState};
 use maestro::report::catalog::events::balancing::HandoverStarted;
 use maestro::report::catalog::events::daemons::CommandAccepted;
 use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
@@ -95,6 +96,9 @@ impl World {
             return;
         }
         let Some((_, group)) = self.group_of(aggregator) else { return };
+        if !group.stores.is_empty() && !self.refusing.contains_key(aggregator) {
+            self.check_stops_during_boosts(aggregator, &group, &stops);
+        }
         if self.is_balanced_by_sets(&group) {
             // Moves that result from a split or a weight change are checked through their samples.
             return;
@@ -161,15 +165,45 @@ impl World {
             }
             let others: Vec<Name> = group.aggregators.iter().filter(|other| *other != aggregator).cloned().collect();
             let just_lost = now_us.saturating_sub(PROBE_DEADLINE_US + 2 * SECOND_US);
-            let is_covered = others
-                .iter()
-                .any(|other| self.collects(other, producer) || !self.history.undisturbed_since(other, just_lost));
+            let is_covered = others.iter().any(|other| {
+                self.collects(other, producer)
+                    || self.will_fetch_next_sample(other, producer, &group)
+                    || !self.history.undisturbed_since(other, just_lost)
+            });
             // An aggregator that has just returned may have looked up the same sets on two daemons. Its connections
             // must be closed before either daemon deletes those sets.
             let may_lose_sets = !self.history.undisturbed_since(aggregator, now_us - LOOKED_UP_TWICE_US);
             if !is_covered && !may_lose_sets {
                 self.violation(format!("{producer} is stopped on {aggregator} while nobody else collects it"));
             }
+        }
+    }
+
+    /// Returns whether an aggregator has looked up a producer's sets, and its next tick is late enough to fetch them.
+    fn will_fetch_next_sample(&mut self, aggregator: &Name, producer: &Name, group: &AggregatorGroup) -> bool {
+        group.updaters.iter().all(|updater| updater.interval.duration() >= Some(Duration::from_secs(2)))
+            && self.collected_on(aggregator).contains(producer)
+            && self.producers_on(aggregator).get(producer).is_some_and(|found| found.ready_sets().next().is_some())
+    }
+
+    /// Checks that a storing aggregator stops no working producer while it runs a temporary updater.
+    fn check_stops_during_boosts(&mut self, aggregator: &Name, group: &AggregatorGroup, stops: &[&Name]) {
+        let stuck = self.stuck_on(aggregator);
+        let producers = self.producers_on(aggregator);
+        let calm_since_us = self.now_us().saturating_sub(DEAD_CONNECTIONS_END_US);
+        let is_working = |source: &Name| {
+            !self.is_hung(source)
+                && !self.network.is_silent(self.host(source))
+                && self.history.undisturbed_since(source, calm_since_us)
+        };
+        let is_delivering = |producer: &&Name| {
+            producers.get(*producer).is_some_and(ObservedProducer::is_ready)
+                && !stuck.contains(*producer)
+                && group.producers.get(*producer).is_some_and(|configured| is_working(&configured.daemon))
+        };
+        let Some(producer) = stops.iter().copied().find(is_delivering) else { return };
+        if self.updaters_on(aggregator).values().any(|found| found.running && found.name.starts_with("boost-")) {
+            self.violation(format!("{producer} is stopped on {aggregator} while a temporary updater is running"));
         }
     }
 

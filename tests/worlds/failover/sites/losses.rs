@@ -1,6 +1,6 @@
 //! Finds the samples that reached no store, and checks the loss against the guarantees in the manual.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use maestro::util::Name;
@@ -21,15 +21,32 @@ pub(super) struct Allowance {
 impl Shape {
     /// Returns the times of the samples that were due in a period and are in no store, for each sampler.
     pub(super) fn lost(self, world: &World, during_us: Range<u64>) -> BTreeMap<Name, Vec<u64>> {
+        self.samples_with_rows(world, during_us, |rows| rows == 0)
+    }
+
+    /// Like [`Self::lost`], for the samples that were stored more than once.
+    pub(super) fn doubled(self, world: &World, during_us: Range<u64>) -> BTreeMap<Name, Vec<u64>> {
+        self.samples_with_rows(world, during_us, |rows| rows > 1)
+    }
+
+    fn samples_with_rows(
+        self,
+        world: &World,
+        during_us: Range<u64>,
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> BTreeMap<Name, Vec<u64>> {
         let tops = names("top", self.tops);
-        let lost_by = |node: &Name| {
+        let samples_of = |node: &Name| {
             let series = tops.iter().map(|top| (top.to_string(), format!("{node}/meminfo")));
-            let times = series.filter_map(|key| world.history.series.get(&key)).flatten();
-            let stored: BTreeSet<u64> = times.map(|time_us| time_us / self.interval_us).collect();
+            let mut rows: BTreeMap<u64, usize> = BTreeMap::new();
+            for time_us in series.filter_map(|key| world.history.series.get(&key)).flatten() {
+                *rows.entry(time_us / self.interval_us).or_default() += 1;
+            }
             let due = during_us.start.div_ceil(self.interval_us)..during_us.end.div_ceil(self.interval_us);
-            due.filter(|sample| !stored.contains(sample)).map(|sample| sample * self.interval_us).collect()
+            let wanted = due.filter(|sample| is_wanted(rows.get(sample).copied().unwrap_or(0)));
+            wanted.map(|sample| sample * self.interval_us).collect()
         };
-        names("node", self.nodes).into_iter().map(|node| (node.clone(), lost_by(&node))).collect()
+        names("node", self.nodes).into_iter().map(|node| (node.clone(), samples_of(&node))).collect()
     }
 
     /// Describes the lost samples of a period that no allowance covers.

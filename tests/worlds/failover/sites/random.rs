@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::losses::{Allowance, trace_time};
-use super::shape::{Shape, names};
+use super::shape::{SHAPE, Shape, names};
 use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, run_seeds};
 use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
@@ -65,6 +65,7 @@ fn shape_of(seed: u64) -> Shape {
         interval_us: INTERVALS_MS[seed as usize % INTERVALS_MS.len()] * MS_US,
         reconnect_s: [20, 1, 20, 5, 120][seed as usize % 5],
         advertises: seed % 7 < 2,
+        ..SHAPE
     }
 }
 

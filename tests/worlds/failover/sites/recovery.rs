@@ -259,3 +259,38 @@ fn node_that_restarts_with_maestro_does_not_make_a_running_site_look_like_a_star
     assert_eq!(verdict, Verdict::Ok, "{sentence}");
     assert_eq!(shape.finish(world, 0), [""; 0]);
 }
+
+#[test]
+fn node_that_restarts_between_two_samples_loses_one_at_an_interval_of_a_second() {
+    run_seeds(&numbers(8), |seed| {
+        let shape = Shape { interval_us: SECOND_US, reconnect_s: [1, 20][seed as usize % 2], ..SHAPE };
+        let mut world = shape.world(seed);
+        shape.settle(&mut world, 400 * MS_US);
+        world.kill(&name("node-1"));
+        world.run_for(10 * MS_US);
+        world.restart(&name("node-1"));
+        shape.finish(world, 1)
+    });
+}
+
+#[test]
+fn nodes_that_boot_together_get_one_temporary_updater_per_second_and_aggregator() {
+    let shape = Shape { nodes: 120, interval_us: SECOND_US, ..SHAPE };
+    let mut world = shape.world(1);
+    shape.settle(&mut world, 0);
+    let nodes = names("node", shape.nodes);
+    nodes.iter().for_each(|node| world.kill(node));
+    world.run_for(2 * SECOND_US);
+    let begin_us = world.now_us();
+    for node in &nodes {
+        world.restart(node);
+        world.run_for(25 * MS_US);
+    }
+    world.run_for(10 * SECOND_US);
+    for aggregator in ["agg-2", "top-1"].map(name) {
+        let sent = world.history.commands_since(begin_us).filter(|sent| sent.daemon == aggregator);
+        let added = sent.filter(|sent| sent.command.verb == Verb::UpdtrAdd).count();
+        assert!((1..=8).contains(&added), "{aggregator}: {added}");
+    }
+    world.assert_converges();
+}

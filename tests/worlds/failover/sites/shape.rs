@@ -14,6 +14,10 @@ pub(super) struct Shape {
     pub(super) nodes: usize,
     pub(super) aggregators: usize,
     pub(super) tops: usize,
+    /// With 1, the storing aggregators collect the samplers. With 3, two aggregators `mid-N` come before them.
+    pub(super) levels: usize,
+    /// The updaters follow the update hints of the metric sets.
+    pub(super) is_auto: bool,
     /// The interval of the samplers and of all updaters.
     pub(super) interval_us: u64,
     pub(super) reconnect_s: u64,
@@ -21,45 +25,64 @@ pub(super) struct Shape {
     pub(super) advertises: bool,
 }
 
-pub(super) const SHAPE: Shape =
-    Shape { nodes: 6, aggregators: 3, tops: 1, interval_us: 20 * SECOND_US, reconnect_s: 1, advertises: false };
+pub(super) const SHAPE: Shape = Shape {
+    nodes: 6,
+    aggregators: 3,
+    tops: 1,
+    levels: 2,
+    is_auto: false,
+    interval_us: 20 * SECOND_US,
+    reconnect_s: 1,
+    advertises: false,
+};
 
 impl Shape {
     pub(super) fn yaml(self) -> String {
-        let Shape { nodes, aggregators, tops, interval_us, reconnect_s, advertises } = self;
+        let Shape { nodes, aggregators, tops, levels, is_auto, interval_us, reconnect_s, advertises } = self;
         let interval = format!("interval: {}ms", interval_us / MS_US);
         let reconnect = format!("reconnect: {reconnect_s}s");
-        let peers =
-            |daemons: &str| format!("peers: [ {{ daemons: {daemons}, {reconnect}, updaters: [ {{ {interval} }} ] }} ]");
+        let updaters = format!("updaters: [ {{ {interval}{} }} ]", if is_auto { ", mode: auto_interval" } else { "" });
+        let peers = |daemons: &str| format!("peers: [ {{ daemons: {daemons}, {reconnect}, {updaters} }} ]");
         let daemons = |names: &str| {
             format!("{{ names: {names}, hosts: {names}, endpoints: [ {{ ports: 411, maestro_comm: true }} ] }}")
         };
         let nodes = format!("'node-[1-{nodes}]'");
-        let aggregators = format!("'agg-[1-{aggregators}]'");
         let tops = format!("'top-[1-{tops}]'");
+        let mut groups = vec![format!("'agg-[1-{aggregators}]'"), "'mid-[1-2]'".to_owned()];
+        groups.truncate(levels - 1);
+        groups.push(tops.clone());
+        let first = &groups[0];
         let (collection, advertise) = if advertises {
             (
-                format!("prdcr_listen: [ {{ name: nodes, updaters: [ {{ {interval} }} ] }} ]"),
-                format!(", advertise: [ {{ names: {nodes}, hosts: {aggregators}, port: 411, {reconnect} }} ]"),
+                format!("prdcr_listen: [ {{ name: nodes, {updaters} }} ]"),
+                format!(", advertise: [ {{ names: {nodes}, hosts: {first}, port: 411, {reconnect} }} ]"),
             )
         } else {
             (peers(&nodes), String::new())
         };
+        let all_daemons: Vec<String> = [&nodes].into_iter().chain(&groups).map(|names| daemons(names)).collect();
+        let later: Vec<String> =
+            groups.windows(2).map(|pair| format!("  - {{ daemons: {}, {} }}", pair[1], peers(&pair[0]))).collect();
         format!(
             "
-daemons: [ {}, {}, {} ]
+daemons: [ {} ]
 aggregators:
-  - {{ daemons: {aggregators}, {collection} }}
-  - {{ daemons: {tops}, {} }}
+  - {{ daemons: {first}, {collection} }}
+{}
 samplers: [ {{ daemons: {nodes}, plugins: [ meminfo ]{advertise} }} ]
 plugins: {{ meminfo: {{ {interval} }}, store_csv: {{ config: {{ path: /data }} }} }}
 stores: {{ meminfo: {{ daemons: {tops}, plugin: store_csv, container: c, schema: meminfo }} }}
 ",
-            daemons(&nodes),
-            daemons(&aggregators),
-            daemons(&tops),
-            peers(&aggregators),
+            all_daemons.join(", "),
+            later.join("\n"),
         )
+    }
+
+    /// Returns the aggregators of all levels.
+    pub(super) fn all_aggregators(self) -> Vec<Name> {
+        let mut levels = vec![names("agg", self.aggregators), names("mid", 2)];
+        levels.truncate(self.levels - 1);
+        [levels.concat(), names("top", self.tops)].concat()
     }
 
     /// Creates a world, with the LDMS version that follows from the seed.

@@ -10,7 +10,7 @@ use maestro::report::{ClusterEvent, MetricUpdate};
 
 use super::super::agents::Agent;
 use super::super::history::FaultCategory;
-use super::{SimEvent, World};
+use super::{MS_US, SimEvent, World};
 
 impl World {
     /// Starts or restarts maestro, which reads the existing checkpoint.
@@ -32,6 +32,17 @@ impl World {
         self.history.record_fault_start(self.network.now_us, None, FaultCategory::Otherwise);
         self.controller = None;
         self.agents.clear();
+    }
+
+    /// Stops maestro as a signal does. Returns how long the exit has taken.
+    pub(crate) fn exit_maestro(&mut self) -> u64 {
+        let begin_us = self.now_us();
+        self.deliver_event(Event::Exiting);
+        while !self.controller.as_ref().is_none_or(Controller::may_exit) {
+            self.run_for(10 * MS_US);
+        }
+        self.stop_maestro();
+        self.now_us() - begin_us
     }
 
     pub(crate) fn configure(&mut self, cluster: Cluster) {

@@ -1,0 +1,146 @@
+use std::sync::Arc;
+
+use super::*;
+use crate::config::model::{MatchField, SetMatch, UpdaterMode};
+use crate::ldmsd::observation::ObservedUpdater;
+use crate::ldmsd::status::SetState;
+use crate::util::Interval;
+
+const SECOND_US: u64 = 1_000_000;
+
+fn at(us: u64) -> Now {
+    Now::from_micros(us, us)
+}
+
+fn updater(producers: &str, interval_us: u64, schemas: &[&str]) -> Updater {
+    let by_schema = |schema: &&str| SetMatch { regex: format!("^{schema}$"), field: MatchField::Schema };
+    Updater {
+        name: "updtr_0".into(),
+        mode: UpdaterMode::Pull,
+        interval: Interval::from_us(interval_us.try_into().unwrap()),
+        offset: None,
+        perm: None,
+        producers: vec![producers.into()],
+        sets: schemas.iter().map(by_schema).collect(),
+    }
+}
+
+fn request(producers: BTreeSet<Name>, sets: &[(&str, &str)], offered: Option<usize>) -> BoostRequest {
+    BoostRequest {
+        aggregator: "top".into(),
+        producers,
+        sets: Arc::new(sets.iter().map(|(set, schema)| ((*set).to_owned(), (*schema).to_owned())).collect()),
+        offered,
+        kind: if offered.is_some() { BoostKind::Move } else { BoostKind::Start },
+        served_until: None,
+    }
+}
+
+/// Returns the producers and the sets of each boost, for three producers.
+fn boosted(updaters: &[Updater], sets: &[(&str, &str)]) -> Vec<String> {
+    let mut boosts = Boosts::default();
+    boosts.add(
+        updaters,
+        &ExactTiming::NONE,
+        &request(["gateway", "s-1", "s-2"].map(Name::from).into(), sets, Some(4)),
+        at(SECOND_US),
+    );
+    let text = |boost: BoostConfig| {
+        let sets: Vec<&str> = boost.sets.iter().map(|set| set.regex.as_str()).collect();
+        format!("{}: {}", boost.producers.iter().map(Name::as_str).collect::<Vec<_>>().join(" "), sets.join(" "))
+    };
+    boosts.poll(&Observation::default(), at(SECOND_US).mono).into_iter().map(text).collect()
+}
+
+#[test]
+fn boost_covers_only_what_the_regular_updaters_fetch() {
+    let mem = updater("^s-", 10 * SECOND_US, &["mem"]);
+    assert_eq!(boosted(std::slice::from_ref(&mem), &[]), ["s-1 s-2: ^mem$"]);
+    let sets = [("s-1/a", "mem"), ("s-1/b", "net")];
+    assert_eq!(boosted(std::slice::from_ref(&mem), &sets), ["s-1 s-2: ^s-1/a$"]);
+    assert_eq!(boosted(std::slice::from_ref(&mem), &sets[1..]), [""; 0]);
+    let all = [mem, updater("way$", 10 * SECOND_US, &[])];
+    assert_eq!(boosted(&all, &[]), ["s-1 s-2: ^mem$", "gateway: "]);
+}
+
+/// Returns the interval of the boost for a number of producers, if they get one.
+fn interval_us(producers: usize, offered: Option<usize>, regular_interval_us: u64) -> Option<i64> {
+    let mut boosts = Boosts::default();
+    let updaters = [updater(".*", regular_interval_us, &[])];
+    let producers = (0..producers).map(|number| Name::from(format!("s-{number}"))).collect();
+    boosts.add(&updaters, &ExactTiming::NONE, &request(producers, &[], offered), at(SECOND_US));
+    boosts.poll(&Observation::default(), at(SECOND_US).mono).first().map(|boost| boost.interval_us)
+}
+
+#[test]
+fn boost_is_skipped_if_it_would_hardly_be_faster() {
+    assert_eq!(interval_us(1, Some(10), SECOND_US), Some(105_000));
+    assert_eq!(interval_us(1, Some(9_000), 20 * SECOND_US), Some(210_000));
+    assert_eq!(interval_us(1, Some(50_000), SECOND_US), None);
+    assert_eq!(interval_us(1, Some(10), SECOND_US / 10), None);
+}
+
+#[test]
+fn many_new_producers_are_fetched_twice_a_second() {
+    assert_eq!(interval_us(99, None, 10 * SECOND_US), Some(105_000));
+    assert_eq!(interval_us(100, None, 10 * SECOND_US), Some(525_000));
+    assert_eq!(interval_us(100, Some(200), 10 * SECOND_US), Some(105_000), "a lost aggregator had them");
+}
+
+/// Returns a boost for all sets of `s-1` that was requested at 0, and an observation in which it runs.
+fn requested_boost() -> (Boosts, Observation) {
+    let mut boosts = Boosts::default();
+    boosts.add(
+        &[updater(".*", SECOND_US, &[])],
+        &ExactTiming::NONE,
+        &request(["s-1".into()].into(), &[], Some(1)),
+        at(0),
+    );
+    let wanted = boosts.poll(&Observation::default(), at(0).mono);
+    let updater = ObservedUpdater {
+        name: "u".into(),
+        interval_us: 0,
+        offset_us: None,
+        mode: UpdaterMode::Pull,
+        running: true,
+        producers: BTreeSet::new(),
+        matches: Vec::new(),
+    };
+    let updaters = wanted.iter().map(|boost| (boost.name.clone(), updater.clone())).collect();
+    (boosts, Observation { updaters, ..Observation::default() })
+}
+
+/// Returns the second in which a boost for ten sets ends, if `sampled` tells how many have a sample in each second.
+fn ends_at_second(sampled: impl Fn(u64) -> u64) -> Option<u64> {
+    let (mut boosts, running) = requested_boost();
+    (0..60).find(|second| {
+        let now = at(second * SECOND_US).mono;
+        let set = |number: u64| CollectedSet {
+            instance: format!("s-1/{number}"),
+            schema: "mem".into(),
+            state: SetState::Ready,
+            producer: "s-1".into(),
+            timestamp_s: Some(u64::from(number < sampled(*second))),
+            timestamp_us: None,
+        };
+        boosts.poll(&running, now);
+        if boosts.take_query(&running, now).is_some() {
+            boosts.record_samples(&(0..10).map(set).collect::<Vec<_>>(), now);
+        }
+        boosts.poll(&running, now).is_empty()
+    })
+}
+
+#[test]
+fn boost_ends_when_its_sets_have_a_sample_or_make_no_progress() {
+    assert_eq!(ends_at_second(|_| 10), Some(2));
+    assert_eq!(ends_at_second(|second| second / 2), Some(20), "a busy daemon takes long");
+    assert_eq!(ends_at_second(|second| second.min(9)), Some(13), "one set is never sampled");
+}
+
+#[test]
+fn boost_that_never_starts_times_out() {
+    let (mut boosts, _) = requested_boost();
+    assert_eq!(boosts.poll(&Observation::default(), at(10 * SECOND_US).mono).len(), 1);
+    assert_eq!(boosts.poll(&Observation::default(), at(20 * SECOND_US).mono), []);
+}

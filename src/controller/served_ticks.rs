@@ -1,0 +1,91 @@
+//! Finds the time up to which the stores have *served* all ticks for the sets of an aggregator: they have stored the
+//! sample of each tick. The first tick after that time is the missed tick of a move.
+//!
+//! Each answer errs on the early side, or is `None`. The sets are then fetched too early, which stores a sample twice.
+//! A late answer would lose a sample.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::boosting::downstream_connections;
+use super::data_health::SetCopy;
+use super::plan::{Disconnection, MovePhase};
+use super::state::{ClusterState, Connection};
+use super::update_schedule::{tick_duration, until_deletion_is_safe};
+use super::view::{DaemonViews, offered_sets};
+use crate::util::{MonoTime, Name, Now, WallTime};
+
+/// Returns the answer for an aggregator that has just failed, and has been unresponsive since `since`.
+pub(super) fn at_failure(state: &ClusterState, aggregator: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
+    let path = settled_path(state, aggregator, now)?;
+    let sets = path.iter().filter_map(|daemon| state.daemons.observed(daemon)).map(offered_sets).max()?;
+    // The failure may have interrupted a tick.
+    let served_until = now.wall - tick_duration(sets);
+    if since < now.mono { Some(served_until.min(before_hang(state, aggregator, now)?)) } else { Some(served_until) }
+}
+
+/// Returns the answer for the sets that move away from an aggregator.
+pub(super) fn at_move(
+    state: &ClusterState,
+    disconnections: &BTreeMap<Name, Disconnection>,
+    phase: MovePhase,
+    from: &Name,
+    now: Now,
+) -> Option<WallTime> {
+    match phase {
+        MovePhase::Lost => state.daemons.of(from)?.served_until,
+        MovePhase::TakenOver => match disconnections.get(from) {
+            Some(disconnection) => at_disconnection(state, from, disconnection.since, now),
+            None => Some(at_stop(state, from, now.mono, now)),
+        },
+        MovePhase::Starting | MovePhase::Released => None,
+    }
+}
+
+/// Returns the answer for sets that an aggregator has been delivering, and that it is told at `stopped_at` to give up.
+fn at_stop(state: &ClusterState, aggregator: &Name, stopped_at: MonoTime, now: Now) -> WallTime {
+    let ticks = state.schedule.ticks_affecting(&state.site.relations, aggregator);
+    let told_at = now.wall_at(stopped_at);
+    told_at + until_deletion_is_safe(told_at, &ticks, 0)
+}
+
+/// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.
+pub(super) fn at_disconnection(state: &ClusterState, aggregator: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
+    let downstream = downstream_connections(state, aggregator);
+    let is_settled = downstream.iter().all(|connection| settled_path(state, &connection.aggregator, now).is_some());
+    is_settled.then(|| at_stop(state, aggregator, since, now))
+}
+
+/// Returns an aggregator and all aggregators downstream of it; `None` if one of them is down, or still owes a store
+/// the sample of an earlier move.
+fn settled_path(state: &ClusterState, aggregator: &Name, now: Now) -> Option<Vec<Name>> {
+    let mut path = Vec::new();
+    let mut to_visit = vec![aggregator.clone()];
+    while let Some(name) = to_visit.pop() {
+        let daemon = state.aggregator(&name).filter(|daemon| daemon.is_up())?;
+        if daemon.boosts().has_overdue_copies(now.mono) {
+            return None;
+        }
+        to_visit.extend(downstream_connections(state, &name).into_iter().map(|connection| connection.aggregator));
+        path.push(name);
+    }
+    Some(path)
+}
+
+/// Returns the time just before the first tick that a hung aggregator may have left unserved. The stale copies
+/// downstream show when they last received a sample.
+fn before_hang(state: &ClusterState, aggregator: &Name, now: Now) -> Option<WallTime> {
+    let mut missed_ticks = Vec::new();
+    for Connection { aggregator: downstream, producer } in state.connections_to(aggregator) {
+        let group = state.site.relations.group_of(&downstream)?;
+        let updaters = state.group(group)?.updaters.iter();
+        let ticks: Vec<_> = updaters.filter_map(|updater| state.schedule.exact(group).fetch_ticks(updater)).collect();
+        let next_tick = |time: WallTime| ticks.iter().map(|ticks| ticks.next_after(time)).min();
+        // The sampler's clock may be wrong, so the time of the fetch is taken from the polls before and after it.
+        let fetched_at =
+            |copy: &SetCopy| Some(next_tick(now.wall_at(copy.fetched_after?))?.min(now.wall_at(copy.since)));
+        let copies = state.daemons.get(&downstream)?.copies().watched(&producer);
+        missed_ticks.extend(copies.map(|(_, copy)| next_tick(fetched_at(copy)?)));
+    }
+    Some(missed_ticks.into_iter().min().flatten()? - Duration::from_micros(1))
+}

@@ -1,0 +1,121 @@
+//! Times the moves in one group so that each sample is stored exactly once.
+//!
+//! A new copy of a metric set always stores its first fetch. That fetch must therefore find the first sample that the
+//! old copy did not store ([`crate::ldmsd::operations::moving`]). The regular tick for that sample is the *missed tick*.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::{MAX_FAST_INTERVAL, TICK_MARGIN, ticks_of};
+use crate::config::model::{AggregatorGroup, Ticks, Updater, UpdaterMode};
+use crate::desired::IndexedCluster;
+use crate::ldmsd::timing::{CONNECT_TIME, FETCH_TIME, SETTLING_TIME};
+use crate::util::{Name, WallTime};
+
+/// The intervals at which moves wait for a tick. Below them, a new copy takes longer than an interval. Above them, a
+/// sample would depend for too long on maestro staying alive.
+const INTERVALS: RangeInclusive<Duration> = MAX_FAST_INTERVAL..=Duration::from_secs(60);
+
+/// The ticks on which the moves of one group rely. Only *exact* updaters have any: those that are in step with their
+/// sources, at one of the [`INTERVALS`].
+#[derive(Debug)]
+pub(in crate::controller) struct ExactTiming {
+    /// When each exact updater of the group fetches.
+    fetches: BTreeMap<Name, Ticks>,
+    /// The ticks of the other levels from the first storing one on, whose first fetches depend on each other. `None` if
+    /// this group is upstream of all stores, or if one of these levels is not exact.
+    stored_with: Option<BTreeSet<Ticks>>,
+    /// The ticks of all downstream levels; `None` unless they and this group are exact, at this group's intervals.
+    downstream: Option<BTreeSet<Ticks>>,
+    /// Whether a downstream updater follows update hints. A temporary updater passes its own interval on as the hint.
+    has_auto_downstream: bool,
+    /// When the group's updaters look sets up. For an `auto` updater, that is not when it fetches.
+    lookups: BTreeSet<Ticks>,
+}
+
+impl ExactTiming {
+    /// The timing of a group without exact updaters.
+    pub(in crate::controller) const NONE: ExactTiming = ExactTiming {
+        fetches: BTreeMap::new(),
+        stored_with: None,
+        downstream: None,
+        has_auto_downstream: false,
+        lookups: BTreeSet::new(),
+    };
+
+    /// `downstream` lists all groups that the sets of `name` reach. `in_step` is from `Cluster::updaters_in_step`.
+    pub(super) fn of(
+        site: &IndexedCluster,
+        name: &Name,
+        downstream: &BTreeSet<&Name>,
+        in_step: &BTreeMap<Name, Ticks>,
+    ) -> ExactTiming {
+        let updaters = |group: &Name| site.cluster.groups.get(group).into_iter().flat_map(|group| &group.updaters);
+        let exact = |updater: &Updater| {
+            in_step.get(&updater.name).copied().filter(|ticks| INTERVALS.contains(&ticks.interval()))
+        };
+        let stores = |group: &Name| site.cluster.groups.get(group).is_some_and(|group| !group.stores.is_empty());
+        let follows_store =
+            |group: &Name| stores(group) || site.relations.all_upstream_groups(group).into_iter().any(stores);
+
+        let others = site.relations.all_upstream_groups(name).into_iter().chain(downstream.iter().copied());
+        let stored_with = others.filter(|other| follows_store(other)).flat_map(updaters).map(exact);
+        let has_auto_downstream =
+            downstream.iter().flat_map(|group| updaters(group)).any(|updater| updater.mode == UpdaterMode::Auto);
+        let own: Option<BTreeSet<Ticks>> = updaters(name).map(exact).collect();
+        let downstream = own.filter(|own| !own.is_empty()).and_then(|own| {
+            let is_own_interval = |ticks: &Ticks| own.iter().any(|own| own.interval_us == ticks.interval_us);
+            let all = downstream.iter().flat_map(|group| updaters(group));
+            all.map(|updater| exact(updater).filter(is_own_interval)).collect()
+        });
+        ExactTiming {
+            fetches: updaters(name).filter_map(|updater| Some((updater.name.clone(), exact(updater)?))).collect(),
+            stored_with: if follows_store(name) { stored_with.collect() } else { None },
+            downstream,
+            has_auto_downstream,
+            lookups: updaters(name).filter_map(ticks_of).collect(),
+        }
+    }
+
+    /// Returns when an updater fetches; `None` if only the daemon knows that.
+    pub(in crate::controller) fn fetch_ticks(&self, updater: &Updater) -> Option<Ticks> {
+        self.fetches.get(&updater.name).copied().or_else(|| ticks_of(updater))
+    }
+
+    /// Returns the missed tick of an updater's sets, whose old copies have served all ticks up to `served_until`.
+    /// Returns `None` if the new copies need not, or cannot, wait for it.
+    pub(in crate::controller) fn missed_tick(&self, updater: &Updater, served_until: WallTime) -> Option<WallTime> {
+        let all = self.stored_with.as_ref()?.iter().chain([self.fetches.get(&updater.name)?]);
+        all.map(|ticks| ticks.next_after(served_until)).min()
+    }
+
+    /// Returns whether a new owner must leave the lookup of moving sets to a regular tick, because a temporary updater
+    /// would store a sample twice. Groups with subscriptions need a short overlap more: it doubles their messages.
+    pub(in crate::controller) fn hands_over_at_ticks(&self, group: &AggregatorGroup) -> bool {
+        self.downstream.is_some()
+            && (self.stored_with.is_some() || self.has_auto_downstream)
+            && group.subscriptions.is_empty()
+    }
+
+    /// Returns the wait until producers can be started so that a tick of each updater looks all of them up, and none
+    /// fetches them before the slowest has done that.
+    pub(in crate::controller) fn until_start(&self, now: WallTime) -> Duration {
+        let Some(slowest) = self.lookups.iter().max_by_key(|ticks| ticks.interval()) else { return Duration::ZERO };
+        let shortest = self.lookups.iter().map(|ticks| ticks.interval()).fold(slowest.interval(), Duration::min);
+        let lookup_at = slowest.next_after(now + CONNECT_TIME + TICK_MARGIN);
+        lookup_at - shortest + TICK_MARGIN - now
+    }
+
+    /// Returns the last tick that the previous owner must serve, if the sets have been ready on the new owner since
+    /// `ready_at`. The regular updaters of the new owner fetch all later samples.
+    pub(in crate::controller) fn last_tick_to_serve(&self, ready_at: WallTime) -> Option<WallTime> {
+        let downstream = self.downstream.as_ref()?;
+        let last_ticks = self.fetches.values().flat_map(|own| {
+            let last_own = own.next_after(ready_at + SETTLING_TIME + FETCH_TIME) - own.interval();
+            let following = downstream.iter().filter(|ticks| ticks.interval_us == own.interval_us);
+            following.map(move |ticks| ticks.next_after(last_own)).chain([last_own])
+        });
+        last_ticks.max()
+    }
+}
