@@ -40,7 +40,7 @@ FUNCTIONS = [
     ("who fails again and again rests", "src/controller/crash_loops.rs", "on_down", "", WORLDS),
     ("who cannot store does not collect", "src/controller/store_failover.rs", "poll", "None", WORLDS),
     ("stops fall far from ticks", "src/controller/update_schedule.rs", "until_best_handover", "Duration::ZERO", WORLDS),
-    ("handovers wait for the first update", "src/controller/group/handover_progress.rs", "first_update_at", "MonoTime::ORIGIN", WORLDS),
+    ("handovers wait for the first update", "src/controller/group/handover_progress.rs", "earliest_stop", "MonoTime::ORIGIN", WORLDS),
     ("who takes over is updated faster at first", "src/controller/daemon/boosts.rs", "poll", "Vec::new()", WORLDS),
     ("who changes what maestro set gets a truce", "src/controller/daemon/drift.rs", "postpone_stops", "None", WORLDS),
     ("what is refused is tried less and less often", "src/controller/daemon/retries.rs", "postponed_until", "None", WORLDS),

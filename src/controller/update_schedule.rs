@@ -185,9 +185,9 @@ pub(super) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>, se
 }
 
 /// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
-/// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it.
-pub(super) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>) -> Duration {
-    let until_safe = until_deletion_is_safe(from, ticks, 0);
+/// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it. Each tick stores `sets` metric sets.
+pub(super) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
+    let until_safe = until_deletion_is_safe(from, ticks, sets);
     let safe_at = from + until_safe;
     let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(safe_at)).min() else { return until_safe };
     let until_next = ticks.iter().map(|ticks| ticks.until_next(safe_at)).min().unwrap_or_default();
@@ -228,7 +228,7 @@ mod tests {
     }
 
     fn best_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
-        micros(until_best_handover(WallTime::from_micros(wall_us), ticks))
+        micros(until_best_handover(WallTime::from_micros(wall_us), ticks, 0))
     }
 
     fn until_ticked_us(updater: &Updater, wall_us: u64) -> u64 {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Scenario;
 use crate::config::model::parse_share_name;
-use crate::config::model::{AggregatorGroup, Cluster, Relations, Routes};
+use crate::config::model::{AggregatorGroup, Cluster, Pace, Relations, Routes};
 use crate::controller::match_renamed_groups;
 use crate::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use crate::util::Name;
@@ -31,6 +31,7 @@ pub fn configured(now: &BTreeMap<Name, PlacementInput>, cluster: &Cluster) -> BT
         let advertisers = advertisers(cluster, &relations, name);
         let mut scenario = carry_over(previous, group, &advertisers, cluster, &known, &is_elsewhere);
         scenario.situation.add_routes(&routes, name);
+        scenario.situation.pace = Pace::of(cluster, &relations, group);
         (name.clone(), scenario)
     };
     let kept: BTreeSet<&Name> = predecessors.values().copied().collect();
@@ -137,6 +138,7 @@ fn carry_over(
             advertised,
             advertisers: producer_by_daemon,
             is_placed: true,
+            pace: None,
         },
     }
 }

@@ -5,6 +5,7 @@
 
 mod configured;
 pub mod impact;
+mod move_losses;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +13,7 @@ use serde::Serialize;
 
 pub use configured::configured;
 
+pub use self::move_losses::MoveLosses;
 use crate::placement::{Candidate, PlacementInput, Unit, Weight};
 use crate::util::serde_hostlist;
 use crate::util::{Name, NameSet};
@@ -36,6 +38,9 @@ pub struct Forecast {
     pub unstored: NameSet,
     /// How much more the heaviest aggregator would carry than with the best placement.
     pub above_best_percent: u64,
+    /// `None` if the intervals are unknown.
+    #[serde(skip)]
+    pub losses: Option<MoveLosses>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -89,7 +94,7 @@ pub struct Move {
 pub enum MoveReason {
     /// The current aggregator is down. The producers miss samples for about a second.
     Down,
-    /// The current aggregator is drained. No samples are lost.
+    /// The current aggregator is drained.
     Drained,
     /// The configuration has removed the current aggregator from the group.
     Gone,
@@ -191,6 +196,7 @@ impl Scenario {
             uncollected,
             unstored,
             above_best_percent: then.above_best_percent(),
+            losses: self.situation.pace.map(MoveLosses::from),
         }
     }
 

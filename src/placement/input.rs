@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::balance::{heaviest_from_scratch, place_within};
 use super::{Aggregator, Placement, Reach, Readiness, Role, Tolerance, Unit, Weight, roles, standbys};
-use crate::config::model::{Routes, Workload};
+use crate::config::model::{Pace, Routes, Workload};
 use crate::util::{Name, NameSet, serde_hostlist};
 
 /// Everything that determines the placement of one group.
@@ -32,6 +32,8 @@ pub struct PlacementInput {
     pub advertisers: BTreeMap<Name, Name>,
     /// Whether maestro has placed the group before. If not, the owners are not yet known.
     pub is_placed: bool,
+    /// Only previews use it. `None` if it is unknown.
+    pub pace: Option<Pace>,
 }
 
 /// An aggregator that may be given producers.
@@ -202,6 +204,8 @@ pub(super) struct SerializedPlacementInput {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     advertisers: BTreeMap<Name, Name>,
     is_placed: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pace: Option<Pace>,
 }
 
 /// Producers with the same preferred, collecting and standby aggregator.
@@ -264,6 +268,7 @@ impl From<PlacementInput> for SerializedPlacementInput {
             advertised: advertised.into_iter().map(|(each, names)| AdvertisedAlike { each, names }).collect(),
             advertisers: situation.advertisers,
             is_placed: situation.is_placed,
+            pace: situation.pace,
         }
     }
 }
@@ -302,6 +307,7 @@ impl TryFrom<SerializedPlacementInput> for PlacementInput {
             advertised,
             advertisers: serialized.advertisers,
             is_placed: serialized.is_placed,
+            pace: serialized.pace,
         })
     }
 }
@@ -336,6 +342,7 @@ mod tests {
             band: Tolerance::default(),
             advertised,
             advertisers: [("node-1".into(), "node-1:411".into())].into(),
+            pace: None,
             is_placed: true,
         }
     }

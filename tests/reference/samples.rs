@@ -260,6 +260,7 @@ pub(crate) fn placement_input() -> PlacementInput {
         advertised: [("node-2:411".into(), Reach { targets: [0].into(), connected_to: [0].into() })].into(),
         advertisers: [("node-2".into(), "node-2:411".into())].into(),
         is_placed: true,
+        pace: Some(maestro::config::model::Pace { interval_us: 1_000_000, has_downstream: true }),
     }
 }
 
@@ -273,6 +274,7 @@ fn forecast() -> Forecast {
         dropped: names(),
         uncollected: names(),
         unstored: names(),
+        losses: None,
         above_best_percent: 0,
     }
 }

@@ -13,7 +13,9 @@ use super::printing::{json, print};
 use crate::cli;
 use crate::cli::output::errln;
 use crate::config::yaml::diagnostic::nearest;
-use crate::dry_run::{AggregatorForecast, Collected, Forecast, Move, MoveReason, Scenario, State, configured};
+use crate::dry_run::{
+    AggregatorForecast, Collected, Forecast, Move, MoveLosses, MoveReason, Scenario, State, configured,
+};
 use crate::placement::PlacementInput;
 use crate::util::printable::printable_lines;
 use crate::util::words::pluralize;
@@ -126,7 +128,7 @@ fn write_group(f: &mut fmt::Formatter<'_>, name: &Name, forecast: &Forecast) -> 
     write_aggregators(f, forecast)?;
     let mut by_reason: Vec<(String, Vec<&Move>)> = Vec::new();
     for moved in &forecast.moves {
-        let reason = describe_move_reason(moved, &forecast.unstored);
+        let reason = describe_move_reason(moved, forecast);
         match by_reason.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, moves)) => moves.push(moved),
             None => by_reason.push((reason, vec![moved])),
@@ -183,18 +185,34 @@ fn state_remark(state: State, after: Collected) -> &'static str {
     }
 }
 
-fn describe_move_reason(moved: &Move, unstored: &NameSet) -> String {
+fn describe_move_reason(moved: &Move, forecast: &Forecast) -> String {
     let from = moved.from.as_ref().map_or("", Name::as_str);
-    let ends_rows = moved.producers.iter().any(|producer| unstored.contains(producer));
-    let loss = |usual| if ends_rows { "rows are lost" } else { usual };
-    let handover_loss = loss("no samples are lost");
+    let loss = if moved.producers.iter().any(|producer| forecast.unstored.contains(producer)) {
+        " (rows are lost)".to_owned()
+    } else {
+        forecast.losses.map(|losses| format!(" ({})", describe_loss(moved.why, losses))).unwrap_or_default()
+    };
     match moved.why {
-        MoveReason::Down => format!("failover from {from}, which is down ({})", loss("about 1 s of samples is lost")),
-        MoveReason::Drained => format!("handover from {from}, which is drained ({handover_loss})"),
+        MoveReason::Down => format!("failover from {from}, which is down{loss}"),
+        MoveReason::Drained => format!("handover from {from}, which is drained{loss}"),
         MoveReason::Gone => format!("{from} is removed from the group"),
-        MoveReason::Home => format!("return to the preferred aggregator ({handover_loss})"),
-        MoveReason::Balance => format!("rebalancing ({handover_loss})"),
+        MoveReason::Home => format!("return to the preferred aggregator{loss}"),
+        MoveReason::Balance => format!("rebalancing{loss}"),
         MoveReason::New => "producers that have no aggregator yet".to_owned(),
+    }
+}
+
+fn describe_loss(why: MoveReason, losses: MoveLosses) -> String {
+    let samples = |count: u64| pluralize(usize::try_from(count).unwrap_or(usize::MAX), "sample");
+    match (why, losses) {
+        (MoveReason::Down, MoveLosses { crash: 0, hang: hang @ 1.., .. }) => {
+            format!("a crash loses no samples, a hang up to {hang} per metric set")
+        }
+        (MoveReason::Down, MoveLosses { crash: crash @ 1.., hang, .. }) => {
+            format!("a crash loses up to {} per metric set, a hang up to {hang}", samples(crash))
+        }
+        (_, MoveLosses { handover: count @ 1.., .. }) => format!("each metric set loses about {}", samples(count)),
+        _ => "no samples are lost".to_owned(),
     }
 }
 
@@ -255,6 +273,7 @@ mod tests {
             producers: (1..=4 * aggregators).map(|number| Name::from(format!("node-{number}"))).collect(),
             units: (0..4 * aggregators).map(|number| unit(number / 4)).collect(),
             is_placed: true,
+            pace: Some(crate::config::model::Pace { interval_us: 1_000_000, has_downstream: true }),
             ..PlacementInput::default()
         })
     }

@@ -43,6 +43,7 @@ impl GroupPlanner {
             advertised: reach::of_advertised(&self.state, context, &candidates),
             advertisers: advertisers(context).into_iter().filter(|(daemon, producer)| daemon != producer).collect(),
             is_placed: self.is_placed(),
+            pace: None,
             candidates,
         }
     }

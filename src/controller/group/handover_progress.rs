@@ -10,8 +10,8 @@ use super::handover::{awaits_paused_downstream, needs_boost};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::daemons::collectors;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
-use crate::controller::update_schedule::{slowest_interval, until_best_handover};
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval, until_best_handover};
+use crate::controller::view::{CollectionState, ProducerView, offered_sets};
 use crate::ldmsd::observation::ObservedProducer;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};
@@ -36,6 +36,8 @@ enum Step {
     DisconnectDownstream,
     /// Stop the producer on the previous owner.
     Stop,
+    /// Stop a producer that only stands by there. No set moves.
+    StopStandby,
     /// Wait for the previous owner to carry out the stop.
     AwaitStop,
     /// Forget the handover: the previous owner no longer runs the producer.
@@ -47,15 +49,19 @@ enum Step {
 /// Takes the next step of each handover. A producer whose new owner is ready is marked to be stopped on the previous
 /// one.
 pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
+    let sets = if state.handovers.is_empty() { 0 } else { sets_per_tick(context) };
     // All steps are decided first, because abandoning one handover changes an owner on which another may depend.
-    let steps: Vec<(HandoverKey, Step)> =
-        state.handovers.iter().map(|(key, handover)| (key.clone(), next_step(state, context, key, handover))).collect();
+    let steps: Vec<(HandoverKey, Step)> = state
+        .handovers
+        .iter()
+        .map(|(key, handover)| (key.clone(), next_step(state, context, key, handover, sets)))
+        .collect();
     let mut taken_over = Moves::default();
     let mut released = Moves::default();
     let mut to_report = Moves::default();
     for (key, step) in steps {
         let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
-        let is_ending = matches!(step, Step::DisconnectDownstream | Step::Stop);
+        let is_ending = matches!(step, Step::DisconnectDownstream | Step::Stop | Step::StopStandby);
         // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
         if is_ending && context.drains.is_paused(&key.from) {
             continue;
@@ -77,6 +83,11 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                     if is_planned {
                         to_report.add(&key.from, owner, successor);
                     }
+                }
+            }
+            Step::StopStandby => {
+                if let Some(handover) = state.handovers.get_mut(&key) {
+                    handover.is_stopping = true;
                 }
             }
             Step::AwaitStop => {}
@@ -114,6 +125,15 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
     outcome.requeue_by(pinned_until);
 }
 
+/// Returns how many sets a tick downstream may have to store before a stop is safe. At short intervals that is ignored,
+/// because the downstream level needs the rest of the interval to look the sets up again.
+fn sets_per_tick(context: PlanContext<'_>) -> usize {
+    if context.schedule.longest_interval(context.name) <= MAX_FAST_INTERVAL {
+        return 0;
+    }
+    context.up().filter_map(|(name, _)| context.views.observed(name)).map(offered_sets).max().unwrap_or(0)
+}
+
 fn handover_timeout(context: PlanContext<'_>) -> Duration {
     context.schedule.move_timeout(context.name, HANDOVER_TIMEOUT)
 }
@@ -137,16 +157,22 @@ fn has_delivered(context: PlanContext<'_>, key: &HandoverKey, is_planned: bool) 
         && context.first_fetch_start(&key.from, &key.producer).is_none_or(|start| context.now.mono < start)
 }
 
-fn next_step(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey, handover: &Handover) -> Step {
+fn next_step(
+    state: &GroupState,
+    context: PlanContext<'_>,
+    key: &HandoverKey,
+    handover: &Handover,
+    sets_per_tick: usize,
+) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
     if handover.is_stopping {
         return Step::AwaitStop;
     }
     if previous.is_idle && !handover.is_planned {
         // The producer was only a standby. If it were fetched until it stops, its sets would briefly appear downstream.
-        return Step::Stop;
+        return Step::StopStandby;
     }
-    let pending = PendingHandover { state, context, key, handover, previous };
+    let pending = PendingHandover { state, context, key, handover, previous, sets_per_tick };
     // Cheap queries do not show that sets have become ready, so a view from before the handover may be out of date. The
     // aggregator is being queried.
     if previous.seen_at < Some(handover.since) {
@@ -170,6 +196,8 @@ struct PendingHandover<'a> {
     handover: &'a Handover,
     /// The view of the producer on the previous owner.
     previous: &'a ProducerView,
+    /// The number of sets for which the stop must leave a tick time.
+    sets_per_tick: usize,
 }
 
 impl PendingHandover<'_> {
@@ -245,7 +273,7 @@ impl PendingHandover<'_> {
             }
         }
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
-        let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks);
+        let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick);
         if stop_at > now.mono {
             Step::WaitUntil(stop_at)
         } else if needs_disconnection() {

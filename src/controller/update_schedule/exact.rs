@@ -90,11 +90,13 @@ impl ExactTiming {
         all.map(|ticks| ticks.next_after(served_until)).min()
     }
 
-    /// Returns whether a new owner must leave the lookup of moving sets to a regular tick, because a temporary updater
-    /// would store a sample twice. Groups with subscriptions need a short overlap more: it doubles their messages.
+    /// Returns whether a new owner leaves the lookup of moving sets to a regular tick, because a temporary updater would
+    /// store a sample twice or would save no time. Groups with subscriptions need a short overlap more, because the
+    /// overlap doubles their messages.
     pub(in crate::controller) fn hands_over_at_ticks(&self, group: &AggregatorGroup) -> bool {
+        let is_fast = self.fetches.values().all(|ticks| ticks.interval() <= MAX_FAST_INTERVAL);
         self.downstream.is_some()
-            && (self.stored_with.is_some() || self.has_auto_downstream)
+            && (self.stored_with.is_some() || self.has_auto_downstream || is_fast)
             && group.subscriptions.is_empty()
     }
 

@@ -10,15 +10,18 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::config::model::{AggregatorGroup, Plugin, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Pace, Plugin, UpdaterMode};
 use crate::desired::IndexedCluster;
+use crate::dry_run::MoveLosses;
+use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
+use crate::util::time::micros;
 use crate::util::words::{are, pluralize};
 use crate::util::{Interval, Name};
 
 /// How long an aggregator does not update a metric set after looking it up.
-const LOOKUP_PAUSE_US: u64 = 1_000_000;
+const LOOKUP_PAUSE_US: u64 = micros(SETTLING_TIME);
 /// The average time from starting a producer until it is connected.
-const CONNECT_DELAY_US: u64 = 500_000;
+const CONNECT_DELAY_US: u64 = micros(CONNECT_TIME) / 2;
 
 /// The loss that a change causes, ordered by increasing severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -84,16 +87,10 @@ pub(super) fn of_takeover(site: &IndexedCluster, group: &Name) -> Loss {
     daemons.next().map_or(Loss::Nothing, |daemon| of_new_connection(site, daemon))
 }
 
-/// Returns the loss when aggregators of a group hand over producers. Downstream aggregators must look up the sets on
-/// the new aggregator, which loses nothing if the samples are at least a second apart.
+/// Returns the loss when aggregators of a group hand over producers.
 pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Loss {
-    let fastest_us = shortest_us(site, |_| 1);
-    let lost = |tick_us: Option<u64>| match tick_us.unwrap_or(0).max(fastest_us) {
-        LOOKUP_PAUSE_US.. => 0,
-        _ => samples(tick_us, fastest_us, 0),
-    };
-    match group.aggregators.first().map(|aggregator| worst_downstream_loss(site, aggregator, lost)) {
-        Some(Loss::Samples(count @ 1..)) => Loss::SamplesAbove(count),
+    match Pace::of(&site.cluster, &site.relations, group).map(|pace| MoveLosses::from(pace).handover) {
+        Some(count @ 1..) => Loss::SamplesAbove(usize::try_from(count).unwrap_or(usize::MAX)),
         _ => Loss::Nothing,
     }
 }

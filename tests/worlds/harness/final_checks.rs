@@ -85,7 +85,8 @@ impl World {
             }
             // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
             let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { 0 });
-            let calm = self.all_connected() && now_us - moved_us >= CALM_US;
+            // The last command of a move may wait for a tick.
+            let calm = self.all_connected() && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US);
             let is_late = now_us - begin_us >= rest_us;
             let mut faults = if calm || is_late { self.faults_of_state() } else { Vec::new() };
             if calm {

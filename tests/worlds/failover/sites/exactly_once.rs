@@ -3,15 +3,17 @@
 use maestro::report::status::Verdict;
 use maestro::util::Name;
 
-use super::losses::trace_time;
+use super::losses::{TICKS_US, trace_time};
 use super::shape::{SHAPE, Shape};
 use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, run_seeds};
 use crate::failover::single_faults::name;
 use crate::harness::faults::FaultKind;
 use crate::harness::final_checks::REST_US;
-use crate::harness::world::{MS_US, SECOND_US, World};
+use crate::harness::world::{SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 12;
+/// Seeds that once failed.
+const REGRESSIONS: [u64; 1] = [130];
 const INTERVALS_S: [u64; 7] = [2, 5, 10, 2, 10, 20, 60];
 const EVENTS_PER_WORLD: usize = 3;
 const EVENTS: [FaultKind; 6] = [
@@ -22,8 +24,6 @@ const EVENTS: [FaultKind; 6] = [
     FaultKind::Hanging,
     FaultKind::WithoutPower,
 ];
-/// After a failure in this part of an interval, maestro cannot know whether the storing tick has completed.
-const TICKS_US: u64 = 750 * MS_US;
 
 /// The most samples of one metric set that an event may lose, and store twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +86,8 @@ fn false_alarm(world: &mut World, us: u64) -> Option<String> {
 fn run_seed(seed: u64) -> Vec<String> {
     let shape = shape_of(seed);
     let mut world = shape.world(seed);
+    world.settings.standby = seed.is_multiple_of(13);
+    world.settings.max_handovers = if seed % 17 < 3 { 1 } else { 500 };
     if seed % 3 == seed / 3 % 3 {
         world.start_instances(3);
     }
@@ -127,7 +129,7 @@ fn run_seed(seed: u64) -> Vec<String> {
 
 #[test]
 fn drains_failures_and_returns_cost_what_the_manual_promises() {
-    run_seeds(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]), run_seed);
+    run_seeds(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &REGRESSIONS), run_seed);
 }
 
 /// Returns a world in which the sets of `aggregator` have moved, and are waiting for the next tick of the stores.

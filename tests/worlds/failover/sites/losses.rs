@@ -6,7 +6,10 @@ use std::ops::Range;
 use maestro::util::Name;
 
 use super::shape::{Shape, names};
-use crate::harness::world::{SECOND_US, World};
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+/// After a failure in this first part of an interval, maestro cannot know whether the storing tick has completed.
+pub(super) const TICKS_US: u64 = 750 * MS_US;
 
 /// Permits the loss of some samples of each affected sampler.
 #[derive(Debug, Clone)]

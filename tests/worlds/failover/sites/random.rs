@@ -7,7 +7,7 @@ use maestro::util::Name;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::losses::{Allowance, trace_time};
+use super::losses::{Allowance, TICKS_US, trace_time};
 use super::shape::{SHAPE, Shape, names};
 use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, run_seeds};
 use crate::harness::faults::FaultKind;
@@ -202,6 +202,25 @@ fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<
     is_wrong.then(|| format!("{lost} samples were lost, and {reported} reported"))
 }
 
+/// Describes the samples that were stored twice although maestro could know which tick the stores would miss.
+fn duplicates(world: &World, shape: Shape, episodes: &[Episode; 2], during_us: Range<u64>) -> Option<String> {
+    let [first, second] = episodes;
+    // A second event finds maestro in doubt until the moves of the first are over.
+    let overlaps = second.begin_us < first.end_us + 15 * SECOND_US + 2 * shape.interval_us;
+    let allowed_for = |episode: &Episode| match episode.kind {
+        Kind::Fault(FaultKind::Drained) => 0,
+        Kind::Pause => usize::MAX * usize::from(overlaps),
+        Kind::Fault(fault) if episode.level() == "top" && fault != FaultKind::Dead => 3,
+        Kind::Fault(_) if overlaps || episode.level() == "node" => 2,
+        Kind::Fault(_) => usize::from(episode.begin_us % shape.interval_us < TICKS_US),
+    };
+    let allowed = allowed_for(first).saturating_add(allowed_for(second));
+    let (node, doubled) = shape.doubled(world, during_us).into_iter().max_by_key(|(_, doubled)| doubled.len())?;
+    let times: Vec<String> = doubled.into_iter().map(trace_time).collect();
+    (shape.interval_us >= 2 * SECOND_US && times.len() > allowed)
+        .then(|| format!("{node} is stored twice at {times:?}"))
+}
+
 fn run_seed(seed: u64) -> Vec<String> {
     let shape = shape_of(seed);
     let episodes = draw_episodes(seed, shape);
@@ -217,6 +236,7 @@ fn run_seed(seed: u64) -> Vec<String> {
     let during_us = first.begin_us - shape.interval_us..world.now_us() - 5 * SECOND_US;
     let mut failed = shape.unexcused(&world, during_us.clone(), &allowances);
     failed.truncate(2);
+    failed.extend(duplicates(&world, shape, &episodes, during_us.clone()));
     // The outages of samplers are not counted, and the count misses sets that move away during a failure.
     if episodes.iter().all(|episode| episode.level() != "node" && episode.kind != Kind::Fault(FaultKind::Drained)) {
         failed.extend(miscount(&world, shape, &episodes, during_us));

@@ -1,0 +1,63 @@
+//! The most samples that a metric set loses when its producer moves, as in the manual's table of expected loss.
+
+use std::time::Duration;
+
+use crate::config::model::Pace;
+use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME, TICK_TIME};
+use crate::util::time::micros;
+
+/// The time from the stop of a producer until a downstream aggregator can fetch the new copies of its sets.
+const HANDOVER_GAP: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(3));
+/// The same after a crash, when the new owner must connect first.
+const CRASH_GAP: Duration = CONNECT_TIME.saturating_add(HANDOVER_GAP);
+/// The same after a hang, which a downstream aggregator has to confirm first.
+const HANG_GAP: Duration = Duration::from_secs(4);
+/// The same without a downstream aggregator, when only the probe deadline reveals the hang.
+const UNWITNESSED_HANG_GAP: Duration = Duration::from_secs(6);
+/// From this interval on, the sample that a hang has interrupted is still on offer after the failover.
+const LOSSLESS_HANG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The most lost samples of one metric set, for each cause of a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MoveLosses {
+    pub handover: u64,
+    pub crash: u64,
+    pub hang: u64,
+}
+
+impl From<Pace> for MoveLosses {
+    fn from(pace: Pace) -> MoveLosses {
+        let interval_us = pace.interval_us.max(1);
+        // Both owners collect during a handover, so only the downstream levels have a gap. maestro places it between
+        // two samples, which is enough if they are a second apart.
+        let has_gap = pace.has_downstream && pace.interval() < SETTLING_TIME;
+        let hang_gap = if pace.has_downstream { HANG_GAP } else { UNWITNESSED_HANG_GAP };
+        MoveLosses {
+            handover: if has_gap { micros(HANDOVER_GAP) / interval_us } else { 0 },
+            crash: micros(CRASH_GAP) / interval_us,
+            hang: if pace.interval() < LOSSLESS_HANG_INTERVAL { micros(hang_gap).div_ceil(interval_us) } else { 0 },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn losses_are_those_of_the_manual() {
+        let manual = include_str!("../guide/failover.md");
+        let lost = |event: &str| -> Vec<u64> {
+            let row = manual.lines().find(|line| line.starts_with(&format!("| {event}"))).unwrap();
+            row.split('|').filter_map(|cell| cell.split_once('/')?.0.trim().parse().ok()).collect()
+        };
+        let predicted = |has_downstream, cause: fn(MoveLosses) -> u64| {
+            [250, 1_000, 2_000, 5_000, 10_000].map(|ms| cause(Pace { interval_us: ms * 1_000, has_downstream }.into()))
+        };
+        assert_eq!(lost("Drain, return or rebalancing, below"), predicted(true, |losses| losses.handover));
+        assert_eq!(lost("Drain, return or rebalancing, on the last"), predicted(false, |losses| losses.handover));
+        assert_eq!(lost("Crash"), predicted(true, |losses| losses.crash));
+        assert_eq!(lost("Hang, power loss or network loss, below"), predicted(true, |losses| losses.hang));
+        assert_eq!(lost("Hang, power loss or network loss, on the last"), predicted(false, |losses| losses.hang));
+    }
+}
