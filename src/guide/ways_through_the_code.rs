@@ -77,7 +77,8 @@
 //!    `poll_failure_detector` also restarts the task of `agg-2`, which keeps trying to reconnect.
 //! 6. [`Controller::plan_group`] calls [`GroupPlanner::plan`]. There, [`choose_owners`] chooses `agg-1` for the
 //!    producers, and [`change_owners`] records the move. [`boosting::for_move`] requests temporary fast updaters for
-//!    the moved metric sets, on `agg-1` and on every downstream level. All affected daemons are queued.
+//!    the moved metric sets, on `agg-1` and on every downstream level. All affected daemons are queued. At intervals of
+//!    2 s or more, the updater on a storing level waits for the first tick that the stale copies have missed.
 //! 7. [`Controller::reconcile_daemon`] calls [`Reconciler::reconcile`] for each queued daemon. [`desired::changes`]
 //!    generates `prdcr_start_regex` for `agg-1`, and the commands from `updtr_add` to `updtr_start` for `agg-1` and
 //!    `top`. **⇒** When `agg-1` has responded, the group is planned again. [`Takeovers::poll`] checks whether all
