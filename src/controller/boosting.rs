@@ -6,54 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::boost_request::{BoostKind, BoostRequest, SchemasBySet};
 use super::daemons::collectors;
 use super::plan::MovePhase;
 use super::state::{ClusterState, Connection};
-use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
-use super::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, DaemonViews};
+use super::update_schedule::{ASSUMED_SETS_PER_PRODUCER, MAX_FAST_INTERVAL, fetch_interval};
+use super::view::{CollectionState, DaemonViews};
 use crate::config::model::AggregatorGroup;
 use crate::report::Moving;
 use crate::util::{Name, WallTime};
-
-/// The schemas of some metric sets, by set name.
-pub(super) type SchemasBySet = BTreeMap<String, String>;
-
-/// A request for a boost: a temporary fast updater on one aggregator.
-#[derive(Debug)]
-pub(super) struct BoostRequest {
-    pub(super) aggregator: Name,
-    pub(super) producers: BTreeSet<Name>,
-    /// The sets to fetch; empty for all sets of the producers.
-    pub(super) sets: Arc<SchemasBySet>,
-    /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
-    pub(super) offered: Option<usize>,
-    pub(super) kind: BoostKind,
-    /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
-    /// were no old copies ([`super::served_ticks`]).
-    pub(super) served_until: Option<WallTime>,
-}
-
-/// The reason for a boost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum BoostKind {
-    /// The sets arrive by a new path.
-    Move,
-    /// The sets have reappeared.
-    Return,
-    /// The group is starting, and so are its sources.
-    Start,
-    /// Sets arrive by a new path, but their names are unknown.
-    UnknownSets,
-    /// The sets are not new. Their fetch tests a connection.
-    Probe,
-}
-
-impl BoostKind {
-    /// Returns whether the boost is complete once the sets that it can see have a sample.
-    pub(super) fn knows_its_sets(self) -> bool {
-        matches!(self, BoostKind::Move | BoostKind::Return)
-    }
-}
 
 /// Returns the boosts (temporary fast updaters) for one move of producers, ordered from upstream to downstream.
 pub(super) fn for_move(

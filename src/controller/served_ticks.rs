@@ -81,9 +81,12 @@ fn before_hang(state: &ClusterState, aggregator: &Name, now: Now) -> Option<Wall
         let updaters = state.group(group)?.updaters.iter();
         let ticks: Vec<_> = updaters.filter_map(|updater| state.schedule.exact(group).fetch_ticks(updater)).collect();
         let next_tick = |time: WallTime| ticks.iter().map(|ticks| ticks.next_after(time)).min();
-        // The sampler's clock may be wrong, so the time of the fetch is taken from the polls before and after it.
-        let fetched_at =
-            |copy: &SetCopy| Some(next_tick(now.wall_at(copy.fetched_after?))?.min(now.wall_at(copy.since)));
+        // The sampler's clock may be wrong, so the polls before and after a fetch date it. Only the first sample of a
+        // copy has no earlier poll.
+        let fetched_at = |copy: &SetCopy| {
+            let fetched_after = copy.fetched_after.map(|time| now.wall_at(time)).or(copy.sampled_at)?;
+            Some(next_tick(fetched_after)?.min(now.wall_at(copy.since)))
+        };
         let copies = state.daemons.get(&downstream)?.copies().watched(&producer);
         missed_ticks.extend(copies.map(|(_, copy)| next_tick(fetched_at(copy)?)));
     }

@@ -13,6 +13,8 @@ use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME, TICK_TIME_PER_S
 use crate::util::time::{fraction, times};
 use crate::util::{Interval, Name, WallTime};
 
+/// The assumed number of sets of a producer that no aggregator has collected yet. It errs on the high side.
+pub(super) const ASSUMED_SETS_PER_PRODUCER: usize = 50;
 /// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
 /// less.
 pub(super) const TICK_MARGIN: Duration = TICK_TIME.saturating_add(DELETION_WINDOW).saturating_add(FETCH_TIME);

@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 
 use super::Reconciler;
-use super::returns::{ReturnedSets, collects};
+use super::returns::collects;
 use crate::agent::Scope;
 use crate::config::model::Coverage;
+use crate::controller::boost_request::ReturnedSets;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::status::CollectedSet;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use self::boost::{Boost, RegularUpdater};
 use crate::agent::Scope;
 use crate::config::model::Updater;
-use crate::controller::boosting::{BoostKind, BoostRequest};
+use crate::controller::boost_request::{BoostKind, BoostRequest};
 use crate::controller::update_schedule::ExactTiming;
 use crate::desired::BoostConfig;
 use crate::ldmsd::Observation;
@@ -62,11 +62,14 @@ impl Boosts {
             }
         }
         for ((starts_at, indices), producers) in shared {
+            let next_fetch = |index: &usize| timing.next_fetch(&updaters[*index], request.served_until?);
+            let first_fetch = indices.iter().map(next_fetch).min().flatten();
             let updaters = indices.into_iter().map(|index| regular[index].0.clone()).collect();
             // The time keeps the name apart from any boost that an earlier maestro has left behind.
             let name = format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.created + 1);
             let Some(mut boost) = Boost::new(name.into(), updaters, producers, request, starts_at) else { continue };
             boost.is_deferred = !boost.is_due(now.mono);
+            boost.overdue_at = first_fetch.map_or(starts_at, |tick| now.mono + (tick - now.wall));
             self.created += 1;
             // All moves of one interval start their boosts at the same tick.
             match self.active.iter_mut().find(|pending| pending.can_absorb(&boost, now.mono)) {
@@ -148,7 +151,7 @@ impl Boosts {
 
     /// Returns whether a new copy of a metric set is overdue for its first sample.
     pub(in crate::controller) fn has_overdue_copies(&self, now: MonoTime) -> bool {
-        self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.is_due(now))
+        self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.overdue_at <= now)
     }
 
     pub(super) fn is_any_due(&self, now: MonoTime) -> bool {

@@ -19,9 +19,9 @@ use std::time::Duration;
 use super::drift::stops_something;
 use super::{Activity, ReconcileOutcome, Reconciler};
 use crate::controller::update_schedule::{
-    TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
+    ASSUMED_SETS_PER_PRODUCER, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
 };
-use crate::controller::view::{ASSUMED_SETS_PER_PRODUCER, CollectionState, ProducerView};
+use crate::controller::view::{CollectionState, ProducerView};
 use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, belongs_to};
 use crate::ldmsd::{Attribute, Verb};
 use crate::util::{Name, Now};

@@ -1,7 +1,7 @@
 //! The results of a reconciler, which the controller applies.
 
-use super::ReturnedSets;
 use crate::agent::{ApplyRequest, DownReason, FailureKind};
+use crate::controller::boost_request::ReturnedSets;
 use crate::controller::data_health::NewSample;
 use crate::controller::finding::Finding;
 use crate::report::ClusterEvent;

@@ -7,7 +7,7 @@ use super::Reconciler;
 use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
 use crate::controller::advertisements::Reception;
-use crate::controller::boosting::BoostRequest;
+use crate::controller::boost_request::BoostRequest;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::util::{MonoTime, Name, Now, Shared, WallTime};

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::slow_reconnects::MAX_RECONNECT_WAIT;
 use super::{ReconcileOutcome, Reconciler};
-use crate::controller::boosting::{BoostKind, BoostRequest, SchemasBySet};
+use crate::controller::boost_request::{BoostKind, BoostRequest, ReturnedSets, SchemasBySet};
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::controller::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
@@ -24,26 +24,6 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// A daemon that is up again is configured, and its aggregator has connected, within this time.
 const RETURN_TIME: Duration = MAX_RECONNECT_WAIT.saturating_add(CONNECT_TIME);
-
-/// Metric sets that have reappeared on an aggregator.
-#[derive(Debug, Clone)]
-pub(in crate::controller) struct ReturnedSets {
-    pub(super) sets: SchemasBySet,
-    /// As in [`BoostRequest`].
-    pub(super) served_until: Option<WallTime>,
-}
-
-impl ReturnedSets {
-    fn add_to(self, all: &mut Option<ReturnedSets>) {
-        match all {
-            Some(all) => {
-                all.sets.extend(self.sets);
-                all.served_until = all.served_until.min(self.served_until);
-            }
-            None => *all = Some(self),
-        }
-    }
-}
 
 /// The metric sets that have reappeared, and that one aggregator has yet to fetch with a boost (a temporary fast
 /// updater).

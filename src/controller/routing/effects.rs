@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use crate::agent::Message;
 use crate::controller::advertisements::Reception;
-use crate::controller::boosting::{self, BoostKind, BoostRequest};
+use crate::controller::boost_request::{BoostKind, BoostRequest, ReturnedSets};
+use crate::controller::boosting;
 use crate::controller::connection_repair::Repair;
-use crate::controller::daemon::ReturnedSets;
 use crate::controller::daemons::collectors;
 use crate::controller::deletion_guard::Transition;
 use crate::controller::state::Connection;

@@ -90,6 +90,11 @@ impl ExactTiming {
         all.map(|ticks| ticks.next_after(served_until)).min()
     }
 
+    /// Returns the first tick of an exact updater after `time`.
+    pub(in crate::controller) fn next_fetch(&self, updater: &Updater, time: WallTime) -> Option<WallTime> {
+        Some(self.fetches.get(&updater.name)?.next_after(time))
+    }
+
     /// Returns whether a new owner leaves the lookup of moving sets to a regular tick, because a temporary updater would
     /// store a sample twice or would save no time. Groups with subscriptions need a short overlap more, because the
     /// overlap doubles their messages.

@@ -27,7 +27,9 @@ fn samples_lost_with_a_failed_aggregator_are_counted() {
             let counted: u64 = gaps.iter().map(|gap| gap.samples).sum();
             let (lost, count) = world.count_missing(begin_us - SECOND_US);
             let message = format!("{fault:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
-            assert!(counted > 0 && counted.abs_diff(lost) <= SETS, "{message}");
+            // Only a crash can be over before the next sample.
+            assert!(lost > 0 || fault == FaultKind::Dead, "{message}");
+            assert!((counted > 0) == (lost > 0) && counted.abs_diff(lost) <= SETS, "{message}");
             world.assert_converges();
         }
     }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::config::model::{Coverage, SetMatch, Updater, parse_share_name};
-use crate::controller::boosting::{BoostKind, BoostRequest};
-use crate::controller::update_schedule::slowest_interval;
-use crate::controller::view::ASSUMED_SETS_PER_PRODUCER;
+use crate::controller::boost_request::{BoostKind, BoostRequest};
+use crate::controller::update_schedule::{ASSUMED_SETS_PER_PRODUCER, slowest_interval};
 use crate::desired::{BoostConfig, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::CollectedSet;
@@ -66,6 +65,8 @@ pub(super) struct Boost {
     starts_at: MonoTime,
     /// `starts_at` is a missed tick that was still ahead when the boost was requested.
     pub(super) is_deferred: bool,
+    /// When the old copies of the sets would have been fetched next. Upstream of the stores, a boost starts earlier.
+    pub(super) overdue_at: MonoTime,
     /// Since when the daemon runs the updater.
     running_since: Option<MonoTime>,
     /// The most steps that the sets have taken together: each is offered, looked up, and fetched.
@@ -98,6 +99,7 @@ impl Boost {
             sets,
             starts_at,
             is_deferred: false,
+            overdue_at: starts_at,
             running_since: None,
             progress: 0,
             progressed_at: starts_at,
@@ -162,6 +164,7 @@ impl Boost {
         if !other.config.producers.is_subset(&self.config.producers) {
             self.offered += other.offered;
         }
+        self.overdue_at = self.overdue_at.min(other.overdue_at);
         self.config.producers.extend(other.config.producers);
         self.sets.extend(other.sets);
         self.choose_sets_and_interval();

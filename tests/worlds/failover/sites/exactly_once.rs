@@ -1,5 +1,6 @@
 //! A move stores every sample exactly once, as the table of expected loss in the manual promises.
 
+use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
 use maestro::util::Name;
 
@@ -203,6 +204,53 @@ fn restart_of_the_only_aggregator_stores_no_sample_twice() {
         world.kill(&aggregator);
         world.run_for(SECOND_US);
         world.restart(&aggregator);
+        world.run_for(shape.interval_us);
+        let mut failures = Vec::from_iter(excess_cost(&mut world, shape, begin_us, NOTHING));
+        failures.extend(world.end());
+        failures
+    });
+}
+
+#[test]
+fn hang_just_before_the_end_of_a_handover_stores_no_sample_twice() {
+    run_seeds(&[0, 1, 2], |seed| {
+        let shape = Shape { levels: 3, tops: 2, ..SHAPE };
+        let handing_over = || {
+            let mut world = shape.world(seed);
+            shape.settle(&mut world, 2 * SECOND_US);
+            world.drain(&name("agg-2"));
+            shape.settle(&mut world, 2 * SECOND_US);
+            world.undrain(&name("agg-2"));
+            world
+        };
+        // A first run shows when the previous owner is told to release its sets.
+        let mut first = handing_over();
+        let begin_us = first.now_us();
+        first.run_for(shape.interval_us);
+        first.skip_convergence_check();
+        let stops = first.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
+        let stop = stops.min_by_key(|sent| sent.at_us).unwrap();
+
+        let mut world = handing_over();
+        world.run_until(stop.at_us - 1);
+        world.hang(&stop.daemon);
+        world.run_for(shape.interval_us);
+        let mut failures = Vec::from_iter(excess_cost(&mut world, shape, begin_us, NOTHING));
+        failures.extend(world.end());
+        failures
+    });
+}
+
+#[test]
+fn hang_after_the_first_sample_of_a_move_stores_no_sample_twice() {
+    run_seeds(&[0, 1], |seed| {
+        let shape = Shape { tops: 2, interval_us: 60 * SECOND_US, ..SHAPE };
+        let mut world = shape.world(seed);
+        shape.settle(&mut world, 20 * SECOND_US);
+        world.kill(&name(["top-1", "top-2"][seed as usize]));
+        world.run_for(shape.interval_us);
+        let begin_us = world.now_us();
+        world.hang(&name("agg-1"));
         world.run_for(shape.interval_us);
         let mut failures = Vec::from_iter(excess_cost(&mut world, shape, begin_us, NOTHING));
         failures.extend(world.end());

@@ -1,0 +1,66 @@
+//! What the controller asks of an aggregator that should fetch some metric sets with a temporary fast updater.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::util::{Name, WallTime};
+
+/// The schemas of some metric sets, by set name.
+pub(super) type SchemasBySet = BTreeMap<String, String>;
+
+/// A request for a boost: a temporary fast updater on one aggregator.
+#[derive(Debug)]
+pub(super) struct BoostRequest {
+    pub(super) aggregator: Name,
+    pub(super) producers: BTreeSet<Name>,
+    /// The sets to fetch; empty for all sets of the producers.
+    pub(super) sets: Arc<SchemasBySet>,
+    /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
+    pub(super) offered: Option<usize>,
+    pub(super) kind: BoostKind,
+    /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
+    /// were no old copies ([`super::served_ticks`]).
+    pub(super) served_until: Option<WallTime>,
+}
+
+/// The reason for a boost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum BoostKind {
+    /// The sets arrive by a new path.
+    Move,
+    /// The sets have reappeared.
+    Return,
+    /// The group is starting, and so are its sources.
+    Start,
+    /// Sets arrive by a new path, but their names are unknown.
+    UnknownSets,
+    /// The sets are not new. Their fetch tests a connection.
+    Probe,
+}
+
+impl BoostKind {
+    /// Returns whether the boost is complete once the sets that it can see have a sample.
+    pub(super) fn knows_its_sets(self) -> bool {
+        matches!(self, BoostKind::Move | BoostKind::Return)
+    }
+}
+
+/// Metric sets that have reappeared on an aggregator.
+#[derive(Debug, Clone)]
+pub(super) struct ReturnedSets {
+    pub(super) sets: SchemasBySet,
+    /// As in [`BoostRequest`].
+    pub(super) served_until: Option<WallTime>,
+}
+
+impl ReturnedSets {
+    pub(super) fn add_to(self, all: &mut Option<ReturnedSets>) {
+        match all {
+            Some(all) => {
+                all.sets.extend(self.sets);
+                all.served_until = all.served_until.min(self.served_until);
+            }
+            None => *all = Some(self),
+        }
+    }
+}
