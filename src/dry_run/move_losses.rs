@@ -7,15 +7,13 @@ use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME, TICK_TIME};
 use crate::util::time::micros;
 
 /// The time from the stop of a producer until a downstream aggregator can fetch the new copies of its sets.
-const HANDOVER_GAP: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(3));
+const HANDOVER_GAP: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(2));
 /// The same after a crash, when the new owner must connect first.
 const CRASH_GAP: Duration = CONNECT_TIME.saturating_add(HANDOVER_GAP);
 /// The same after a hang, which a downstream aggregator has to confirm first.
-const HANG_GAP: Duration = Duration::from_secs(4);
+const HANG_GAP: Duration = Duration::from_millis(4_300);
 /// The same without a downstream aggregator, when only the probe deadline reveals the hang.
 const UNWITNESSED_HANG_GAP: Duration = Duration::from_secs(6);
-/// From this interval on, the sample that a hang has interrupted is still on offer after the failover.
-const LOSSLESS_HANG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The most lost samples of one metric set, for each cause of a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,15 +25,15 @@ pub struct MoveLosses {
 
 impl From<Pace> for MoveLosses {
     fn from(pace: Pace) -> MoveLosses {
-        let interval_us = pace.interval_us.max(1);
+        // The newest sample of a gap is still on offer when the gap ends.
+        let lost_in = |gap: Duration| micros(gap) / pace.interval_us.max(1);
         // Both owners collect during a handover, so only the downstream levels have a gap. maestro places it between
         // two samples, which is enough if they are a second apart.
         let has_gap = pace.has_downstream && pace.interval() < SETTLING_TIME;
-        let hang_gap = if pace.has_downstream { HANG_GAP } else { UNWITNESSED_HANG_GAP };
         MoveLosses {
-            handover: if has_gap { micros(HANDOVER_GAP) / interval_us } else { 0 },
-            crash: micros(CRASH_GAP) / interval_us,
-            hang: if pace.interval() < LOSSLESS_HANG_INTERVAL { micros(hang_gap).div_ceil(interval_us) } else { 0 },
+            handover: if has_gap { lost_in(HANDOVER_GAP) } else { 0 },
+            crash: lost_in(CRASH_GAP),
+            hang: lost_in(if pace.has_downstream { HANG_GAP } else { UNWITNESSED_HANG_GAP }),
         }
     }
 }
