@@ -66,6 +66,9 @@ if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
 else
     echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"
 fi
+if [ -n "${MAESTRO_TEST_YAML_PARSER:-}" ]; then
+    check cargo test --locked --test files -- --ignored ldmsd_yaml_parser
+fi
 if unshare --user --time true 2>/dev/null; then
     check cargo test --locked --lib -- --ignored config_store::etcd::lease_clock
 fi

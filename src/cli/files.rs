@@ -45,6 +45,22 @@ pub(crate) fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, Str
     Ok((cluster, yaml))
 }
 
+/// Like [`read_cluster`], with the further warnings that `check` finds. Also returns the number of warnings.
+///
+/// # Errors
+/// See [`read_cluster`].
+pub(crate) fn read_cluster_checked(
+    path: &Path,
+    check: impl FnOnce(&Cluster) -> Vec<parse::ExtraWarning>,
+) -> anyhow::Result<(Cluster, usize)> {
+    let yaml = read(path, SizeLimit::CONFIGURATION)?;
+    let (cluster, diagnostics) = parse::read_cluster_checked(&path.display().to_string(), &yaml, check);
+    let Some(cluster) = cluster else { bail!("{}", parse::report(&diagnostics)) };
+    let warnings = diagnostics.len();
+    print_warnings(path, diagnostics);
+    Ok((cluster, warnings))
+}
+
 /// Reads a cluster YAML file from which ldmsd configuration files are generated.
 ///
 /// # Errors

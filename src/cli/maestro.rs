@@ -419,7 +419,7 @@ fn run_options(arguments: &Arguments, recorder: EventRecorder) -> anyhow::Result
         ..controller::Settings::default()
     };
     let host = ThisHost::query().map_or_else(|_| "maestro".into(), |machine| machine.name.into());
-    Ok(RunOptions { copy: None, controller, agents, recorder, host, taken })
+    Ok(RunOptions { copy: None, max_removed_percent: arguments.max_removed, controller, agents, recorder, host, taken })
 }
 
 /// Formats the options that determine the active configuration and the placement of producers. These options must be

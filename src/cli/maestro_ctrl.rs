@@ -67,14 +67,19 @@ struct Arguments {
     debug: bool,
 
     /// Refuse a load that removes more than this percentage of the producers, daemons, plugins or storage policies. A
-    /// value that you give also overrides the limit of the running maestro for this load [default: 25]
+    /// value that you give also overrides the limit of the running maestro for this load. With --diff, preview
+    /// such a load [default: 25]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
-    #[arg(conflicts_with_all = ["check", "diff", "generate_config_path", "daemon_name", "local"])]
+    #[arg(conflicts_with_all = ["check", "generate_config_path", "daemon_name", "local"])]
     max_removed: Option<u8>,
 
     /// Validate the YAML file, and show each error and warning with its line and column. Nothing is loaded
     #[arg(long, conflicts_with_all = ["generate_config_path", "daemon_name"])]
     check: bool,
+
+    /// With --check, exit with status 1 if the file has any warning
+    #[arg(long, requires = "check")]
+    strict: bool,
 
     /// Show how loading the YAML file would affect the running daemons. Nothing is loaded
     #[arg(long, alias = "dry-run", conflicts_with_all = ["check", "generate_config_path", "daemon_name", "local"])]
@@ -160,14 +165,17 @@ enum Command {
 }
 
 impl Arguments {
-    /// Rejects a `--json` that would be ignored. clap waives `requires` if there is a subcommand, or an option that
+    /// Rejects a `--json` or `--strict` that would be ignored. clap waives `requires` if there is a subcommand, or an option that
     /// conflicts with `--diff`.
-    fn check_json(&self) -> Result<(), clap::Error> {
+    fn check_ignored_options(&self) -> Result<(), clap::Error> {
         let message = if self.command.is_some() {
             "--json must come after the command, as in `maestro_ctrl history --json`"
         } else {
             "--json requires --diff"
         };
+        if self.strict && (self.command.is_some() || !self.check) {
+            return Err(Arguments::command().error(ErrorKind::ArgumentConflict, "--strict requires --check"));
+        }
         if self.json && (self.command.is_some() || !self.diff) {
             return Err(Arguments::command().error(ErrorKind::ArgumentConflict, message));
         }
@@ -191,7 +199,7 @@ pub fn maestro_ctrl_definition() -> clap::Command {
 pub fn maestro_ctrl(version: &'static str) -> ExitCode {
     let started = Instant::now();
     let parsed = cli::try_arguments::<Arguments>(version);
-    let (arguments, matches) = match parsed.and_then(|parsed| parsed.0.check_json().map(|()| parsed)) {
+    let (arguments, matches) = match parsed.and_then(|parsed| parsed.0.check_ignored_options().map(|()| parsed)) {
         Ok(parsed) => parsed,
         Err(error) if error.use_stderr() && cli::find_subcommand_name::<Arguments>().as_deref() == Some("status") => {
             return report_status_usage_error(&error);
@@ -304,10 +312,10 @@ async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> 
                 commands::generate(selection, directory, daemon, generate.file_options()).await?;
             }
             (None, Some(daemon)) => commands::print(selection, daemon, generate.file_options()).await?,
-            (None, None) if arguments.check => commands::check(selection)?,
+            (None, None) if arguments.check => commands::check(selection, arguments.strict)?,
             (None, None) if arguments.diff => {
-                let Arguments { verbose, json, exit_code, .. } = *arguments;
-                return commands::diff(selection, DiffOptions { verbose, json, exit_code }).await;
+                let Arguments { verbose, json, exit_code, max_removed, .. } = *arguments;
+                return commands::diff(selection, DiffOptions { verbose, json, exit_code, max_removed }).await;
             }
             (None, None) => commands::load(selection, arguments.max_removed).await?,
         },
@@ -320,7 +328,7 @@ mod tests {
     use super::*;
 
     fn parse(line: &str) -> Result<(), clap::Error> {
-        Arguments::try_parse_from(format!("maestro_ctrl {line}").split(' '))?.check_json()
+        Arguments::try_parse_from(format!("maestro_ctrl {line}").split(' '))?.check_ignored_options()
     }
 
     #[test]

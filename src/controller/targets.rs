@@ -63,7 +63,7 @@ fn target_of(state: &ClusterState, checkpoint: &Checkpoint, name: &Name) -> Opti
         daemon: name.clone(),
         host: daemon.host_of(endpoint).to_owned(),
         port: endpoint.port,
-        auth: endpoint.auth.clone(),
+        auth: endpoint.auth.in_effect().clone(),
         sections,
     })
 }

@@ -132,6 +132,7 @@ impl GroupProducers {
                 port: endpoint.port,
                 xprt: endpoint.xprt.clone(),
                 auth: endpoint.auth.name.clone(),
+                is_auth_omitted: endpoint.auth.is_omitted,
             };
             producers.definitions.insert(producer.name.clone(), Arc::new(definition));
         }

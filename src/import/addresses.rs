@@ -167,7 +167,7 @@ impl NameAllocator {
         for producer in producers {
             // The authentication may be set on a command line that was not imported. The producer's is used in that
             // case.
-            let configured = parsed.map(|parsed| &parsed.default_auth).filter(|auth| **auth != AuthDomain::none());
+            let configured = parsed.map(|parsed| &parsed.default_auth).filter(|auth| !auth.is_omitted);
             let auth = configured.unwrap_or(&producer.auth);
             self.add_endpoint(node, (producer.port, &producer.xprt), auth, producers);
         }

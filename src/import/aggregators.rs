@@ -134,8 +134,9 @@ pub(super) fn groups(
     let mut found: Vec<DraftGroup<'_>> = Vec::new();
     let mut nodes: Vec<(&Node, &ParsedDaemon)> =
         addresses.nodes.iter().filter_map(|node| Some((node, node.parsed.as_ref()?))).collect();
-    nodes.retain(|(_, parsed)| parsed.is_aggregator() || !parsed.subscriptions.is_empty());
-    nodes.sort_by_key(|(node, _)| (node.collects.is_empty(), &node.name));
+    let collects = |parsed: &ParsedDaemon| parsed.is_aggregator() || !parsed.subscriptions.is_empty();
+    nodes.retain(|(_, parsed)| collects(parsed) || !parsed.failover_peer.is_empty());
+    nodes.sort_by_key(|(node, parsed)| (node.collects.is_empty(), !collects(parsed), &node.name));
     let mut selections = downstream_selections(&nodes);
     for (node, parsed) in nodes {
         let passed_on = selections.remove(&node.name).unwrap_or_default();
@@ -144,6 +145,29 @@ pub(super) fn groups(
             node.collects.iter().map(|producer| (producer.name.clone(), producer.clone())).collect();
         // An aggregator that adds a producer without starting it is a standby for the aggregator that starts it.
         let started = producers.keys().filter(|name| !node.standby.contains(*name)).cloned().collect();
+        let pair = found.iter_mut().find(|members| members.nodes.iter().any(|other| are_failover_pair(node, other)));
+        match pair {
+            Some(members) if !collects(parsed) || members.settings.difference(&settings).is_none() => {
+                members.nodes.push(node);
+                members.producers.extend(producers);
+                members.started.extend(started);
+                continue;
+            }
+            Some(members) => {
+                let difference = members.settings.difference(&settings).unwrap_or_default();
+                let text = format!(
+                    "this aggregator and its failover peer are in separate groups, because {difference}. For failover, give them the same configuration"
+                );
+                remarks.add(&parsed.location, text);
+            }
+            None if !collects(parsed) => {
+                let text =
+                    "no imported aggregator names this daemon as its failover peer, so the daemon is in no group";
+                remarks.add(&parsed.location, text.to_owned());
+                continue;
+            }
+            None => {}
+        }
         let alike = found.iter_mut().filter(|members| members.settings.is_compatible(&settings));
         let (mut disjoint, mut overlapping): (Vec<_>, Vec<_>) =
             alike.partition(|members| members.started.is_disjoint(&started));
@@ -168,6 +192,15 @@ pub(super) fn groups(
     found.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
     let mut updaters = 0;
     found.into_iter().map(|members| build_group(members, &mut updaters, plugins)).collect()
+}
+
+/// Returns whether two daemons name each other in `failover_config`.
+fn are_failover_pair(one: &Node, other: &Node) -> bool {
+    let names = |node: &Node, peer: &Node| {
+        let mut words = node.parsed.iter().flat_map(|parsed| &parsed.failover_peer);
+        words.any(|word| *word == *peer.name || *word == peer.host)
+    };
+    names(one, other) && names(other, one)
 }
 
 /// Returns the metric sets that the aggregators select from each of them.

@@ -180,7 +180,7 @@ mod tests {
             ..Observation::default()
         };
         let options = BTreeMap::from([("conf".to_owned(), "/s".to_owned())]);
-        let auth = AuthDomain { name: "ovis".into(), plugin: "ovis".to_owned(), options };
+        let auth = AuthDomain::new("ovis", "ovis", options);
         let shown = render_running_daemon(("n0", 412), &auth, &observed);
         assert_eq!(shown.path, "n0:412");
         let expected = "daemon_name name=n0

@@ -197,6 +197,6 @@ fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<Co
         });
         return Err(format!("{} has errors, which `maestro_ctrl --check` lists{first}", yaml.path));
     };
-    let text = StartupFiles::of(&cluster).and_then(|files| files.file(&name)).map_err(|error| error.to_string())?;
+    let text = StartupFiles::of(&cluster).file(&name).map_err(|error| error.to_string())?;
     Ok(ConfigurationFile { path: yaml.path.clone(), text })
 }

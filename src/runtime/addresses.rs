@@ -66,7 +66,7 @@ impl AddressChanges {
             let as_configured = || control_endpoint_with_host(before.daemons.get(name)?);
             let known = previous.get(name).cloned().or_else(from_checkpoint).or_else(as_configured)?;
             let is_same = known.host.as_deref() == Some(daemon.host_of(control))
-                && (known.port, &known.auth) == (control.port, &control.auth);
+                && (known.port, known.auth.in_effect()) == (control.port, control.auth.in_effect());
             (!is_same).then(|| (name.clone(), known))
         };
         self.previous = daemons.iter().filter_map(known).collect();

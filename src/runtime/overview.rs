@@ -26,7 +26,12 @@ pub(super) fn build(
     let (me, maestros) = peers.map_or_else(|| instances_without_peers(&job.host, single), Peers::maestros);
     let status = controller.status(now);
     let configuration = source_conditions.with_source_condition(
-        Configuration { revision, copy: job.copy.clone(), ..status.configuration },
+        Configuration {
+            revision,
+            copy: job.copy.clone(),
+            max_removed_percent: Some(job.max_removed_percent),
+            ..status.configuration
+        },
         status.at_ms,
     );
     let events = source_conditions.0.own_since(GAP_WINDOW);

@@ -4,12 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::process::Command;
 
 use maestro::desired::startup::StartupFiles;
 use maestro::ldmsd::{Attribute, Numbering};
 use maestro::util::{Interval, Name, hostlist};
 
-use crate::{reference, references};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+use crate::{read, reference, references, text_of};
 
 /// A normalized command: attribute names with the same protocol ID are merged, and times are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -204,7 +208,7 @@ fn compare(version: &str, differences: &[(&str, Undo)]) {
     let mut seen = BTreeSet::new();
     for case in references().into_iter().filter(|case| case.ends_with(&format!("-{version}"))) {
         let cluster = reference(&case);
-        let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone())).unwrap();
+        let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone()));
         let python = python_files(&case, version);
         let missing: Vec<&Name> = cluster.daemons.keys().filter(|daemon| !python.contains_key(*daemon)).collect();
         // Without `stores`, the 2024 version exits after the first aggregator.
@@ -244,12 +248,47 @@ fn files_match_2024_python_maestro_except_listed_differences() {
 fn commands_are_never_duplicated_since_that_stops_the_daemon() {
     for case in references() {
         let cluster = reference(&case);
-        let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone())).unwrap();
+        let all = StartupFiles::of(&std::sync::Arc::new(cluster.clone()));
         for daemon in cluster.daemons.keys() {
             let text = all.file(daemon).unwrap().to_string();
             let mut seen = BTreeSet::new();
             let repeated: Vec<&str> = commands(&text).filter(|line| !seen.insert(*line)).collect();
             assert!(repeated.is_empty(), "{daemon}: {repeated:?}");
+        }
+    }
+}
+
+/// Returns a reference file from which some optional settings are missing.
+fn without_some_settings(yaml: &str, seed: u64) -> String {
+    let mut random = StdRng::seed_from_u64(seed);
+    let is_optional = |line: &str| {
+        ["        auth : {", "            offset", "        perm"].iter().any(|start| line.starts_with(start))
+    };
+    let kept = yaml.lines().filter(|line| !is_optional(line) || random.random_bool(0.5));
+    kept.collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+#[ignore = "needs the ldmsd_yaml_parser of LDMS 4.5: set MAESTRO_TEST_YAML_PARSER"]
+fn files_match_ldmsd_yaml_parser_except_listed_differences() {
+    let parser = std::env::var_os("MAESTRO_TEST_YAML_PARSER").expect("MAESTRO_TEST_YAML_PARSER is set");
+    let input = tempfile::NamedTempFile::new().unwrap();
+    let cases = references().into_iter().filter(|case| case.ends_with("-current"));
+    for (case, seed) in cases.flat_map(|case| [1, 2].map(|seed| (case.clone(), seed))) {
+        let yaml = without_some_settings(&text_of(&format!("tests/fixtures/reference/{case}/input.yaml")), seed);
+        fs::write(&input, &yaml).unwrap();
+        let cluster = std::sync::Arc::new(read(&case, &yaml));
+        let all = StartupFiles::of(&cluster);
+        for daemon in cluster.daemons.keys() {
+            let output = Command::new(&parser).arg("-y").arg(input.path()).args(["-n", daemon]).output().unwrap();
+            assert!(output.status.success(), "{}\n{yaml}", String::from_utf8_lossy(&output.stderr));
+            let lines = |text: &str| commands(text).map(Line::parse).collect();
+            let python = lines(&String::from_utf8(output.stdout).unwrap());
+            let mut files = Files { ours: lines(&all.file(daemon).unwrap()), python };
+            // For a peer without `auth`, the Python parser adds a domain that nothing uses.
+            files.python.retain(|line| !(line.is("auth_add") && line.get("name") == "None"));
+            DIFFERENCES.iter().for_each(|(_, undo)| undo(&mut files));
+            assert_eq!(files.ours, files.python, "{case}: {daemon}\n{yaml}");
         }
     }
 }

@@ -33,6 +33,38 @@ fn options_of_the_python_parser_are_accepted() {
 }
 
 #[test]
+fn daemon_is_found_by_its_full_host_name() {
+    let sandbox = with_parser(CLUSTER);
+    let expected = sandbox.run(AS_LDMSD_CALLS_IT).stdout;
+    assert_eq!(sandbox.run("maestro_ctrl -y c.yaml -n host-2.example.org").stdout, expected);
+    sandbox.run("maestro_ctrl -y c.yaml -n 'host-[1-2]'").assert(1, &["several daemons", "node-[1-2]"]);
+}
+
+#[test]
+fn unwritable_setting_affects_only_its_daemons_and_fails_a_strict_check() {
+    let sandbox = with_parser(&CLUSTER.replace("RACK: r1", "RACK: rack one"));
+    sandbox.run("ldmsd_yaml_parser -y c.yaml -n agg").assert(0, &[]);
+    sandbox.run(AS_LDMSD_CALLS_IT).assert(1, &["rack one"]);
+    sandbox.run("maestro_ctrl -y c.yaml --check").assert(0, &["warning: node-[1-4] would not start", "rack one"]);
+    sandbox.run("maestro_ctrl -y c.yaml --check --strict").assert(1, &["--strict"]);
+    sandbox.write("c.yaml", CLUSTER);
+    sandbox.run("maestro_ctrl -y c.yaml --check --strict").assert(0, &[]);
+}
+
+#[test]
+fn check_names_a_daemon_that_the_python_programs_put_on_another_host() {
+    let yaml = CLUSTER.replace("node-[1-4]", "node-[1-12]").replace("host-[1-4]", "host-[01-12]");
+    Sandbox::new().check(&yaml).assert(0, &["`node-10` on `host-10`", "`host-02`"]);
+}
+
+#[test]
+fn file_may_name_ten_thousand_hosts_one_by_one() {
+    let hosts: Vec<String> = (1..=10_000).map(|number| format!("x{number:05}c0.cluster.example.org")).collect();
+    let yaml = CLUSTER.replace("node-[1-4]", "node-[00001-10000]").replace("host-[1-4]", &hosts.join(","));
+    Sandbox::new().check(&yaml).assert(0, &[]);
+}
+
+#[test]
 fn nothing_about_maestro_is_reported_when_generating() {
     for endpoint in ["ports: 411", "ports: 411, xprt: rdma, maestro_comm: true, auth: { plugin: ovis, conf: /absent }"]
     {

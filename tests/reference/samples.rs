@@ -145,6 +145,7 @@ pub(crate) fn status() -> Status {
         at_ms: 1,
         maestros: vec![maestro],
         configuration: Configuration {
+            max_removed_percent: Some(25),
             since_ms: 1,
             revision: Some(1),
             daemons: 7,

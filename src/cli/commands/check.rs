@@ -1,29 +1,86 @@
 //! `--check`: checks the YAML of a cluster.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::bail;
+
 use super::Selection;
 use crate::cli;
-use crate::cli::output::{errln, outln};
-use crate::config::model::Cluster;
-use crate::desired::startup::invalid_options;
-use crate::util::hostlist;
+use crate::cli::output::outln;
+use crate::config::model::{Cluster, Daemon, Relations};
+use crate::config::parse::ExtraWarning;
+use crate::config::yaml::places::ClusterPart;
+use crate::desired::startup::{StartupError, StartupFiles};
+use crate::ldmsd::Verb;
 use crate::util::words::pluralize;
+use crate::util::{Name, NameSet};
 
 /// Validates a cluster YAML file and prints a summary. Warnings go to standard error.
 ///
 /// # Errors
-/// The file cannot be read or is invalid. The message lists each error with its line and column.
-pub fn check(selection: &Selection) -> anyhow::Result<()> {
-    let ldms_config = selection.yaml()?;
-    let cluster = cli::read_cluster(ldms_config)?;
-    for (error, daemons) in invalid_options(&cluster) {
-        errln!(
-            "{}: warning: {} would not start from a generated configuration file: {error}",
-            ldms_config.display(),
-            hostlist::fold(&daemons)
-        );
+/// - The file cannot be read or is invalid. The message lists each error with its line and column.
+/// - The file has a warning, and `is_strict` is set.
+pub fn check(selection: &Selection, is_strict: bool) -> anyhow::Result<()> {
+    let path = selection.yaml()?;
+    let (cluster, warnings) =
+        cli::read_cluster_checked(path, |cluster| [startup_warnings(cluster), pairing_warnings(cluster)].concat())?;
+    if is_strict && warnings > 0 {
+        bail!("{} has {}, which --strict does not allow", path.display(), pluralize(warnings, "warning"));
     }
-    outln!("{} is valid: {}", ldms_config.display(), describe_size(&cluster));
+    outln!("{} is valid: {}", path.display(), describe_size(&cluster));
     Ok(())
+}
+
+/// Returns a warning for each reason for which a daemon's configuration file cannot be generated.
+fn startup_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
+    let files = StartupFiles::of(&Arc::new(cluster.clone()));
+    let relations = Relations::of(cluster);
+    let warning = |(error, daemons): (StartupError, Vec<&Name>)| {
+        let first = cluster.daemons.get(*daemons.first()?)?;
+        let part = match (&error, relations.sampler_groups_of(&first.name).first()) {
+            (StartupError::Line { verb: Verb::Config, .. }, Some(samplers)) => ClusterPart::Samplers(samplers.clone()),
+            _ => ClusterPart::Daemons(first.group.clone()),
+        };
+        let names: NameSet = daemons.into_iter().cloned().collect();
+        Some(ExtraWarning {
+            part,
+            message: format!(
+                "{} would not start from a generated configuration file: {}",
+                names.excerpt(),
+                error.cause()
+            ),
+            help: "correct or remove this setting, unless only a running maestro configures these daemons".to_owned(),
+        })
+    };
+    files.failures().into_iter().filter_map(warning).collect()
+}
+
+/// Returns a warning for each `daemons` entry whose names the Python programs of LDMS 4.5 pair with other hosts. They
+/// sort both lists alphabetically first.
+fn pairing_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
+    let mut entries: BTreeMap<&Name, Vec<&Daemon>> = BTreeMap::new();
+    for daemon in cluster.daemons.values() {
+        entries.entry(&daemon.group).or_default().push(daemon);
+    }
+    let warning = |(entry, mut daemons): (&Name, Vec<&Daemon>)| {
+        daemons.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
+        let mut hosts: Vec<&str> = daemons.iter().map(|daemon| daemon.host.as_str()).collect();
+        hosts.sort_unstable();
+        let (daemon, sorted_host) = daemons.into_iter().zip(hosts).find(|(daemon, host)| daemon.host != *host)?;
+        Some(ExtraWarning {
+            part: ClusterPart::Daemons(entry.clone()),
+            message: format!(
+                "maestro puts `{}` on `{}`, but the Python programs of LDMS 4.5 put it on `{sorted_host}`",
+                daemon.name, daemon.host
+            ),
+            help:
+                "if these programs have used this file, check which daemon runs on which host. To get the same pairs \
+                   from both, write names and hosts in alphabetical order, for example with zero padding"
+                    .to_owned(),
+        })
+    };
+    entries.into_iter().filter_map(warning).collect()
 }
 
 /// Returns a summary such as `12 daemons, including 4 aggregators in 2 groups`.

@@ -7,6 +7,7 @@ use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 
 use super::Selection;
+use super::finder::Finder;
 use super::load::{LARGE_REMOVAL_ADVICE, large_removal_message};
 use super::printing::{Bar, json, print};
 use super::target::{self, EtcdTarget, FileTarget, Target};
@@ -16,6 +17,7 @@ use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config_store::{Difference, Tree, layout};
 use crate::dry_run::impact::{Change, Loss, predict_changes};
 use crate::placement::PlacementInput;
+use crate::report::status::Status;
 use crate::util::secrets::{HIDDEN, hide, is_secret, is_secret_auth_option};
 use crate::util::words::pluralize;
 use crate::util::{Name, printable};
@@ -30,6 +32,8 @@ pub struct DiffOptions {
     pub verbose: bool,
     pub json: bool,
     pub exit_code: bool,
+    /// The `--max-removed` of the load to preview.
+    pub max_removed: Option<u8>,
 }
 
 /// The configuration that a load would replace.
@@ -41,6 +45,8 @@ struct ActiveConfiguration {
     running: Option<BTreeMap<Name, PlacementInput>>,
     /// The advice on how to confirm a large removal. `None` if the safeguard against large removals does not apply.
     advice: Option<&'static str>,
+    /// The largest removal, in percent, that takes effect without a confirmation.
+    max_removed: u8,
 }
 
 /// The result of a comparison, which `--json` prints.
@@ -95,9 +101,11 @@ pub async fn diff(selection: &Selection, options: DiffOptions) -> anyhow::Result
         Target::File(FileTarget { name, tree, maestro, .. }) => {
             let running = Some(maestro.query("/placement").await.unwrap_or_default());
             let advice = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
-            ActiveConfiguration { cluster: name, tree, running, advice }
+            let max_removed = running_limit(&maestro).await.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
+            ActiveConfiguration { cluster: name, tree, running, advice, max_removed }
         }
     };
+    let active = ActiveConfiguration { max_removed: options.max_removed.unwrap_or(active.max_removed), ..active };
     print_report(&active, &cluster, options)
 }
 
@@ -121,7 +129,7 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     let KeyCounts { changed, added, removed } = report.keys;
     errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
     if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
-        errln!("{name}: {}", large_removal_message(removal, DEFAULT_MAX_REMOVED_PERCENT, advice));
+        errln!("{name}: {}", large_removal_message(removal, active.max_removed, advice));
     }
     Ok(if report.has_changes && options.exit_code { ExitCode::from(EXIT_WOULD_CHANGE) } else { ExitCode::SUCCESS })
 }
@@ -134,7 +142,15 @@ async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyh
     let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
     let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
     let running = if is_running { Some(maestro.query("/placement").await.unwrap_or_default()) } else { None };
-    Ok(ActiveConfiguration { cluster: prefix.clone(), tree, running, advice: Some(LARGE_REMOVAL_ADVICE) })
+    // A load applies the default limit, and then maestro applies its own.
+    let limit = if is_running { running_limit(maestro).await } else { None };
+    let max_removed = limit.unwrap_or(u8::MAX).min(DEFAULT_MAX_REMOVED_PERCENT);
+    Ok(ActiveConfiguration { cluster: prefix.clone(), tree, running, advice: Some(LARGE_REMOVAL_ADVICE), max_removed })
+}
+
+/// Returns the `--max-removed` of the running maestro, if it responds and reports it.
+async fn running_limit(maestro: &Finder) -> Option<u8> {
+    maestro.query::<Status>("/status").await.ok()?.configuration.max_removed_percent
 }
 
 fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) -> Report {
@@ -159,8 +175,7 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
     match (layout::read(&active.tree), layout::read(&new)) {
         (Ok(before), Ok(after)) => {
             let removal = Removal::between(&before, cluster);
-            report.large_removal =
-                (active.advice.is_some() && removal.exceeds(DEFAULT_MAX_REMOVED_PERCENT)).then_some(removal);
+            report.large_removal = (active.advice.is_some() && removal.exceeds(active.max_removed)).then_some(removal);
             report.changes = Some(predict_changes(before, after, active.running.as_ref()));
         }
         (Err(error), _) | (_, Err(error)) => {
@@ -260,6 +275,7 @@ mod tests {
 
     fn active() -> ActiveConfiguration {
         ActiveConfiguration {
+            max_removed: DEFAULT_MAX_REMOVED_PERCENT,
             cluster: "orion".into(),
             tree: layout::write(&read(YAML)),
             running: None,

@@ -14,13 +14,12 @@ use super::target::read_cluster;
 use super::{Selection, printing};
 use crate::cli;
 use crate::cli::output::{errln, outln};
-use crate::config::model::Cluster;
-use crate::config::yaml::diagnostic::nearest;
-use crate::desired::startup::{MARK, Omission, StartupError, StartupFiles};
+use crate::config::model::{Cluster, find_daemons};
+use crate::desired::startup::{MARK, Omission, StartupFiles};
 use crate::ldmsd::Numbering;
 use crate::supervisor::{LdmsdProgram, replace_private_file};
 use crate::util::words::pluralize;
-use crate::util::{Name, hostlist};
+use crate::util::{Name, excerpt, hostlist};
 
 /// How many file names the warning about stale files lists.
 const MAX_NAMES_IN_WARNING: usize = 5;
@@ -95,7 +94,7 @@ async fn prepare(selection: &Selection, options: FileOptions) -> anyhow::Result<
         None => LdmsdProgram::of_caller().await.and_then(|ldmsd| ldmsd.version).unwrap_or(Numbering::V45),
     };
     let cluster = Arc::new(cluster);
-    let files = StartupFiles::of(&cluster)?.for_version(version).with_default_memory();
+    let files = StartupFiles::of(&cluster).for_version(version).with_default_memory();
     Ok((cluster, files))
 }
 
@@ -111,13 +110,15 @@ pub(super) fn warn_about_omissions(omitted_by_daemon: &[(&Name, Vec<Omission>)])
 }
 
 fn find_daemon_name<'c>(cluster: &'c Cluster, daemon: &str) -> anyhow::Result<&'c Name> {
-    let wanted = Name::from(daemon);
-    match cluster.daemons.get_key_value(&wanted) {
-        Some((name, _)) => Ok(name),
-        None => {
-            let near = nearest(daemon, cluster.daemons.keys().map(Name::as_str));
-            let hint = near.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default();
-            bail!("{}{hint}", StartupError::Unknown(wanted))
+    // A daemon may be named after its host, and share that host with others.
+    if let Some((name, _)) = cluster.daemons.get_key_value(&Name::from(daemon)) {
+        return Ok(name);
+    }
+    match find_daemons(cluster, &[daemon])?.as_slice() {
+        [only] => Ok(&only.name),
+        several => {
+            let names = hostlist::fold(several.iter().map(|daemon| &daemon.name));
+            bail!("`{}` stands for several daemons. Name one of {}", excerpt(daemon), excerpt(&names))
         }
     }
 }

@@ -139,7 +139,8 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
     })?;
     let cluster = parse_stored_yaml(edition, &yaml)?;
     if arguments.diff {
-        let options = DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code };
+        let options =
+            DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code, max_removed: None };
         return diff_in_etcd(&target, &cluster, options).await;
     }
     outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));

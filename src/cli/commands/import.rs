@@ -137,7 +137,7 @@ async fn query_live(arguments: &ImportArguments) -> anyhow::Result<(Vec<Configur
     }
     let options: BTreeMap<String, String> =
         arguments.conf.iter().map(|conf| ("conf".to_owned(), conf.clone())).collect();
-    let auth = AuthDomain { name: arguments.auth.as_str().into(), plugin: arguments.auth.clone(), options };
+    let auth = AuthDomain::of_default(&arguments.auth, options);
     let method = AuthMethod::from_options(&auth.plugin, &auth.options)?;
     let mut queries = Vec::new();
     let expanded = |address: &String| hostlist::expand(address).unwrap_or_else(|_| vec![address.clone()]);

@@ -46,7 +46,7 @@ pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Optio
     }
     // Shells set HOSTNAME, but seldom export it.
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
-    let files = StartupFiles::of(&Arc::new(cluster.clone()))?.for_version(program.version.unwrap_or(Numbering::V45));
+    let files = StartupFiles::of(&Arc::new(cluster.clone())).for_version(program.version.unwrap_or(Numbering::V45));
     let mut daemons = Vec::new();
     for &daemon in &local_daemons {
         let file = files.generate(&daemon.name)?;

@@ -12,7 +12,7 @@ pub(crate) type Address<'a> = (&'a str, u16, &'a AuthDomain);
 impl Daemon {
     /// Returns the address to which maestro connects, or `None` if maestro does not configure the daemon.
     pub fn address(&self) -> Option<Address<'_>> {
-        self.control_endpoint().map(|endpoint| (self.host_of(endpoint), endpoint.port, &endpoint.auth))
+        self.control_endpoint().map(|endpoint| (self.host_of(endpoint), endpoint.port, endpoint.auth.in_effect()))
     }
 
     /// Gives the control endpoint the host, port and authentication of `previous`, and moves the other endpoints of the

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::LazyLock;
 
 use super::Subscription;
 use crate::config::yaml::kinds::{Bytes, External, Flag, Transport};
@@ -85,6 +86,19 @@ impl Daemon {
         self.options.contains_key("smplrp_add") || self.options.contains_key("smplrp_start")
     }
 
+    /// Returns the endpoint whose listener accepts the connections to `endpoint`. A port on which the daemon listens on
+    /// all addresses cannot have a second listener.
+    pub(crate) fn listener_for<'a>(&'a self, endpoint: &'a Endpoint) -> &'a Endpoint {
+        let covers = |other: &&Endpoint| other.bind_all && (&other.xprt, other.port) == (&endpoint.xprt, endpoint.port);
+        if endpoint.bind_all { endpoint } else { self.endpoints.iter().find(covers).unwrap_or(endpoint) }
+    }
+
+    /// Returns the plugin that the `default_auth` option selects.
+    pub(crate) fn default_auth_plugin(&self) -> Option<&str> {
+        let value = self.options.get("default_auth")?;
+        value.split_whitespace().find_map(|word| word.strip_prefix("plugin=")).or(Some(value))
+    }
+
     pub fn host_of<'a>(&'a self, endpoint: &'a Endpoint) -> &'a str {
         endpoint.host.as_deref().unwrap_or(&self.host)
     }
@@ -163,8 +177,9 @@ record! {
         /// endpoint, this key takes effect only in a generated configuration file.
         /// Type: size. Default: Unlimited. Requires LDMS 4.5.
         rx_rate: Option<String> as Bytes = "rx_rate", "listen rx_rate=";
-        /// Authentication that the endpoint requires.
-        /// Type: authentication. Default: `none`.
+        /// Authentication that the endpoint requires. If you omit it, maestro uses `none`, and a generated configuration
+        /// file leaves the choice to ldmsd (`ldmsd -a`, or `default_auth`).
+        /// Type: authentication. Default: See description.
         auth: AuthDomain = "auth", "auth_add", "listen auth=", "prdcr_add auth=";
     }
 }
@@ -177,17 +192,36 @@ pub struct AuthDomain {
     pub plugin: String,
     /// The plugin's options, such as `conf`, the path of the secret file.
     pub options: BTreeMap<String, String>,
+    /// The configuration names no domain. maestro then uses `none`, but a generated file must not say so: that would
+    /// turn off the authentication with which the ldmsd is started.
+    pub is_omitted: bool,
 }
 
 impl AuthDomain {
-    pub fn none() -> AuthDomain {
-        AuthDomain { name: Name::from("none"), plugin: "none".into(), options: BTreeMap::new() }
+    pub fn new(name: &str, plugin: &str, options: BTreeMap<String, String>) -> AuthDomain {
+        AuthDomain { name: name.into(), plugin: plugin.to_owned(), options, is_omitted: false }
+    }
+
+    pub fn omitted() -> AuthDomain {
+        AuthDomain { is_omitted: true, ..AuthDomain::new("none", "none", BTreeMap::new()) }
+    }
+
+    /// Returns the domain of a daemon's default authentication.
+    pub(crate) fn of_default(plugin: &str, options: BTreeMap<String, String>) -> AuthDomain {
+        AuthDomain::new(plugin, plugin, options).in_effect().clone()
+    }
+
+    /// Returns the domain as a running maestro uses it, for which `auth: none` equals an omitted `auth`.
+    pub(crate) fn in_effect(&self) -> &AuthDomain {
+        static OMITTED: LazyLock<AuthDomain> = LazyLock::new(AuthDomain::omitted);
+        let is_none = self.name.as_str() == "none" && self.plugin == "none" && self.options.is_empty();
+        if is_none { &OMITTED } else { self }
     }
 }
 
 impl Default for AuthDomain {
     fn default() -> AuthDomain {
-        AuthDomain::none()
+        AuthDomain::omitted()
     }
 }
 
@@ -198,6 +232,7 @@ impl fmt::Debug for AuthDomain {
             .field("name", &self.name)
             .field("plugin", &self.plugin)
             .field("options", &self.options.keys())
+            .field("is_omitted", &self.is_omitted)
             .finish()
     }
 }

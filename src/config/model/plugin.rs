@@ -217,8 +217,8 @@ record! {
         /// Transport of the aggregators in `hosts`.
         /// Type: `sock`, `rdma`, `ugni`, `fabric`. Default: `sock`.
         xprt: String as Transport("sock".into()) = "xprt", "advertiser_add xprt=";
-        /// Authentication that the aggregators in `hosts` require.
-        /// Type: authentication. Default: `none`.
+        /// Authentication that the aggregators in `hosts` require. The default is as for an endpoint.
+        /// Type: authentication. Default: See description.
         auth: AuthDomain = "auth", "auth_add", "advertiser_add auth=";
     }
 }

@@ -174,7 +174,12 @@ impl AggregatorsReader<'_> {
                 are(taken.len()),
                 position.line
             );
-            self.report.error(names.position, message, "list each aggregator in only one group");
+            let help = format!(
+                "list each aggregator in only one entry. Move the `peers` of this entry to the entry for `{other}`, or \
+                 remove {} from that entry and copy its `peers` here",
+                abbreviated(&taken)
+            );
+            self.report.error(names.position, message, help);
         }
         for name in &aggregators {
             self.claimed.entry(name.clone()).or_insert_with(|| (group.clone(), names.position));

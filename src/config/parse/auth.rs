@@ -20,11 +20,11 @@ impl As<Plain> for AuthDomain {
     }
 
     fn write(&self, form: Form) -> Option<YamlValue> {
-        let AuthDomain { name, plugin, options } = self;
+        let AuthDomain { name, plugin, options, is_omitted } = self;
         if form == Form::Command {
             return Some(scalar(name));
         }
-        if form.is_yaml() && *self == AuthDomain::none() {
+        if *is_omitted {
             return None;
         }
         if form.is_yaml() && options.is_empty() && name.as_str() == plugin {
@@ -38,7 +38,7 @@ impl As<Plain> for AuthDomain {
     }
 
     fn if_absent() -> Option<AuthDomain> {
-        Some(AuthDomain::none())
+        Some(AuthDomain::omitted())
     }
 }
 
@@ -49,14 +49,14 @@ impl As<Plain> for AuthDomain {
 fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
     if let Value::Text(plugin) = node.value() {
         let plugin = checked_plugin_name(plugin, node.position, report);
-        return Some(AuthDomain { name: plugin.into(), plugin: plugin.to_owned(), options: BTreeMap::new() });
+        return Some(AuthDomain::new(plugin, plugin, BTreeMap::new()));
     }
     let fields = Fields::of(node, "an authentication domain", report)?;
     let name = fields.text("name");
     let plugin = fields.text("plugin");
     let Some(plugin) = plugin.or(name) else {
         if report.is_from_etcd {
-            return Some(AuthDomain::none());
+            return Some(AuthDomain::omitted());
         }
         report.error(
             fields.position,
@@ -91,7 +91,7 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
             }
         }
     }
-    Some(AuthDomain { name: name.unwrap_or(plugin).into(), plugin: plugin.to_owned(), options })
+    Some(AuthDomain::new(name.unwrap_or(plugin), plugin, options))
 }
 
 /// The authentication plugins that come with LDMS. A site may have its own, for endpoints that maestro does not use.

@@ -194,6 +194,7 @@ impl Daemons {
         let hosts = hosts.and_then(|hosts| host_per_name(&hosts, ("daemons", &names), report));
         let group = &names.written;
         report.record_position(ClusterPart::Endpoints(group.clone()), fields.value_position("endpoints"));
+        report.record_position(ClusterPart::Daemons(group.clone()), names.position);
         self.positions.entry(group.clone()).or_insert(names.position);
         let mut duplicates = Vec::new();
         for (index, name) in names.list.iter().enumerate() {
@@ -235,7 +236,7 @@ impl Daemons {
             }
         }
         if duplicates.len() < entry.names.len() {
-            self.domains.push((entry.position, entry.template.auth.clone()));
+            self.domains.push((entry.position, entry.template.auth.in_effect().clone()));
         }
         report_duplicates("endpoint", &duplicates, entry.position, report);
     }

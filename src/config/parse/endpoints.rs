@@ -108,7 +108,8 @@ impl EndpointReader<'_> {
             report_uneven(("ports", ports), ("daemons", self.names), ports.position, self.report);
             return None;
         }
-        if !self.report.try_reserve(count, hosts.written.len(), ports.position) {
+        let longest_host = hosts.list.iter().map(|host| host.len()).max().unwrap_or(0);
+        if !self.report.try_reserve(count, longest_host, ports.position) {
             return None;
         }
         let hosts = host_per_name(hosts, ("daemons", self.names), self.report)?;

@@ -44,6 +44,7 @@ use plugins::PluginTable;
 pub use write::write;
 
 use crate::config::model::Cluster;
+use crate::config::yaml::places::ClusterPart;
 
 /// Reads an LDMS YAML. Returns the cluster unless a diagnostic is an error.
 ///
@@ -80,10 +81,34 @@ pub fn read_cluster_with(
     read_with_report(report, text)
 }
 
-fn read_with_report(report: Report, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
-    let cluster = tree::parse(text, &report).and_then(|root| read_document(&root, &report));
-    let cluster = if report.has_errors() { None } else { cluster };
+/// A warning about a part of a valid cluster, from a check that needs more than the configuration.
+#[derive(Debug, Clone)]
+pub(crate) struct ExtraWarning {
+    pub(crate) part: ClusterPart,
+    pub(crate) message: String,
+    pub(crate) help: String,
+}
+
+/// Like [`read_cluster`], and adds the warnings that `check` finds in a valid cluster.
+pub(crate) fn read_cluster_checked(
+    file_name: &str,
+    text: &str,
+    check: impl FnOnce(&Cluster) -> Vec<ExtraWarning>,
+) -> (Option<Cluster>, Vec<Diagnostic>) {
+    let report = Report::new(file_name, text);
+    let cluster = read_valid_cluster(text, &report);
+    for ExtraWarning { part, message, help } in cluster.as_ref().map(check).unwrap_or_default() {
+        report.warn_at(&part, message, help);
+    }
     (cluster, report.into_diagnostics())
+}
+
+fn read_with_report(report: Report, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
+    (read_valid_cluster(text, &report), report.into_diagnostics())
+}
+
+fn read_valid_cluster(text: &str, report: &Report) -> Option<Cluster> {
+    tree::parse(text, report).and_then(|root| read_document(&root, report)).filter(|_| !report.has_errors())
 }
 
 fn read_document(root: &Node, report: &Report) -> Option<Cluster> {

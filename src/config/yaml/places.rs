@@ -4,6 +4,8 @@ use crate::util::Name;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ClusterPart {
+    /// The names of a daemons entry.
+    Daemons(Name),
     /// The endpoints of the daemons of an entry.
     Endpoints(Name),
     /// The daemons of a samplers entry.

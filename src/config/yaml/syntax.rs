@@ -35,11 +35,20 @@ pub(crate) fn explain(error: &ScanError, text: &str, may_hold_secrets: bool) -> 
         )),
         info if info.contains("unknown anchor") => Some(unknown_anchor(position, text)),
         info if info.contains("recursion") => Some(too_deep(position)),
+        info if info.contains("comments must be separated") => {
+            Some(SyntaxError::new(position, "a comment must follow a space", "add a space before the `#`"))
+        }
+        info if info.contains("indentation in quoted") => Some(SyntaxError::new(
+            position,
+            "this quoted string continues on a line that is not indented far enough",
+            "add the closing quote, or indent the following lines of the string at least as far as its opening quote",
+        )),
         info if info.contains("quoted") => None,
         info if info.contains("flow") => explain_unclosed_bracket(text, position),
         _ if position.line > MAX_EXPLAINED_LINES => None,
         _ => explain_tab(&lines, text, position)
             .or_else(|| explain_unclosed_bracket(text, position))
+            .or_else(|| explain_unindented_item(&lines, position))
             .or_else(|| if may_hold_secrets { None } else { missing_colon(&lines, position) })
             .or_else(|| explain_indentation(&lines, position)),
     };
@@ -151,6 +160,25 @@ fn unclosed_bracket_error(open: &[(char, Position)], error: Position) -> Option<
         format!("this `{opening}` is never closed"),
         format!("add `{closing}` after the last item"),
     ))
+}
+
+/// Explains an item of a `[ … ]` or `{ … }` that is not indented further than its key. Some YAML parsers tolerate that.
+fn explain_unindented_item(lines: &[&str], position: Position) -> Option<SyntaxError> {
+    let (here, above) = lines.split_last()?;
+    let mut closed = 0;
+    let (index, key) = above.iter().enumerate().rev().find(|(_, line)| {
+        let text = content(line).0;
+        closed += text.matches([']', '}']).count().cast_signed() - text.matches(['[', '{']).count().cast_signed();
+        closed < 0
+    })?;
+    let column = content_column(key);
+    (indent(here) <= column).then(|| {
+        SyntaxError::new(
+            position,
+            format!("this item of the collection on line {} is not indented further than its key", index + 1),
+            format!("indent each item by at least {}", pluralize(column + 1, "space")),
+        )
+    })
 }
 
 /// Finds a key without a colon. The parser notices it only at the next colon.

@@ -13,6 +13,7 @@
 //! - Without maestro, nothing starts a waiting advertised producer. Each daemon therefore advertises itself to only
 //!   one aggregator of a group, and the aggregator's listener starts the producer.
 
+mod default_auth;
 mod options;
 mod placement;
 mod settings;
@@ -50,7 +51,7 @@ pub enum StartupError {
     /// A command does not fit into a line.
     #[error("cannot write the `{verb}` command of {of} to a configuration file: {error}")]
     Line {
-        /// The daemon that the file belongs to, or a plugin that several daemons may have.
+        /// The daemon that the file belongs to.
         of: Name,
         verb: Verb,
         error: LineError,
@@ -58,6 +59,19 @@ pub enum StartupError {
     /// ldmsd would not start with an option.
     #[error("{daemon}: {error}")]
     Option { daemon: Name, error: OptionError },
+}
+
+impl StartupError {
+    /// Describes the error without naming the daemon.
+    pub(crate) fn cause(&self) -> String {
+        match self {
+            StartupError::Unknown(_) => self.to_string(),
+            StartupError::Line { verb, error, .. } => {
+                format!("its `{verb}` command cannot be written, because {error}")
+            }
+            StartupError::Option { error, .. } => error.to_string(),
+        }
+    }
 }
 
 /// Generates the configuration files of the daemons of a cluster.
@@ -90,20 +104,9 @@ pub(crate) struct Omission {
 
 impl StartupFiles {
     /// Prepares the files of a cluster for LDMS 4.5, balanced as if all aggregators were up.
-    ///
-    /// # Errors
-    /// A plugin cannot be written into a file.
-    pub fn of(cluster: &Arc<Cluster>) -> Result<StartupFiles, StartupError> {
-        for (name, plugin) in &cluster.plugins {
-            let values = plugin.config.iter().filter_map(|config| match config {
-                PluginConfig::Attributes(attributes) => Some(attributes),
-                PluginConfig::Line(_) => None,
-            });
-            let words = values.flatten().flat_map(|(key, values)| values.iter().map(move |value| (key, value)));
-            check_words(name, Verb::Config, words)?;
-        }
+    pub fn of(cluster: &Arc<Cluster>) -> StartupFiles {
         let site = IndexedCluster::of(Arc::clone(cluster).resolved_for_daemons());
-        Ok(StartupFiles { version: Numbering::V45, site, sets_default_memory: false, placement: OnceLock::new() })
+        StartupFiles { version: Numbering::V45, site, sets_default_memory: false, placement: OnceLock::new() }
     }
 
     /// Selects the LDMS version that the files are written for.
@@ -134,6 +137,7 @@ impl StartupFiles {
         let none = BTreeSet::new();
 
         check_words(name, Verb::Env, &daemon.environment)?;
+        self.check_plugin_options(name, &config)?;
         for domain in config.auth_domains.values() {
             check_words(name, Verb::AuthAdd, &domain.options)?;
         }
@@ -171,6 +175,40 @@ impl StartupFiles {
         Ok(file.finish())
     }
 
+    /// Checks that each word of the plugins' options is an option of its own. A value may continue with further
+    /// `key=value` words, but a word without `=` would be cut off from its value.
+    fn check_plugin_options(&self, name: &Name, config: &DaemonConfig) -> Result<(), StartupError> {
+        let loaded = self.site.cluster.plugins.values().filter(|plugin| config.plugins.contains_key(&plugin.instance));
+        let mappings = loaded.flat_map(|plugin| &plugin.config).filter_map(|config| match config {
+            PluginConfig::Attributes(attributes) => Some(attributes),
+            PluginConfig::Line(_) => None,
+        });
+        let options = mappings.flatten().flat_map(|(key, values)| values.iter().map(move |value| (key, value)));
+        check_words(
+            name,
+            Verb::Config,
+            options.filter(|(_, value)| value.split_whitespace().skip(1).any(|word| !word.contains('='))),
+        )
+    }
+
+    /// Returns the errors that keep files from being generated, each with the daemons that it affects.
+    pub(crate) fn failures(&self) -> Vec<(StartupError, Vec<&Name>)> {
+        let IndexedCluster { cluster, relations, .. } = &self.site;
+        // The samplers of one entry with the same plugins fail alike, so the file of one of them is enough.
+        let mut alike: BTreeMap<_, Vec<&Name>> = BTreeMap::new();
+        for (name, daemon) in cluster.daemons.iter() {
+            let as_aggregator = relations.group_of(name).map(|_| name);
+            alike.entry((&daemon.group, relations.sampler_groups_of(name), as_aggregator)).or_default().push(name);
+        }
+        let mut failures: BTreeMap<String, (StartupError, Vec<&Name>)> = BTreeMap::new();
+        for daemons in alike.into_values() {
+            if let Err(error) = self.generate(daemons[0]) {
+                failures.entry(error.cause()).or_insert((error, Vec::new())).1.extend(daemons);
+            }
+        }
+        failures.into_values().collect()
+    }
+
     fn config(&self, daemon: &Daemon) -> DaemonConfig {
         let is_placed = self.site.group_of(&daemon.name).is_some() || self.site.advertisers.contains_key(&daemon.name);
         let placement = is_placed.then(|| self.placement.get_or_init(|| StaticPlacement::of(&self.site)));
@@ -196,6 +234,7 @@ impl StartupFiles {
         // daemon listens.
         let mut listens = Vec::new();
         for endpoint in daemon.endpoints.iter().filter(|endpoint| endpoint.maestro_comm) {
+            let endpoint = daemon.listener_for(endpoint);
             config.auth_domains.insert(endpoint.auth.name.clone(), endpoint.auth.clone());
             listens.push(ListenWanted::at(daemon, endpoint));
         }
@@ -204,6 +243,7 @@ impl StartupFiles {
         listens
             .retain(|listen| taken.insert((listen.endpoint.xprt.clone(), listen.endpoint.port, listen.host.clone())));
         config.listens = listens;
+        default_auth::mark_omitted(&mut config);
         config
     }
 }
@@ -230,16 +270,5 @@ fn check_words<'w>(
 fn commands(make: impl FnOnce(&mut Vec<Change>)) -> impl Iterator<Item = Command> {
     let mut changes = Vec::new();
     make(&mut changes);
-    changes.into_iter().flat_map(|change| change.steps).map(|step| step.command)
-}
-
-/// Returns the error message of each option that would keep daemons from starting, with the affected daemons.
-pub(crate) fn invalid_options(cluster: &Cluster) -> BTreeMap<String, Vec<&Name>> {
-    let mut wrong: BTreeMap<String, Vec<&Name>> = BTreeMap::new();
-    for daemon in cluster.daemons.values() {
-        if let Err(error) = options::file_commands(&daemon.options) {
-            wrong.entry(error.to_string()).or_default().push(&daemon.name);
-        }
-    }
-    wrong
+    changes.into_iter().flat_map(|change| change.steps).map(|step| default_auth::without_marks(step.command))
 }

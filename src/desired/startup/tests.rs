@@ -1,6 +1,7 @@
 //! Tests the parts of the startup files that cannot be compared with the output of the Python maestro.
 
 use super::*;
+use crate::config::model::AuthDomain;
 use crate::config::parse;
 
 /// Reads a cluster from YAML in which `ENDPOINT` stands for the rest of an endpoint.
@@ -9,7 +10,7 @@ fn cluster(yaml: &str) -> Cluster {
 }
 
 fn text(cluster: &Cluster, daemon: &str) -> String {
-    StartupFiles::of(&Arc::new(cluster.clone())).unwrap().file(&Name::from(daemon)).unwrap()
+    StartupFiles::of(&Arc::new(cluster.clone())).file(&Name::from(daemon)).unwrap()
 }
 
 /// Returns the commands with one of these verbs.
@@ -89,9 +90,8 @@ fn targets_that_are_not_aggregators_are_kept() {
     assert_eq!(
         lines(&cluster, "node-2", &["advertiser_add"]),
         [
-            "advertiser_add name=node-2-b-2 host=b-2 xprt=rdma port=10101 type=advertiser reconnect=2000000 auth=none",
-            "advertiser_add name=node-2-elsewhere host=elsewhere xprt=rdma port=10101 type=advertiser reconnect=2000000 \
-         auth=none",
+            "advertiser_add name=node-2-b-2 host=b-2 xprt=rdma port=10101 type=advertiser reconnect=2000000",
+            "advertiser_add name=node-2-elsewhere host=elsewhere xprt=rdma port=10101 type=advertiser reconnect=2000000",
         ]
     );
 }
@@ -146,12 +146,11 @@ daemons:
 env SITE=here
 log_level level=INFO
 option --default_quota 1048576
-auth_add name=none plugin=none
 auth_add name=ovis1 plugin=ovis conf=/etc/secret
-listen xprt=sock port=10001 auth=none host=h
+listen xprt=sock port=10001 host=h
 listen xprt=sock port=10002 auth=ovis1 host=h
-listen xprt=sock port=10003 auth=none
-listen xprt=rdma port=10001 auth=none host=h
+listen xprt=sock port=10003
+listen xprt=rdma port=10001 host=h
 ";
     assert_eq!(text(&cluster(yaml), "n"), head);
 }
@@ -159,7 +158,7 @@ listen xprt=rdma port=10001 auth=none host=h
 #[test]
 fn unwritable_configuration_is_an_error_that_names_its_owner() {
     let failure = |cluster: &Cluster, daemon: &str| {
-        StartupFiles::of(&Arc::new(cluster.clone())).and_then(|files| files.file(&daemon.into()).map(drop)).unwrap_err()
+        StartupFiles::of(&Arc::new(cluster.clone())).file(&daemon.into()).unwrap_err()
     };
     let blank = |of: &str, verb, word: &str| StartupError::Line {
         of: of.into(),
@@ -181,11 +180,11 @@ fn unwritable_configuration_is_an_error_that_names_its_owner() {
     node.environment.insert("SITE".into(), "our site".into());
     assert_eq!(failure(&cluster, "node-8"), blank("node-8", Verb::Env, "SITE=our site"));
     let node = cluster.daemons.get_mut(&Name::from("node-9")).unwrap();
-    node.endpoints[0].auth.options.insert("conf".into(), "/our secret".into());
+    node.endpoints[0].auth = AuthDomain::new("ovis", "ovis", [("conf".into(), "/our secret".into())].into());
     assert_eq!(failure(&cluster, "node-9"), blank("node-9", Verb::AuthAdd, "conf=/our secret"));
     let plugin = cluster.plugins.get_mut(&Name::from("m")).unwrap();
     plugin.config = vec![PluginConfig::Attributes([("schema".into(), vec!["mem info".into()])].into())];
-    assert_eq!(failure(&cluster, "node-9"), blank("m", Verb::Config, "schema=mem info"));
+    assert_eq!(failure(&cluster, "node-9"), blank("node-9", Verb::Config, "schema=mem info"));
 }
 
 #[test]
@@ -220,4 +219,60 @@ fn drained_aggregator_gets_no_advertisers() {
     let advertisers = advertisers_of(&cluster);
     assert_eq!(advertisers.len(), 8);
     assert!(advertisers.iter().all(|advertiser| !advertiser.contains("host=b-2")), "{advertisers:#?}");
+}
+
+/// Returns the commands for authentication of a sampler and its aggregator, whose endpoints have `auth`.
+fn authentication(auth: &str) -> Vec<String> {
+    let cluster = cluster(&format!(
+        "daemons:
+  - {{ names: 'n,m', hosts: 'n,m', endpoints: [{{ names: 'n,m', ports: 1, ENDPOINT{auth} }}] }}
+  - {{ names: a, hosts: a, endpoints: [{{ names: a, ports: 1, ENDPOINT{auth} }}] }}
+aggregators: [{{ daemons: a, prdcr_listen: [{{ name: l }}], peers: [{{ daemons: n, updaters: [{{ interval: 1s }}] }}] }}]
+samplers: [{{ daemons: m, plugins: [{{ name: meminfo, interval: 1s }}], advertise: [{{ to: a }}] }}]"
+    ));
+    let verbs = ["auth_add", "listen", "prdcr_add", "advertiser_add"];
+    let verb_and_auth = |line: String| {
+        let words = line.split(' ').enumerate().filter(|(index, word)| *index == 0 || word.starts_with("auth="));
+        words.map(|(_, word)| word).collect::<Vec<_>>().join(" ")
+    };
+    ["m", "a"].into_iter().flat_map(|daemon| lines(&cluster, daemon, &verbs)).map(verb_and_auth).collect()
+}
+
+#[test]
+fn only_a_written_auth_none_turns_authentication_off() {
+    assert_eq!(authentication(""), ["listen", "advertiser_add", "listen", "prdcr_add"]);
+    let off = [
+        "auth_add",
+        "listen auth=none",
+        "advertiser_add auth=none",
+        "auth_add",
+        "listen auth=none",
+        "prdcr_add auth=none",
+    ];
+    assert_eq!(authentication(", auth: none"), off);
+}
+
+#[test]
+fn listener_on_all_addresses_serves_the_other_endpoints_on_its_port() {
+    for (first, second) in [("maestro_comm: true", "bind_all: true"), ("bind_all: true, ENDPOINT", "xprt: sock")] {
+        let cluster = cluster(&format!(
+            "daemons: [{{ names: n, hosts: n, endpoints: [{{ names: e1, ports: 1, {first} }}, {{ names: e2, hosts: fast, ports: 1, {second} }}] }}]"
+        ));
+        assert_eq!(lines(&cluster, "n", &["listen"]), ["listen xprt=sock port=1"]);
+    }
+}
+
+#[test]
+fn plugin_that_cannot_be_written_stops_only_its_own_daemons() {
+    let cluster = cluster(
+        "daemons: [{ names: 'n-[1-2],gpu', hosts: 'n-[1-2],gpu', endpoints: [{ ports: 1, ENDPOINT }] }]
+samplers: [{ daemons: 'n-[1-2]', plugins: [meminfo] }, { daemons: gpu, plugins: [vmstat] }]
+plugins:
+  meminfo: { interval: 1s, config: [{ schema: 'mem perm=0644' }] }
+  vmstat: { interval: 1s, config: [{ name: vm }] }",
+    );
+    assert!(lines(&cluster, "n-1", &["config"])[0].contains(" schema=mem perm=0644"));
+    let files = StartupFiles::of(&Arc::new(cluster));
+    let failing: Vec<Vec<&Name>> = files.failures().into_iter().map(|(_, daemons)| daemons).collect();
+    assert_eq!(failing, [[&Name::from("gpu")]]);
 }

@@ -24,8 +24,7 @@ const DISABLED: &str = "disabled";
 pub(super) type Objects = BTreeMap<Subject, Options>;
 
 impl Comparison<'_> {
-    /// Compares the managed daemons that both configurations have. An aggregator is compared only if it stays in its
-    /// group.
+    /// Compares the daemons that both configurations have. An aggregator is compared only if it stays in its group.
     pub(super) fn compare_objects(&mut self) {
         let Comparison { before, after, .. } = *self;
         let sites = [before, after];
@@ -33,8 +32,10 @@ impl Comparison<'_> {
         let mut alike: BTreeMap<_, Vec<&Name>> = BTreeMap::new();
         for daemon in after.cluster.daemons.keys() {
             let previous = after.relations.group_of(daemon).map(|group| self.predecessors.get(group).copied());
+            let is_managed = after.cluster.is_managed(daemon);
             if previous == before.relations.group_of(daemon).map(Some)
-                && sites.iter().all(|site| site.cluster.is_managed(daemon))
+                && before.cluster.daemons.contains_key(daemon)
+                && before.cluster.is_managed(daemon) == is_managed
             {
                 let [was, is] = sites.map(|site| (site.cluster.daemons.get(daemon), site.advertisers.get(daemon)));
                 let groups = sites.map(|IndexedCluster { relations, .. }| {
@@ -44,7 +45,7 @@ impl Comparison<'_> {
                         Vec::from_iter(relations.groups_above(daemon)),
                     )
                 });
-                alike.entry(((was != is).then_some(daemon), groups)).or_default().push(daemon);
+                alike.entry(((was != is).then_some(daemon), groups, is_managed)).or_default().push(daemon);
             }
         }
         for daemons in alike.values() {
@@ -88,7 +89,7 @@ impl Comparison<'_> {
                     continue;
                 }
                 let mut changes = Vec::from_iter(object_change(after, daemons[0], configs, edit));
-                if let Some(plugin) = edit.unloaded_plugin() {
+                if let Some(plugin) = edit.unloaded_plugin().filter(|_| after.cluster.is_managed(daemons[0])) {
                     changes.extend(configs.reader_reloads(after, daemons[0], plugin));
                 }
                 for change in changes {
@@ -139,15 +140,16 @@ impl<'a> Edit<'a> {
     /// Returns the plugin that the edit reloads or removes.
     fn unloaded_plugin(self) -> Option<&'a Name> {
         let (Subject::Plugin(name), Some(was)) = (self.object, self.was) else { return None };
-        let is_unloaded =
-            self.now.is_none_or(|(other, is)| other != self.object || !applies_at_runtime(&differing(was, is)));
+        let is_unloaded = self.now.is_none_or(|(other, is)| other != self.object || !applies_at_runtime(was, is));
         (is_unloaded && self.withheld != Some(Consequence::Withheld)).then_some(name)
     }
 }
 
 /// Returns whether a running sampler accepts a change of these options. Any other change reloads it.
-fn applies_at_runtime(changed: &[&str]) -> bool {
-    changed == ["perm"] || changed.iter().all(|option| ["interval", "offset"].contains(option))
+fn applies_at_runtime(was: &Options, is: &Options) -> bool {
+    let changed = differing(was, is);
+    let replaces_permission = changed == ["perm"] && was.contains_key("perm") && is.contains_key("perm");
+    replaces_permission || changed.iter().all(|option| ["interval", "offset"].contains(option))
 }
 
 /// Returns the change that an edit of an object makes; `None` if it has no visible effect.
@@ -186,6 +188,8 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
     };
     let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
     let (loss, mut consequences) = match edit.unloaded_plugin() {
+        // The daemon starts from a generated file, and nothing changes it while it runs.
+        _ if !site.cluster.is_managed(daemon) => (Loss::Nothing, vec![Consequence::NewStartupFileRequired]),
         _ if edit.withheld == Some(Consequence::Withheld) => (Loss::Nothing, Vec::new()),
         _ if edit.drops_sets => (Loss::Data, vec![Consequence::CollectionEnds]),
         Some(plugin) => {
@@ -258,7 +262,7 @@ fn assess(
             (Loss::Data, Some(Consequence::SamplesSkipped))
         }
         // A reload re-creates the sets.
-        (Plugin(_), ..) if samples && (is_renamed || !applies_at_runtime(&changed)) => {
+        (Plugin(_), Some(old), Some(new)) if samples && (is_renamed || !applies_at_runtime(old, new)) => {
             let loss = losses::of_new_set(site, daemon, interval_us(is));
             let effects = [
                 (changed.contains(&"instance"), Consequence::SetsRenamed),

@@ -73,9 +73,9 @@ impl DaemonParser<'_> {
                 if value == "ovis"
                     && let Some(file) = self.parsed.environment.get("LDMS_AUTH_FILE")
                 {
-                    options.insert("conf".to_owned(), file.clone());
+                    options.entry("conf".to_owned()).or_insert_with(|| file.clone());
                 }
-                self.parsed.default_auth = AuthDomain { name: value.into(), plugin: value.to_owned(), options };
+                self.parsed.default_auth = AuthDomain::of_default(value, options);
             }
             "default_auth_args" => self.parsed.default_auth.options.extend(pairs(value)),
             "listen" => {

@@ -15,16 +15,16 @@ impl DaemonParser<'_> {
             Verb::AuthAdd => {
                 let Some(name) = self.required_name(command) else { return };
                 let plugin = command.owned("plugin").unwrap_or_else(|| name.clone());
-                self.parsed.domains.insert(name.clone(), AuthDomain { name: name.into(), plugin, options });
+                self.parsed.domains.insert(name.clone(), AuthDomain::new(&name, &plugin, options));
             }
             Verb::DefaultAuth => {
                 let plugin = command.owned("plugin").unwrap_or_else(|| "none".to_owned());
-                self.parsed.default_auth = AuthDomain { name: plugin.as_str().into(), plugin, options };
+                self.parsed.default_auth = AuthDomain::of_default(&plugin, options);
             }
             _ => {
                 // A plugin and its options are accepted instead of a domain.
                 let auth = self.parsed.domain(command.get("auth"));
-                let auth = if options.is_empty() { auth } else { AuthDomain { options, ..auth } };
+                let auth = if options.is_empty() { auth } else { AuthDomain { options, is_omitted: false, ..auth } };
                 let xprt = command.get("xprt").unwrap_or("sock");
                 let address = (xprt, command.get("port").unwrap_or_default(), command.owned("host"));
                 let Some(endpoint) = self.parse_record::<Endpoint>(command) else { return };

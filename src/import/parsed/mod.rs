@@ -60,6 +60,8 @@ pub(super) struct ParsedDaemon {
     pub(super) subscriptions: Vec<Subscription>,
     pub(super) listeners: Vec<ProducerListener>,
     pub(super) advertisers: Vec<ParsedAdvertiser>,
+    /// The name and the host of the daemon that `failover_config` pairs this one with, as far as they are given.
+    pub(super) failover_peer: Vec<String>,
 }
 
 impl ParsedDaemon {
@@ -143,11 +145,9 @@ impl ParsedDaemon {
     pub(super) fn domain(&self, name: Option<&str>) -> AuthDomain {
         match name {
             None => self.default_auth.clone(),
-            Some(name) => self.domains.get(name).cloned().unwrap_or_else(|| AuthDomain {
-                name: name.into(),
-                plugin: name.to_owned(),
-                options: BTreeMap::new(),
-            }),
+            Some(name) => {
+                self.domains.get(name).cloned().unwrap_or_else(|| AuthDomain::new(name, name, BTreeMap::new()))
+            }
         }
     }
 }
@@ -225,6 +225,11 @@ impl DaemonParser<'_> {
             Verb::Option => self.read_options(command.get("string").unwrap_or_default()),
             Verb::AuthAdd | Verb::DefaultAuth | Verb::Listen => self.read_listening(command),
             Verb::Load | Verb::Config | Verb::Start => self.read_plugin(command),
+            Verb::FailoverConfig => {
+                let peer = ["peer_name", "host"].into_iter().filter_map(|attribute| command.get(attribute));
+                self.parsed.failover_peer = peer.map(str::to_owned).collect();
+                return;
+            }
             Verb::FailoverStart => {
                 return self.note(
                     "maestro replaces the failover of ldmsd, and cannot configure this daemon until it gets `failover_stop`",

@@ -277,7 +277,9 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
         let every =
             |plugin| detail.intervals.get(plugin).map(|interval| format!(" every {interval}")).unwrap_or_default();
         let plugins: Vec<String> = detail.plugins.iter().map(|plugin| format!("{plugin}{}", every(plugin))).collect();
-        lines.push(format!("plugins: {}", plugins.join(", ")));
+        // maestro has not seen what such a daemon runs.
+        let label = if detail.state == DaemonState::Unknown { "configured plugins" } else { "plugins" };
+        lines.push(format!("{label}: {}", plugins.join(", ")));
     }
     if !detail.not_stored.is_empty() {
         lines.push(format!("not stored: {}", detail.not_stored.join(", ")));

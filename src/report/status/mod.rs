@@ -108,6 +108,9 @@ pub struct Configuration {
     /// The path of maestro's copy of the active configuration, which `maestro_ctrl --diff` reads if there is no etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
+    /// The value of `--max-removed`, in percent. Earlier releases do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_removed_percent: Option<u8>,
     /// Why a newer configuration is not active, or why the active one may be out of date.
     pub trouble: Option<String>,
     /// The condition that `trouble` describes. Releases without codes do not send it.

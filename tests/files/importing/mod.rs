@@ -1,5 +1,6 @@
 //! Tests the import of ldmsd configuration files as a cluster configuration.
 
+mod generated;
 mod golden;
 mod scripts;
 
@@ -17,7 +18,7 @@ use crate::{read, references, text_of};
 /// The generated ldmsd configuration files, without their header comment.
 fn startup_files(cluster: &Cluster) -> BTreeMap<String, String> {
     let cluster = Arc::new(cluster.clone());
-    let files = StartupFiles::of(&cluster).unwrap();
+    let files = StartupFiles::of(&cluster);
     let file = |name| {
         files.file(name).unwrap().lines().filter(|line| !line.starts_with("# ldmsd ")).collect::<Vec<_>>().join("\n")
     };
@@ -204,7 +205,6 @@ failover_start
         &[
             ("a.conf", Note, &["`n1`"]),
             ("a.conf:4 a.conf:5", Note, &[]),
-            ("a.conf:10", Note, &["`failover_config`"]),
             ("a.conf:11", Omitted, &["`prdcr_star`"]),
             ("a.conf:13", Note, &["`-F`"]),
             ("a.conf:14", Omitted, &["/etc/more.conf"]),
@@ -441,5 +441,34 @@ updtr_start name=all
         let (yaml, _) = imported(&Vec::from_iter(paths.into_iter().zip(texts.iter().map(String::as_str))));
         let cluster = parse::read_cluster("imported.yaml", &yaml).0.unwrap();
         assert_eq!(cluster.groups.values().any(|group| group.aggregators.len() == 2), is_one_group, "{yaml}");
+    }
+}
+
+#[test]
+fn standby_stays_in_the_group_of_its_failover_peer() {
+    let pair = |own: &str, peer: &str| {
+        format!("listen xprt=sock port=412 host={own}\nfailover_config host={peer} port=412 xprt=sock interval=1s\n")
+    };
+    let active = pair("agg-1", "agg-2") + AGGREGATOR;
+    let (yaml, _) = imported(&[("agg-1.conf", &active), ("agg-2.conf", &pair("agg-2", "agg-1"))]);
+    let cluster = read("imported.yaml", &yaml);
+    assert_eq!(Vec::from_iter(cluster.groups.values().map(|group| group.aggregators.len())), [2], "{yaml}");
+}
+
+#[test]
+fn advertiser_may_be_named_after_its_aggregator() {
+    let aggregator = "listen xprt=sock port=412 host=agg\nprdcr_listen_add name=all\nprdcr_listen_start name=all\n";
+    let sampler = "listen xprt=sock port=411 host=n1\nload name=meminfo\nstart name=meminfo interval=1s\n\
+                   advertiser_add name=agg xprt=sock host=agg port=412 reconnect=10s\nadvertiser_start name=agg\n";
+    let (yaml, _) = imported(&[("agg.conf", aggregator), ("n1.conf", sampler)]);
+    assert!(startup_files(&read("imported.yaml", &yaml))["n1.conf"].contains("\nadvertiser_start "), "{yaml}");
+}
+
+#[test]
+fn secret_on_the_command_line_wins_over_the_variable() {
+    for options in ["-a ovis -A conf=/option", "-A conf=/option -a ovis"] {
+        let script = format!("#!/bin/sh\nexport LDMS_AUTH_FILE=/variable\nldmsd -x sock:412 {options} -c agg.conf\n");
+        let (yaml, _) = imported_from(&[("start.sh", &script), ("agg.conf", AGGREGATOR)], &["start.sh"]);
+        assert!(yaml.contains("conf: /option") && !yaml.contains("conf: /variable"), "{yaml}");
     }
 }

@@ -77,7 +77,7 @@ fn lines(yaml: &str, daemon: &str) -> Vec<String> {
 }
 
 fn lines_for(version: Numbering, yaml: &str, daemon: &str) -> Vec<String> {
-    let files = StartupFiles::of(&std::sync::Arc::new(read("test.yaml", yaml))).unwrap().for_version(version);
+    let files = StartupFiles::of(&std::sync::Arc::new(read("test.yaml", yaml))).for_version(version);
     let text = files.file(&daemon.into()).unwrap();
     text.lines().map(str::to_owned).collect()
 }

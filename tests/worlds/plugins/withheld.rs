@@ -27,7 +27,7 @@ fn assert_withheld(version: LdmsVersion, yaml: &str, daemon: &str, object: &str,
     world.run_for(120 * SECOND_US);
     assert_eq!(world.sent_since(begin_us), [""; 0]);
 
-    let files = StartupFiles::of(&Arc::new(read(yaml))).unwrap().for_version(version.numbering());
+    let files = StartupFiles::of(&Arc::new(read(yaml))).for_version(version.numbering());
     let file = files.file(&name(daemon)).unwrap();
     assert!(!file.lines().any(|line| !line.starts_with('#') && line.contains(omitted)), "{file}");
     world.skip_convergence_check();

@@ -4,6 +4,7 @@
 //! All checks except [`spelling`] examine the finished [`Cluster`]. There is no warning if the file does not determine
 //! the outcome.
 
+mod authentication;
 mod configuration;
 mod data;
 mod instances;
@@ -28,6 +29,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     resolved.resolve_interval_variables();
     offsets::check(&resolved, &relations, report);
     variables::check(&resolved, report);
+    authentication::check(cluster, report);
     instances::check(cluster, &relations, report);
     configuration::check(cluster, &relations, report);
     updaters::check(cluster, &relations, &data, report);
