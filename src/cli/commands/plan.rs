@@ -5,18 +5,20 @@ use std::fmt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use clap::Args;
 
 use super::Selection;
+use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli;
 use crate::cli::output::errln;
-use crate::config::yaml::diagnostic::nearest;
+use crate::config::model::{Cluster, find_daemons};
 use crate::dry_run::{
     AggregatorForecast, Collected, Forecast, Move, MoveLosses, MoveReason, Scenario, State, configured,
 };
 use crate::placement::PlacementInput;
+use crate::report::status::Node;
 use crate::util::printable::printable_lines;
 use crate::util::words::pluralize;
 use crate::util::{Name, NameSet, hostlist};
@@ -61,9 +63,10 @@ pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::R
         Some(cluster) => configured(&now, cluster),
         None => now.into_iter().map(|(name, situation)| (name, situation.into())).collect(),
     };
-    let known = || groups.values().flat_map(|group| &group.situation.candidates).map(|each| &each.name);
-    let drained = expand_aggregator_names(&arguments.drain, known())?;
-    let lost = expand_aggregator_names(&arguments.down, known())?;
+    let candidates = groups.values().flat_map(|group| &group.situation.candidates);
+    let known: BTreeSet<Name> = candidates.map(|each| each.name.clone()).collect();
+    let drained = aggregators_among(find(selection, cluster.as_ref(), &arguments.drain).await?, &known)?;
+    let lost = aggregators_among(find(selection, cluster.as_ref(), &arguments.down).await?, &known)?;
     for aggregator in &drained {
         groups.values_mut().for_each(|group| group.drain(aggregator));
     }
@@ -230,27 +233,34 @@ impl fmt::Display for Summary<'_> {
     }
 }
 
-/// Expands hostlists to aggregator names.
+/// Returns the daemons that hostlists name, each with its host. Without `cluster`, the running maestro looks them up.
+async fn find(
+    selection: &Selection,
+    cluster: Option<&Cluster>,
+    hostlists: &[String],
+) -> anyhow::Result<BTreeMap<Name, String>> {
+    if hostlists.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    if let Some(cluster) = cluster {
+        let daemons = find_daemons(cluster, hostlists)?;
+        return Ok(daemons.into_iter().map(|daemon| (daemon.name.clone(), daemon.host.clone())).collect());
+    }
+    let nodes: Vec<Node> = query_by_names(&selection.finder(), "/nodes?", hostlists).await?;
+    Ok(nodes.into_iter().map(|node| (node.name, node.host)).collect())
+}
+
+/// Returns the `known` aggregators among the `hosts` of some daemons. A host name also finds the samplers of that host.
 ///
 /// # Errors
-/// A hostlist is invalid, or a name is not in `known`.
-fn expand_aggregator_names<'a>(
-    hostlists: &[String],
-    known: impl IntoIterator<Item = &'a Name>,
-) -> anyhow::Result<BTreeSet<Name>> {
-    let known: BTreeSet<&str> = known.into_iter().map(Name::as_str).collect();
-    let mut named = BTreeSet::new();
-    for text in hostlists {
-        for name in hostlist::expand(text).with_context(|| format!("`{text}` is not a valid hostlist"))? {
-            if !known.contains(name.as_str()) {
-                let hint = nearest(&name, known.iter().copied()).map(|near| format!(" (did you mean `{near}`?)"));
-                let known = hostlist::fold(known);
-                bail!("unknown aggregator `{name}`{}. The aggregators are {known}", hint.unwrap_or_default());
-            }
-            named.insert(Name::from(name));
-        }
+/// A daemon is no aggregator, and shares its host with none.
+fn aggregators_among(hosts: BTreeMap<Name, String>, known: &BTreeSet<Name>) -> anyhow::Result<BTreeSet<Name>> {
+    let (aggregators, others): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        hosts.into_iter().partition(|(name, _)| known.contains(name));
+    if let Some((name, _)) = others.iter().find(|(_, host)| !aggregators.values().any(|other| other == *host)) {
+        bail!("`{name}` is not an aggregator. The aggregators are {}", hostlist::fold(known));
     }
-    Ok(named)
+    Ok(aggregators.into_keys().collect())
 }
 
 #[cfg(test)]
@@ -305,13 +315,11 @@ mod tests {
     }
 
     #[test]
-    fn unknown_aggregator_error_lists_the_known_ones() {
-        let known = ["a-1", "a-2", "a-3", "top"].map(Name::from);
-        let named =
-            |text: &str| expand_aggregator_names(&[text.to_owned()], &known).map_err(|error| format!("{error:#}"));
-        assert_eq!(named("a-[1-2],top"), Ok(["a-1", "a-2", "top"].map(Name::from).into()));
-        let errors = ["sampler", "a-[3-4]"].map(|text| named(text).unwrap_err() + "\n");
-        golden::compare("ctrl/plan-unknown-names.txt", &errors.concat());
-        assert!(named("a-[1").unwrap_err().starts_with("`a-[1`"));
+    fn only_the_aggregator_of_a_host_is_planned_for() {
+        let known = ["a-1", "a-2", "top"].map(Name::from).into();
+        let found = |sampler_host: &str| [("a-1".into(), "h".into()), ("s".into(), sampler_host.into())].into();
+        assert_eq!(aggregators_among(found("h"), &known).unwrap(), ["a-1".into()].into());
+        let error = aggregators_among(found("other"), &known).unwrap_err();
+        assert_eq!(error.to_string(), "`s` is not an aggregator. The aggregators are a-[1-2],top");
     }
 }
