@@ -4,6 +4,7 @@ pub(crate) mod addresses;
 pub(crate) mod checkpoint;
 pub(crate) mod drift;
 pub(crate) mod edits;
+mod generated_files;
 pub(crate) mod initial_states;
 pub(crate) mod removed_advertisers;
 pub(crate) mod set_deletions;

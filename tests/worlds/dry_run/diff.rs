@@ -7,7 +7,10 @@ use maestro::config::parse::read_cluster;
 use maestro::dry_run::impact::{Change, Consequence, Loss, predict_changes};
 use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::simulation::daemon::LdmsVersion;
+use proptest::prelude::*;
+use proptest::sample::subsequence;
 
+use crate::configuration::initial_states::proptest_config;
 use crate::harness::clusters::TREE as YAML;
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
@@ -88,15 +91,20 @@ fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<C
     (predicted, outcome)
 }
 
-/// Asserts that the actual loss is within one sample plus 25% of the predicted loss, or zero if no loss is predicted.
-#[track_caller]
-fn assert_predicted_loss(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcome {
-    let (predicted, outcome) = apply_edits(yaml, edits, with_maestro);
+/// Returns the most samples that any of the changes is predicted to lose.
+fn predicted_samples(predicted: &[Change]) -> usize {
     let samples = predicted.iter().map(|change| match change.loss {
         Loss::Samples(count) | Loss::SamplesAbove(count) => count,
         Loss::Data | Loss::Nothing | Loss::QueuedRows => 0,
     });
-    let expected = samples.max().unwrap_or(0);
+    samples.max().unwrap_or(0)
+}
+
+/// Asserts that the actual loss is within one sample plus 25% of the predicted loss, or zero if no loss is predicted.
+#[track_caller]
+fn assert_predicted_loss(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> Outcome {
+    let (predicted, outcome) = apply_edits(yaml, edits, with_maestro);
+    let expected = predicted_samples(&predicted);
     let matches_prediction =
         if expected == 0 { outcome.lost == 0 } else { outcome.lost.abs_diff(expected) <= 1 + expected / 4 };
     assert!(matches_prediction, "{outcome:?}\n{predicted:#?}");
@@ -185,5 +193,32 @@ fn change_of_sets_is_predicted_to_lose_data_exactly_if_it_does() {
             apply_edits(YAML, &[("offset: 200ms", &format!("offset: 200ms, sets: [ '{sets}' ]"))], true);
         assert_eq!(outcome.ended.len(), ended, "{sets}");
         assert_eq!(predicted.iter().any(|change| change.loss == Loss::Data), ended > 0, "{predicted:#?}");
+    }
+}
+
+/// Changes that can be combined in this order.
+const EDITS: [&[(&str, &str)]; 10] = [
+    &[("schema: meminfo } ]", "schema: meminfo, perm: '0644' } ]")],
+    &[("loadavg, interval: 1s", "loadavg, interval: 2s")],
+    &[("[ meminfo, loadavg ]", "[ meminfo ]")],
+    &[("offset: 400ms", "offset: 400ms, sets: [ meminfo ]")],
+    &[("offset: 200ms", "offset: 300ms")],
+    &[("container: all", "container: other")],
+    &[("path: /data", "path: /other")],
+    &[("{ daemons: \"agg-[1-3]\",", "{ daemons: \"agg-[1-3]\", subscribe: [ { stream: s } ],")],
+    &FEWER_AGGREGATORS,
+    &FEWER_SAMPLERS,
+];
+
+proptest! {
+    #![proptest_config(proptest_config())]
+
+    #[test]
+    fn combined_changes_lose_what_is_predicted(edits in subsequence(EDITS.to_vec(), 1..=4)) {
+        let (predicted, outcome) = apply_edits(YAML, &edits.concat(), true);
+        let expected = predicted_samples(&predicted);
+        prop_assert!(outcome.lost <= expected + expected.min(1), "{outcome:?}\n{predicted:#?}");
+        let ends_data = predicted.iter().any(|change| change.loss == Loss::Data);
+        prop_assert_eq!(ends_data, !outcome.ended.is_empty(), "{:?}\n{:#?}", outcome, predicted);
     }
 }

@@ -6,7 +6,7 @@
 //! use `PROPTEST_CASES=5000 cargo test --test worlds initial_states`.
 
 mod daemon_history;
-mod variants;
+pub(super) mod variants;
 
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ const DEFAULT_CASES: u32 = 7;
 
 /// Runs [`DEFAULT_CASES`] cases unless `PROPTEST_CASES` is set. Failures are not persisted, because proptest would
 /// write them into the source tree.
-fn proptest_config() -> ProptestConfig {
+pub(crate) fn proptest_config() -> ProptestConfig {
     let default = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
     let is_overridden = std::env::var_os("PROPTEST_CASES").is_some();
     if is_overridden { default } else { ProptestConfig { cases: DEFAULT_CASES, ..default } }

@@ -157,7 +157,7 @@ impl ConfigVariant {
         read(&self.yaml())
     }
 
-    fn yaml(&self) -> String {
+    pub(crate) fn yaml(&self) -> String {
         let mut yaml = "daemons :\n".to_owned();
         let environment = self.environment.map(|words| words.replace('=', " : ")).unwrap_or_default();
         for (name, host, count, port) in [("sampler", "node", 4, self.port), ("aggregator", "agg", 2, 10_101)] {
