@@ -1,4 +1,4 @@
-//! What the controller asks of an aggregator that should fetch some metric sets with a temporary fast updater.
+//! Requests for boosts (temporary fast updaters): which metric sets an aggregator should fetch, and why.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

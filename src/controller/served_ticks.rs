@@ -42,7 +42,7 @@ pub(super) fn at_move(
     }
 }
 
-/// Returns the answer for sets that an aggregator has been delivering, and that it is told at `stopped_at` to give up.
+/// Returns the time up to which all ticks are served, if maestro stops the aggregator's producers at `stopped_at`.
 fn at_stop(state: &ClusterState, aggregator: &Name, stopped_at: MonoTime, now: Now) -> WallTime {
     let ticks = state.schedule.ticks_affecting(&state.site.relations, aggregator);
     let told_at = now.wall_at(stopped_at);

@@ -8,11 +8,11 @@ use crate::util::time::micros;
 
 /// The time from the stop of a producer until a downstream aggregator can fetch the new copies of its sets.
 const HANDOVER_GAP: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(2));
-/// The same after a crash, when the new owner must connect first.
+/// The gap in the data after a crash, which includes the time that the new owner needs to connect.
 const CRASH_GAP: Duration = CONNECT_TIME.saturating_add(HANDOVER_GAP);
-/// The same after a hang, which a downstream aggregator has to confirm first.
+/// The measured gap in the data after a hang that a downstream aggregator confirms.
 const HANG_GAP: Duration = Duration::from_millis(4_300);
-/// The same without a downstream aggregator, when only the probe deadline reveals the hang.
+/// The measured gap in the data after a hang on the last level, which only the probe deadline reveals.
 const UNWITNESSED_HANG_GAP: Duration = Duration::from_secs(6);
 
 /// The most lost samples of one metric set, for each cause of a move.

@@ -8,7 +8,7 @@ use crate::harness::world::{SECOND_US, World};
 /// How long it takes to replace a single instance.
 const VACANCY_US: u64 = 3 * SECOND_US;
 
-/// Who takes over from the leader.
+/// The instance that replaces the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Successor {
     /// The only instance is restarted.

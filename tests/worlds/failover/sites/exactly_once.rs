@@ -223,7 +223,7 @@ fn hang_just_before_the_end_of_a_handover_stores_no_sample_twice() {
             world.undrain(&name("agg-2"));
             world
         };
-        // A first run shows when the previous owner is told to release its sets.
+        // Worlds are deterministic, so a run without the hang gives the time of the handover's `prdcr_stop`.
         let mut first = handing_over();
         let begin_us = first.now_us();
         first.run_for(shape.interval_us);
