@@ -14,6 +14,8 @@ pub enum ConfigHazard {
     CrashesOnConfig { library: String },
     #[error("`{library}` crashes ldmsd if its `config` lacks `{option}`")]
     MissingOption { library: String, option: &'static str },
+    #[error("`{library}` refuses the option `{option}`")]
+    RefusedOption { library: String, option: String },
     /// `instance` is the instance that the daemon has instead.
     #[error("a daemon can load `{library}` only once, and `{instance}` uses it")]
     SecondInstance { library: String, instance: String },
@@ -41,6 +43,11 @@ impl ConfigHazard {
             PluginProperty::CrashesWithout { option, given } => {
                 let applies = given.iter().all(|given| words().any(|word| word == *given));
                 (applies && !has(option)).then(|| ConfigHazard::MissingOption { library: library.to_owned(), option })
+            }
+            PluginProperty::AcceptsOnly(accepted) => {
+                let mut keys = words().filter_map(|word| word.split('=').next());
+                let option = keys.find(|key| !key.starts_with("${") && !accepted.contains(key))?.to_owned();
+                Some(ConfigHazard::RefusedOption { library: library.to_owned(), option })
             }
             _ => None,
         })
@@ -71,6 +78,7 @@ impl ConfigHazard {
         match self {
             ConfigHazard::CrashesOnConfig { .. } => "remove the plugin, or run it on another LDMS version".to_owned(),
             ConfigHazard::MissingOption { option, .. } => format!("add `{option}` to the plugin's `config`"),
+            ConfigHazard::RefusedOption { option, .. } => format!("remove `{option}` from the plugin's `config`"),
             ConfigHazard::SecondInstance { .. } => "keep only one instance of the plugin".to_owned(),
             ConfigHazard::LoadedBefore { .. } | ConfigHazard::Reopening { .. } => "restart the ldmsd".to_owned(),
             ConfigHazard::Decomposition { .. } => {

@@ -44,6 +44,8 @@ pub(crate) enum PluginProperty {
         option: &'static str,
         given: &'static [&'static str],
     },
+    /// The plugin refuses a `config` with any other option, which ends an ldmsd that starts from a file.
+    AcceptsOnly(&'static [&'static str]),
     /// The plugin refuses unknown options, and the next `config` or `term` then hangs ldmsd.
     HangsAfterRefusal,
     /// `component_id=` without a value is an error.

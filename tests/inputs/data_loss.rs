@@ -101,6 +101,7 @@ fn plugin_that_does_not_run() {
     let twice = "{ name: edac, interval: 1s }, { name: slow, plugin: edac, interval: 9s, config: { schema: slow } }";
     warns("second_instance", twice, "can load `edac` only once");
     warns("renamed", "{ name: processes, plugin: linux_proc_sampler, interval: 1s }", "cannot be renamed");
+    warns("refused_option", "{ name: dstat, interval: 1s, config: [ { job_id: x } ] }", "refuses the option `job_id`");
     warns("crash_on_config", "{ name: hfclock, interval: 1s }", "withholds plugin `hfclock` on LDMS 4.5");
     warns("near_miss", "{ name: vmstats, interval: 1s }", "did you mean `vmstat`?");
     assert_eq!(warnings(&[("[ meminfo ]", &with("{ name: site_vmstat, interval: 1s }"))]), "");

@@ -32,6 +32,27 @@ const V4_4: &[LdmsVersion] = &[LdmsVersion::V44];
 const V4_5: &[LdmsVersion] = &[LdmsVersion::V45];
 const SINCE_4_5: &[LdmsVersion] = &[LdmsVersion::V45, LdmsVersion::Main];
 
+const DSTAT_OPTIONS: &[&str] = &[
+    "auto-schema",
+    "component_id",
+    "debug",
+    "fd",
+    "fdtypes",
+    "gid",
+    "instance",
+    "io",
+    "job_set",
+    "mmalloc",
+    "perm",
+    "producer",
+    "sc_clk_tck",
+    "schema",
+    "set_array_card",
+    "stat",
+    "statm",
+    "uid",
+];
+
 /// Ordered by name.
 pub(super) static LIBRARIES: &[Entry] = &[
     plugin("all_example", Periodic, &[Reload, Rename]),
@@ -56,7 +77,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("daos_sampler", EventDriven, &[Reload, Rename, RejectsEmptyComponentId]),
     plugin("darshan_stream_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("dcgm_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("dstat", Periodic, &[Reload, Rename]),
+    plugin("dstat", Periodic, &[Reload, Rename, AcceptsOnly(DSTAT_OPTIONS)]),
     plugin("edac", Periodic, &[Reload, Rename]),
     plugin("file_importer", EventDriven, &[Reload, Rename, LoadTwice, UnloadNeedsUse, SamplesMessages, ReadsMessages]),
     plugin("filesingle", Periodic, &[Reload, Rename, LoadTwice]),
