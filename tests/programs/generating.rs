@@ -60,3 +60,14 @@ fn unwritable_file_is_reported_and_no_partial_file_remains() {
     fs::remove_dir_all(site.path("conf/v4/agg-2.conf")).unwrap();
     assert!(files(&site).iter().all(|(name, (text, _))| !name.starts_with('.') && text.ends_with('\n')));
 }
+
+#[test]
+fn daemon_without_a_file_does_not_affect_the_others() {
+    let site = Site::without_daemons();
+    site.write("cluster.yaml", &[("container: all, schema: meminfo", "container: 'for all', schema: meminfo")]);
+    let failed = site.maestro_ctrl(&[WITH_FILE, GENERATE].concat());
+    assert_eq!((failed.code, failed.stdout.as_str()), (Some(1), ""));
+    assert!(failed.stderr.contains("No file was written for top"), "{}", failed.stderr);
+    let written = files(&site);
+    assert_eq!((written.len(), written.contains_key("top.conf")), (11, false));
+}

@@ -19,7 +19,7 @@ use crate::desired::startup::{MARK, Omission, StartupFiles};
 use crate::ldmsd::Numbering;
 use crate::supervisor::{LdmsdProgram, replace_private_file};
 use crate::util::words::pluralize;
-use crate::util::{Name, excerpt, hostlist};
+use crate::util::{Name, NameSet, excerpt, hostlist};
 
 /// How many file names the warning about stale files lists.
 const MAX_NAMES_IN_WARNING: usize = 5;
@@ -54,8 +54,8 @@ pub async fn print(selection: &Selection, daemon: &str, options: FileOptions) ->
 /// may contain passwords.
 ///
 /// # Errors
-/// The cluster cannot be read, or a v4 file cannot express a daemon's configuration; nothing is written in these cases.
-/// Also fails, with the path in the message, if a file cannot be written.
+/// - The cluster cannot be read, or a file cannot be written.
+/// - A v4 file cannot express a daemon's configuration. The files of the other daemons are written first.
 pub async fn generate(
     selection: &Selection,
     directory: &Path,
@@ -67,19 +67,39 @@ pub async fn generate(
         Some(daemon) => vec![find_daemon_name(&cluster, daemon)?],
         None => cluster.daemons.keys().collect(),
     };
-    warn_about_omissions(&in_parallel(&names, |name| files.generate(name).map(|file| (*name, file.omitted)))?);
-
     fs::create_dir_all(directory).with_context(|| format!("cannot create directory {}", directory.display()))?;
-    let were_written = in_parallel(&names, |name| {
+    let outcomes = in_parallel(&names, |name| {
+        let file = match files.generate(name) {
+            Ok(file) => file,
+            Err(error) => return anyhow::Ok(Err((*name, error))),
+        };
         let path = directory.join(file_name(name));
-        let file = files.file(name)?;
-        replace_private_file(&path, &file).with_context(|| format!("cannot write {}", path.display()))
+        let was_written =
+            replace_private_file(&path, &file.text).with_context(|| format!("cannot write {}", path.display()))?;
+        Ok(Ok((*name, file.omitted, was_written)))
     })?;
-    outln!("LDMSD v4 config files generated");
-    let written = were_written.into_iter().filter(|was_written| *was_written).count();
-    errln!("{}: {} written, {} unchanged", directory.display(), pluralize(written, "file"), names.len() - written);
+    let (mut omissions, mut failures, mut written) = (Vec::new(), Vec::new(), 0);
+    for outcome in outcomes {
+        match outcome {
+            Ok((name, omitted, was_written)) => {
+                omissions.push((name, omitted));
+                written += usize::from(was_written);
+            }
+            Err(failure) => failures.push(failure),
+        }
+    }
+    warn_about_omissions(&omissions);
+    if failures.is_empty() {
+        outln!("LDMSD v4 config files generated");
+    }
+    let unchanged = omissions.len() - written;
+    errln!("{}: {} written, {unchanged} unchanged", directory.display(), pluralize(written, "file"));
     if daemon.is_none() {
         warn_about_stale_files(directory, &names);
+    }
+    if let Some((_, error)) = failures.first() {
+        let failed: NameSet = failures.iter().map(|(name, _)| (*name).clone()).collect();
+        bail!("{error}. No file was written for {}; any earlier file is unchanged", failed.excerpt());
     }
     Ok(())
 }
