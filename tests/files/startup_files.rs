@@ -80,18 +80,19 @@ impl Files {
 /// Removes one intended difference between the two files.
 type Undo = fn(&mut Files);
 
-/// The differences from the current Python program, and why.
+/// The differences from the current Python program. Each begins with its row in the guide, or with `Spelling` if ldmsd
+/// reads both forms alike.
 const DIFFERENCES: [(&str, Undo); 8] = [
-    ("updaters have the mode that the YAML gives them, not always auto_interval", |files| {
+    ("Updater `mode`: updaters have the mode that the YAML gives them, not always auto_interval", |files| {
         Files::edit(&mut files.python, |line| {
             line.attributes.remove("auto_interval");
         });
     }),
-    ("a storage policy names its producers, as maestro makes it", |files| {
+    ("Spelling: a storage policy names its producers, as maestro makes it", |files| {
         let of_all = |line: &Line| line.is("strgp_prdcr_add") && line.get("regex") == ".*";
         files.ours.retain(|line| !of_all(line));
     }),
-    ("a sampler's component_id is that of its environment, as maestro configures it", |files| {
+    ("Component ID: a sampler's component_id is that of its environment, as maestro configures it", |files| {
         let python = files.python.clone();
         Files::edit(&mut files.ours, |line| {
             let without_id = |other: &Line| {
@@ -104,26 +105,26 @@ const DIFFERENCES: [(&str, Undo); 8] = [
             }
         });
     }),
-    ("the options of a domain stand with the domain, not at each address again", |files| {
+    ("Spelling: the options of a domain stand with the domain, not at each address again", |files| {
         Files::edit(&mut files.python, |line| {
             if line.is("listen") {
                 line.attributes.remove("conf");
             }
         });
     }),
-    ("a daemon advertises itself to one aggregator, since in files nobody chooses one of several", |files| {
+    ("Advertising to several hosts: a daemon advertises itself to only one aggregator", |files| {
         let ours = files.our_names("advertiser_start");
         let is_of_ours = |line: &Line| !line.verb.starts_with("advertiser_") || ours.contains(line.get("name"));
         files.python.retain(is_of_ours);
     }),
-    ("the type of an advertiser is written out, as it has to be in a request", |files| {
+    ("Spelling: the type of an advertiser is written out, as it has to be in a request", |files| {
         Files::edit(&mut files.ours, |line| {
             if line.is("advertiser_add") && line.get("type") == "advertiser" {
                 line.attributes.remove("type");
             }
         });
     }),
-    ("an updater without an offset fetches after the level below, not together with it", |files| {
+    ("Offsets: an updater without an offset fetches after the level below, not together with it", |files| {
         let of_python = |name: &str, files: &Files| {
             let added = files.python.iter().find(|line| line.is("updtr_add") && line.get("name") == name);
             added.is_some_and(|line| !line.attributes.contains_key("offset"))
@@ -136,7 +137,7 @@ const DIFFERENCES: [(&str, Undo); 8] = [
         });
         files.ours = ours;
     }),
-    ("an updater is for the producers of its peers entry, not for all of the group", |files| {
+    ("Updater without `producers`: it is for its peers entry, not for all of the group", |files| {
         let all = files.python.clone();
         Files::edit(&mut files.ours, |line| {
             let is_for_all = |other: &Line| {
@@ -234,6 +235,15 @@ fn compare(version: &str, differences: &[(&str, Undo)]) {
 #[test]
 fn files_match_current_python_maestro_except_listed_differences() {
     compare("current", &DIFFERENCES);
+}
+
+#[test]
+fn guide_lists_every_difference_in_meaning() {
+    let guide = text_of("src/guide/coming_from_ldmsd_y.md");
+    for (description, _) in DIFFERENCES {
+        let (topic, _) = description.split_once(": ").unwrap();
+        assert!(topic == "Spelling" || guide.contains(&format!("\n| {topic} | ")), "the guide has no row `{topic}`");
+    }
 }
 
 #[test]

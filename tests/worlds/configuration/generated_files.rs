@@ -11,6 +11,7 @@ use proptest::sample::select;
 
 use super::initial_states::proptest_config;
 use super::initial_states::variants::variant;
+use crate::harness::clusters::read;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 
@@ -30,29 +31,48 @@ fn run_files(world: &mut World, version: LdmsVersion) -> Vec<String> {
     refused
 }
 
-/// Returns whether a command ends something that a file has started. maestro does add the producers of the other
-/// aggregators, replaces updaters to include them, and repeats the settings that ldmsd does not report.
-fn interrupts(command: &Command) -> bool {
+/// Returns whether a command repeats a setting that ldmsd does not report, and that maestro therefore cannot verify.
+fn repeats_unreported_setting(command: &Command) -> bool {
+    use Verb::{AuthAdd, Config, Env, Listen, MsgEnable, PrdcrSubscribe, Start, StreamEnable};
+    matches!(command.verb, AuthAdd | Config | Env | Listen | MsgEnable | PrdcrSubscribe | Start | StreamEnable)
+}
+
+/// Returns whether a command is for a temporary updater, with which maestro looks for sets that have not arrived.
+fn is_temporary(command: &Command) -> bool {
+    command.get(Attribute::Name).is_some_and(|name| name.starts_with("boost-"))
+}
+
+/// Returns whether a command only prepares a failover, for which a file has no use: an aggregator gets the stopped
+/// producers of the others, with updaters that list them, and an advertising sampler connects to every aggregator.
+fn prepares_failover(command: &Command) -> bool {
     let is_advertised = command.get(Attribute::Name).is_some_and(|name| name.contains(':'));
     match command.verb {
-        Verb::PrdcrStop | Verb::PrdcrDel => !is_advertised,
-        verb => matches!(verb, Verb::Stop | Verb::Term | Verb::StrgpStop | Verb::StrgpDel | Verb::PrdcrUnsubscribe),
+        Verb::PrdcrAdd | Verb::AdvertiserAdd | Verb::AdvertiserStart | Verb::AdvertiserStop => true,
+        Verb::PrdcrStop => is_advertised,
+        verb => verb.word().starts_with("updtr_"),
     }
+}
+
+fn sent_since(world: &World, since_us: u64, is_selected: impl Fn(&Command) -> bool) -> Vec<String> {
+    let sent = world.history.commands_since(since_us).filter(|sent| is_selected(&sent.command));
+    sent.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect()
 }
 
 proptest! {
     #![proptest_config(proptest_config())]
 
     #[test]
-    fn daemons_start_from_files_and_keep_running_under_maestro(
+    fn daemons_start_from_files_in_the_state_that_maestro_wants(
         variant in variant(),
+        has_second_aggregator in any::<bool>(),
         version in select(vec![LdmsVersion::V44, LdmsVersion::V45]),
     ) {
         as_written("the configurations are drawn with and without advertisers");
-        let mut world = World::new(1, version, variant.cluster());
+        let yaml = if has_second_aggregator { variant.yaml() } else { variant.yaml_with_one_aggregator() };
+        let mut world = World::new(1, version, read(&yaml));
         world.skip_convergence_check();
         let refused = run_files(&mut world, version);
-        let has_warnings = !read_cluster("variant.yaml", &variant.yaml()).1.is_empty();
+        let has_warnings = !read_cluster("variant.yaml", &yaml).1.is_empty();
         prop_assume!(refused.is_empty() || !has_warnings);
         prop_assert_eq!(refused, [""; 0]);
 
@@ -60,8 +80,15 @@ proptest! {
         let begin_us = world.now_us();
         world.start_maestro();
         world.run_for(80 * SECOND_US);
-        let sent = world.history.commands_since(begin_us).filter(|sent| interrupts(&sent.command));
-        let sent: Vec<String> = sent.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect();
-        prop_assert_eq!(sent, [""; 0]);
+        let is_expected = |command: &Command| {
+            repeats_unreported_setting(command)
+                || is_temporary(command)
+                || (has_second_aggregator && prepares_failover(command))
+        };
+        prop_assert_eq!(sent_since(&world, begin_us, |command| !is_expected(command)), [""; 0]);
+
+        let settled_us = world.now_us();
+        world.run_for(80 * SECOND_US);
+        prop_assert_eq!(sent_since(&world, settled_us, |_| true), [""; 0]);
     }
 }

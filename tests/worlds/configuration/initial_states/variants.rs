@@ -157,6 +157,10 @@ impl ConfigVariant {
         read(&self.yaml())
     }
 
+    pub(crate) fn yaml_with_one_aggregator(&self) -> String {
+        self.yaml().replace("aggregator-[1-2]", "aggregator-1").replace("agg-[1-2]", "agg-1")
+    }
+
     pub(crate) fn yaml(&self) -> String {
         let mut yaml = "daemons :\n".to_owned();
         let environment = self.environment.map(|words| words.replace('=', " : ")).unwrap_or_default();
