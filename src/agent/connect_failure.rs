@@ -7,6 +7,7 @@ use crate::ldmsd::auth::{AuthConfigError, AuthError, MungeError, SecretFileError
 use crate::ldmsd::client::ConnectPhase;
 use crate::ldmsd::session::SessionError;
 use crate::ldmsd::{ClientError, CloseReason};
+use crate::report::compatibility::DownCause;
 
 /// Why an attempt to connect to a daemon has failed.
 #[derive(Debug, thiserror::Error)]
@@ -49,22 +50,42 @@ impl ConnectFailure {
     /// together.
     fn reason(&self) -> DownReason {
         match self {
-            Self::Client(ClientError::ConnectTimeout { phase: ConnectPhase::Authenticating, .. }) => {
-                DownReason::handshake_timeout()
+            Self::Client(error @ ClientError::Connect { source, .. })
+                if source.kind() == io::ErrorKind::ConnectionRefused =>
+            {
+                DownReason::Refused(published_cause(error))
             }
-            Self::Client(ClientError::Connect { source, .. }) => {
-                let text = format!("cannot connect: {source}");
-                if source.kind() == io::ErrorKind::ConnectionRefused {
-                    DownReason::Refused(text)
-                } else {
-                    DownReason::Unreachable(text)
-                }
-            }
-            Self::Client(ClientError::Resolve { source, .. }) => {
-                DownReason::Unreachable(format!("cannot resolve the host: {source}"))
-            }
-            _ => DownReason::Unreachable(self.to_string()),
+            Self::Client(error) => DownReason::Unreachable(published_cause(error)),
+            Self::AuthConfig(error) => DownReason::Unreachable(error.to_string()),
         }
+    }
+}
+
+/// Returns the text of a [`DownReason`] for a client error.
+pub(super) fn published_cause(error: &ClientError) -> String {
+    match error {
+        ClientError::Connect { source, .. } => DownCause::ConnectFailed { error: &source.to_string() }.publish(),
+        ClientError::Resolve { source, .. } => DownCause::ResolveFailed { error: &source.to_string() }.publish(),
+        ClientError::ConnectTimeout { phase, within } => {
+            let within = &humantime::format_duration(*within).to_string();
+            match phase {
+                ConnectPhase::Resolving => DownCause::ResolveTimeout { within }.publish(),
+                ConnectPhase::Connecting => DownCause::ConnectTimeout { within }.publish(),
+                ConnectPhase::Authenticating => DownCause::HandshakeTimeout.publish(),
+            }
+        }
+        ClientError::Closed(CloseReason::Network(kind)) => DownCause::Broken { error: &kind.to_string() }.publish(),
+        ClientError::Handshake(error) | ClientError::Closed(CloseReason::Session(error)) => match error {
+            SessionError::Closed => DownCause::Closed.publish(),
+            SessionError::Auth { domain, source: AuthError::WrongSecret } => {
+                DownCause::WrongSecret { domain }.publish()
+            }
+            SessionError::Rejected { reason, domain, plugin } => {
+                DownCause::Rejected { reason, domain, plugin }.publish()
+            }
+            other => other.to_string(),
+        },
+        other => other.to_string(),
     }
 }
 
@@ -173,8 +194,9 @@ mod tests {
         assert!(matches!(connect_error(libc::ECONNREFUSED).reason(), DownReason::Refused(_)));
         let no_route = connect_error(libc::EHOSTUNREACH).reason();
         assert!(matches!(&no_route, DownReason::Unreachable(text) if !text.contains("127.0.0.1")), "{no_route}");
-        assert_eq!(timeout_while(ConnectPhase::Authenticating).reason(), DownReason::handshake_timeout());
-        assert_ne!(timeout_while(ConnectPhase::Connecting).reason(), DownReason::handshake_timeout());
+        let hangs = DownReason::Unreachable(DownCause::HandshakeTimeout.publish());
+        assert_eq!(timeout_while(ConnectPhase::Authenticating).reason(), hangs);
+        assert_ne!(timeout_while(ConnectPhase::Connecting).reason(), hangs);
     }
 
     #[test]

@@ -9,9 +9,6 @@ use crate::ldmsd::hazards::{HazardAt, HazardContext};
 use crate::ldmsd::{Command, Numbering, Request, Response, Verb};
 use crate::util::excerpt;
 
-/// ENOSYS, with which a daemon responds to a command that it does not know.
-const NOT_IMPLEMENTED: i32 = 38;
-
 /// An order (an [`ApplyRequest`] from the controller) that is being carried out.
 #[derive(Debug)]
 pub(super) struct Execution {
@@ -215,7 +212,7 @@ pub(super) fn is_slow(verb: Verb) -> bool {
     matches!(verb, Load | Config | Start | Stop | Term | Listen | StrgpAdd | StrgpDel | StrgpStart | StrgpStop)
 }
 
-/// Returns the outcomes as far as they are known before anything is sent. A change is refused if one of its commands is
+/// Returns the outcomes as far as they are known before anything is sent. A change is withheld if one of its commands is
 /// withheld, does not exist in the daemon's LDMS version, or would harm the daemon.
 fn predict_outcomes(changes: &[Change], hazards: &HazardContext, numbering: Numbering) -> Vec<Outcome> {
     let mut outcomes: Vec<Outcome> =
@@ -230,23 +227,19 @@ fn predict_outcomes(changes: &[Change], hazards: &HazardContext, numbering: Numb
             Ok(()) => return outcomes,
             Err(HazardAt { index, hazard }) => {
                 let StepIndex { change, step } = sendable[index];
-                outcomes[change] = refused_locally(step, hazard.to_string());
+                outcomes[change] = Outcome::Withheld { step, reason: hazard.to_string() };
             }
         }
     }
 }
 
-/// Returns the refusal of a change with a command that is withheld or cannot be encoded; otherwise `None`.
+/// Returns the outcome of a change with a command that is withheld or cannot be encoded; otherwise `None`.
 fn unsendable_outcome(change: &Change, numbering: Numbering) -> Option<Outcome> {
     if let Some(index) = change.steps.iter().position(|step| !step.withheld.is_empty()) {
-        return Some(refused_locally(index, change.steps[index].withheld.to_owned()));
+        return Some(Outcome::Withheld { step: index, reason: change.steps[index].withheld.to_owned() });
     }
     change.steps.iter().enumerate().find_map(|(index, step)| {
         let error = Request::from_command(&step.command, numbering, 0).err()?;
-        Some(refused_locally(index, error.to_string()))
+        Some(Outcome::Withheld { step: index, reason: error.to_string() })
     })
-}
-
-fn refused_locally(step: usize, text: String) -> Outcome {
-    Outcome::Refused { step, code: NOT_IMPLEMENTED, text }
 }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{Collected, Observed, Scope, Sections};
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
+use crate::report::compatibility::DownCause;
 use crate::util::Name;
 
 /// A request from the controller to an agent.
@@ -124,9 +125,15 @@ pub enum Outcome {
         code: i32,
         text: String,
     },
+    /// The change was not sent, because one of its commands would harm the daemon or does not exist there.
+    Withheld {
+        /// The index of that command in the change.
+        step: usize,
+        reason: String,
+    },
 }
 
-/// Why a daemon is down, with details for the operator. The reason is published in etcd, so its form must not change.
+/// Why a daemon is down, with a published `DownCause`. The reason is stored in etcd, so its form must not change.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DownReason {
@@ -139,19 +146,10 @@ pub enum DownReason {
     Silent(String),
 }
 
-const HANGS: &str = "its ldmsd takes connections and answers nothing. Restart its service";
-
 impl DownReason {
-    /// Returns the reason for a daemon that hangs: its host accepts connections, but the handshake times out.
-    ///
-    /// This has no variant of its own, because maestro instances of older releases could not read a new variant from
-    /// etcd.
-    pub(crate) fn handshake_timeout() -> DownReason {
-        DownReason::Unreachable(HANGS.to_owned())
-    }
-
     pub(crate) fn no_answer_within(timeout: Duration) -> DownReason {
-        DownReason::Silent(format!("no answer within {}", humantime::format_duration(timeout)))
+        let within = &humantime::format_duration(timeout).to_string();
+        DownReason::Silent(DownCause::NoAnswer { command: None, within }.publish())
     }
 
     /// Returns whether the daemon merely fails to respond, so that it may still be running out of maestro's reach.
@@ -163,9 +161,9 @@ impl DownReason {
 impl fmt::Display for DownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            DownReason::Unreachable(text) | DownReason::Refused(text) => write!(f, "cannot be reached: {text}"),
-            DownReason::ConnectionLost(text) => write!(f, "connection lost: {text}"),
-            DownReason::Silent(text) => write!(f, "does not answer: {text}"),
+            DownReason::Unreachable(text) | DownReason::Refused(text) => write!(f, "{}{text}", DownCause::UNREACHABLE),
+            DownReason::ConnectionLost(text) => write!(f, "{}{text}", DownCause::CONNECTION_LOST),
+            DownReason::Silent(text) => write!(f, "{}{text}", DownCause::SILENT),
         }
     }
 }

@@ -29,6 +29,7 @@ use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::IndexedCluster;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::{AggregatorResponding, AggregatorUnresponsive, explain_unresponsive};
+use crate::report::compatibility::DownCause;
 use crate::util::{MonoTime, Name};
 
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
@@ -334,7 +335,7 @@ impl Suspect {
         let error = match std::mem::replace(&mut self.phase, Phase::Failed { at: now }) {
             Phase::TimedOut { error, .. } => error,
             Phase::Late | Phase::Failed { .. } => AgentError {
-                reason: DownReason::Silent("no answer within 1s, and the level above gets no samples of it".to_owned()),
+                reason: DownReason::Silent(DownCause::NoAnswerOrSamples.publish()),
                 kind: FailureKind::Other,
                 is_connected: true,
             },

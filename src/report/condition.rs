@@ -1,7 +1,10 @@
 //! A condition: a problem or state that lasts until it clears.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
+use super::catalog::severity::{Impact, Severity, age, severity};
 use super::code::Code;
 use super::details::Details;
 use super::event::{ClusterEvent, join_sentences};
@@ -17,8 +20,7 @@ pub type Cases = Vec<(u64, NameSet)>;
 #[serde(default)]
 pub struct Condition {
     pub code: Code,
-    /// The identifier that scripts use to match notifications. The part after the first `: ` is the cause, which can
-    /// change while the condition lasts.
+    /// The identifier that scripts use to match notifications. maestro itself uses [`Condition::id`].
     pub key: String,
     pub tone: Severity,
     /// The object and the problem, without a final period.
@@ -84,23 +86,6 @@ impl From<Code> for ConditionId {
     }
 }
 
-/// The severity, with the most severe first. The names are part of the JSON.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Severity {
-    /// Critical: data is being lost, and the loss will not stop within seconds.
-    Alarm,
-    /// Data is at risk, or something does not work as configured.
-    Warning,
-    /// maestro is making a routine change.
-    Moving,
-    /// Daemons are drained or paused.
-    Drained,
-    Well,
-    #[default]
-    Unknown,
-}
-
 impl Condition {
     pub fn id(&self) -> ConditionId {
         ConditionId::new(self.code.clone(), &*self.object)
@@ -126,6 +111,7 @@ impl Condition {
         ClusterEvent {
             code: self.code.clone(),
             is_warning: self.is_warning(),
+            is_critical: self.tone == Severity::Alarm,
             what: self.what.clone(),
             doing: self.doing.clone(),
             daemons: self.daemons(),
@@ -138,34 +124,45 @@ impl Condition {
     /// Returns the event for the end of the condition.
     pub fn resolved(&self) -> ClusterEvent {
         let what = self.resolution.clone();
-        ClusterEvent { is_warning: false, is_resolved: true, what, doing: String::new(), ..self.started() }
+        let (is_warning, is_critical) = (false, false);
+        ClusterEvent { is_warning, is_critical, is_resolved: true, what, doing: String::new(), ..self.started() }
     }
 }
 
 /// The builder that catalog entries use.
 impl Condition {
-    /// Creates a condition with the given severity. Only critical conditions and warnings affect the overall result.
-    pub(super) fn new(tone: Severity, what: impl Into<String>) -> Condition {
-        Condition { tone, what: what.into(), is_harmless: tone > Severity::Warning, ..Condition::default() }
+    /// Creates a condition that has just begun, or whose severity does not depend on its age.
+    pub(super) fn new(impact: Impact, what: impl Into<String>) -> Condition {
+        Condition::lasting(impact, Duration::ZERO, what)
+    }
+
+    pub(super) fn lasting(impact: Impact, age: Duration, what: impl Into<String>) -> Condition {
+        Condition { what: what.into(), ..Condition::default() }.rated(impact, age)
+    }
+
+    /// Sets the severity, and whether the condition affects the overall result.
+    pub(super) fn rated(self, impact: Impact, age: Duration) -> Condition {
+        let (tone, affects_result) = severity(impact, age);
+        Condition { tone, is_harmless: !affects_result, ..self }
     }
 
     /// Creates a critical condition that loses this number of metric sets, or some samples if the number is 0.
     pub(super) fn critical(lost_sets: usize, what: impl Into<String>) -> Condition {
-        Condition { lost: Some(lost_sets), ..Condition::new(Severity::Alarm, what) }
+        Condition { lost: Some(lost_sets), ..Condition::new(Impact::Loss, what) }
     }
 
     /// Creates a warning that makes the overall result `WARNING`.
     pub(super) fn warning(what: impl Into<String>) -> Condition {
-        Condition::new(Severity::Warning, what)
+        Condition::new(Impact::Risk, what)
     }
 
     /// Creates a warning that leaves the overall result `OK`.
     pub(super) fn advisory(what: impl Into<String>) -> Condition {
-        Condition::warning(what).harmless(true)
+        Condition::new(Impact::Advisory, what)
     }
 
-    /// Creates a condition that began at different times for different daemons.
-    pub(super) fn per_daemon(tone: Severity, phrase: MessageTemplate, cases: &Cases, now_ms: u64) -> Condition {
+    /// Creates a condition that began at different times for different daemons. The oldest case gives its age.
+    pub(super) fn per_daemon(impact: Impact, phrase: MessageTemplate, cases: &Cases, now_ms: u64) -> Condition {
         let mut names: NameSet = cases.iter().flat_map(|(_, names)| names).cloned().collect();
         let first_ms = cases.iter().map(|(since_ms, _)| *since_ms).min().unwrap_or_default();
         let last_ms = cases.iter().map(|(since_ms, _)| *since_ms).max().unwrap_or_default();
@@ -185,7 +182,8 @@ impl Condition {
         if phrase.names_single_daemon(&names) {
             names.clear();
         }
-        Condition { since_ms, names, cases: cases.clone(), phrase: Some(phrase.into()), ..Condition::new(tone, what) }
+        let rated = Condition::lasting(impact, age(first_ms, now_ms), what);
+        Condition { since_ms, names, cases: cases.clone(), phrase: Some(phrase.into()), ..rated }
     }
 
     pub(super) fn advice(self, doing: impl Into<String>) -> Condition {
@@ -194,10 +192,6 @@ impl Condition {
 
     pub(super) fn resolution(self, resolution: impl Into<String>) -> Condition {
         Condition { resolution: resolution.into(), ..self }
-    }
-
-    pub(super) fn key(self, key: impl Into<String>) -> Condition {
-        Condition { key: key.into(), ..self }
     }
 
     pub(super) fn object(self, object: impl ToString) -> Condition {
@@ -216,20 +210,12 @@ impl Condition {
         Condition { aggregator: Some(aggregator.clone()), ..self }
     }
 
-    pub(super) fn harmless(self, is_harmless: bool) -> Condition {
-        Condition { is_harmless, ..self }
-    }
-
     /// Marks a warning as losing some samples.
     pub(super) fn losing_samples(self) -> Condition {
         Condition { lost: Some(0), ..self }
     }
 
-    /// Completes a catalog entry. If the entry sets no [`Condition::key`], builds one from its code and object.
-    pub(super) fn declared(mut self, code: Code, details: Details) -> Condition {
-        if self.key.is_empty() {
-            self.key = format!("found {code} {}", self.object).trim_end().to_owned();
-        }
+    pub(super) fn declared(self, code: Code, details: Details) -> Condition {
         Condition { code, details, ..self }
     }
 }

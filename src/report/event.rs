@@ -20,6 +20,10 @@ pub struct ClusterEvent {
     /// The start and the end of a condition have the code of that condition.
     pub code: Code,
     pub is_warning: bool,
+    /// Whether the warning is the start of a critical condition.
+    pub is_critical: bool,
+    /// Whether the event is one step of an action that other events report. Only the debug log shows it.
+    pub is_step: bool,
     /// Whether the event is the end of the problem that `code` names.
     pub is_resolved: bool,
     /// What happened, without a final period.

@@ -17,6 +17,9 @@ pub struct LoggedEvent {
     #[serde(default)]
     pub code: Code,
     pub is_warning: bool,
+    /// Whether the warning is the start of a critical condition.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_critical: bool,
     /// Whether the event is the end of the problem that `code` names.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_resolved: bool,
@@ -54,6 +57,7 @@ impl From<&ClusterEvent> for LoggedEvent {
     fn from(event: &ClusterEvent) -> LoggedEvent {
         LoggedEvent {
             code: event.code.clone(),
+            is_critical: event.is_critical,
             is_resolved: event.is_resolved,
             daemons: event.daemons.clone(),
             group: event.group.clone(),

@@ -7,6 +7,7 @@
 
 pub mod catalog;
 mod code;
+pub(crate) mod compatibility;
 mod condition;
 mod details;
 mod event;
@@ -18,8 +19,9 @@ mod recorder;
 pub mod status;
 mod template;
 
+pub use catalog::severity::{Impact, Severity};
 pub use code::Code;
-pub use condition::{Cases, Condition, ConditionId, Severity};
+pub use condition::{Cases, Condition, ConditionId};
 pub use event::{ClusterEvent, Gap, MetricUpdate, Moving};
 pub use event_filter::{EventFilter, select};
 pub(crate) use log_layer::EventLogLayer;

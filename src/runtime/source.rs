@@ -9,10 +9,10 @@ use crate::config::model::{Cluster, Exemptions};
 use crate::config_store::{EtcdStore, Snapshot, StoreError, layout};
 use crate::controller::CheckpointEntries;
 use crate::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin, FileInvalid, FileUnreadable};
-use crate::report::catalog::etcd::{EtcdUnreachable, TOLERATED_OUTAGE};
+use crate::report::catalog::etcd::{EtcdUnreachable, outage_at};
 use crate::report::catalog::events::configuration::ConfigUnchanged;
 use crate::report::status::Configuration;
-use crate::report::{Code, Condition, EventRecorder, in_ms};
+use crate::report::{Code, Condition, EventRecorder};
 use crate::util::printable::shell_quoted;
 
 /// An event from a configuration source.
@@ -169,11 +169,9 @@ impl SourceConditions {
 
     /// Adds the condition of the source to a configuration, with its severity at the time `now_ms`.
     pub(super) fn with_source_condition(&self, configuration: Configuration, now_ms: u64) -> Configuration {
-        let mut condition = SOURCE_CODES.into_iter().find_map(|code| self.0.condition(code));
-        if let Some(outage) = condition.as_mut().filter(|condition| condition.code == EtcdUnreachable::CODE) {
-            let lasted_ms = now_ms.saturating_sub(outage.since_ms.unwrap_or(now_ms));
-            outage.is_harmless = lasted_ms <= in_ms(TOLERATED_OUTAGE);
-        }
+        let condition = SOURCE_CODES.into_iter().find_map(|code| self.0.condition(code)).map(|condition| {
+            if condition.code == EtcdUnreachable::CODE { outage_at(condition, now_ms) } else { condition }
+        });
         let is_held_back = condition.as_ref().is_some_and(|condition| NOT_APPLIED_CODES.contains(&condition.code));
         let trouble = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
         Configuration { trouble, condition, is_held_back, ..configuration }

@@ -13,6 +13,7 @@ use crate::agent::{
     Session, Silence, Target,
 };
 use crate::ldmsd::status::SetInfo;
+use crate::report::compatibility::DownCause;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Shared};
 
@@ -128,7 +129,9 @@ impl VirtualAgent {
     /// Handles a connection that the host closed or refused.
     pub fn lose_connection(&mut self) -> Reports {
         let report = self.session.as_ref().map(|session| {
-            match session.on_connection_error("connection reset".to_owned(), FailureKind::Other) {
+            match session
+                .on_connection_error(DownCause::Broken { error: "connection reset" }.publish(), FailureKind::Other)
+            {
                 Report::Down { reason: DownReason::Unreachable(reason), .. } => {
                     Report::down(DownReason::Refused(reason))
                 }

@@ -19,7 +19,7 @@ use maestro::report::catalog::metric_sets::*;
 use maestro::report::catalog::notifier::*;
 use maestro::report::catalog::plugins::*;
 use maestro::report::catalog::storage::*;
-use maestro::report::{Cases, Condition, Severity};
+use maestro::report::{Cases, Condition, Impact};
 use maestro::util::{Name, NameSet};
 
 const REFUSED: &str = "cannot be reached: cannot connect: Connection refused (os error 111)";
@@ -73,7 +73,7 @@ impl Examples {
                 aggregators,
                 reasons,
                 failover,
-                is_losing_data: false,
+                is_last_store: false,
                 has_spare: true,
                 now_ms,
             },
@@ -89,7 +89,7 @@ impl Examples {
             "drained agg-[1-3]",
         );
         self.add(
-            SamplerDown { samplers: vec![(1_000, nodes())], reason: REFUSED.into(), is_critical: false, now_ms },
+            SamplerDown { samplers: vec![(1_000, nodes())], reason: REFUSED.into(), is_widespread: false, now_ms },
             &format!("samplers: {REFUSED}"),
         );
         let terms = String::new;
@@ -136,7 +136,7 @@ impl Examples {
         ] {
             let producers = vec![(1_000, nodes())];
             self.add(
-                ProducersNotCollected { group: group(), producers, obstacle, severity: Severity::Alarm, now_ms: 2_000 },
+                ProducersNotCollected { group: group(), producers, obstacle, impact: Impact::Loss, now_ms: 2_000 },
                 &format!("agg-[1-3]: {cause}"),
             );
         }
@@ -145,7 +145,8 @@ impl Examples {
                 group: group(),
                 producers: nodes(),
                 obstacle: CollectionObstacle::Unmanaged,
-                severity: Severity::Warning,
+                impact: Impact::Risk,
+                age: Duration::ZERO,
             },
             "agg-[1-3]: No maestro that answers looks after the group. The daemons go on as they are.",
         );
@@ -165,9 +166,8 @@ impl Examples {
                 subject: subject(),
                 command: command(),
                 reply: "2 (does not exist)".into(),
-                is_plugin_missing: false,
-                lacks_set_memory: false,
-                is_losing_rows: false,
+                is_withheld: false,
+                disables_store: false,
                 since_ms: 1_000,
                 now_ms: 2_000,
             },

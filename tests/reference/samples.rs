@@ -46,7 +46,15 @@ fn moving() -> Moving {
 }
 
 fn refusal() -> Refusal {
-    Refusal { subject: text(), command: text(), answer: text(), since_ms: 1, daemons: names(), policies: names() }
+    Refusal {
+        subject: text(),
+        command: text(),
+        answer: text(),
+        is_withheld: true,
+        since_ms: 1,
+        daemons: names(),
+        policies: names(),
+    }
 }
 
 fn condition() -> Condition {

@@ -10,6 +10,7 @@ use super::{Session, Stage};
 use crate::agent::execution::is_slow;
 use crate::agent::query::lists_all_objects;
 use crate::agent::{DownReason, Report, Silence};
+use crate::report::compatibility::DownCause;
 use crate::util::MonoTime;
 
 /// The last part of each timeout, which must pass while this process is running. If the process was suspended or got no
@@ -47,7 +48,7 @@ impl Session {
     ///
     /// A response before the last step leads to [`Silence::Recovered`]; see [`Session::take_end_of_silence`]. After
     /// `Report::Down`, the agent closes the connection and reconnects with backoff. While the aggregator still hangs,
-    /// each attempt ends in another `Report::Down`, usually with [`DownReason::handshake_timeout`].
+    /// each attempt ends in another `Report::Down`, usually because the handshake times out.
     ///
     /// Samplers, and daemons that are not up yet, cause only `Report::Down`, at the time of the second row.
     pub fn on_timeout(&mut self, now: MonoTime) -> Option<Report> {
@@ -144,6 +145,7 @@ impl Session {
 
     fn describe_timeout(&self, exchange: &Exchange) -> String {
         let awaited = exchange.awaited_command().map_or("dir", |command| command.verb.word());
-        format!("no answer to {awaited} within {}", humantime::format_duration(self.current_timeout(exchange)))
+        let within = &humantime::format_duration(self.current_timeout(exchange)).to_string();
+        DownCause::NoAnswer { command: Some(awaited), within }.publish()
     }
 }

@@ -360,7 +360,7 @@ fn hazardous_change_is_refused_and_the_rest_is_sent() {
     let harmful = Change::visible(Subject::Updater("u".into()), vec![push.into()]);
     fixture.order(ApplyRequest { changes: [harmful, start("n1").changes[0].clone()].into(), ..start("n1") });
     let (outcomes, _) = done(fixture.until_report());
-    assert!(matches!(outcomes[..], [Outcome::Refused { step: 0, .. }, Outcome::Applied]), "{outcomes:?}");
+    assert!(matches!(outcomes[..], [Outcome::Withheld { step: 0, .. }, Outcome::Applied]), "{outcomes:?}");
     assert_eq!(fixture.changes.len(), 1);
 }
 

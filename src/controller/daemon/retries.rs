@@ -66,7 +66,7 @@ struct Attempt {
 /// A refusal that has been reported to the operator.
 #[derive(Debug)]
 struct ReportedRefusal {
-    code: i32,
+    code: Option<i32>,
     refusal: Refusal,
 }
 
@@ -75,7 +75,8 @@ struct RefusedChange<'a> {
     subject: &'a Subject,
     /// The refused command; `None` if the result refers to a step that the change does not have.
     command: Option<&'a Command>,
-    code: i32,
+    /// `None` if maestro has withheld the change.
+    code: Option<i32>,
     text: &'a str,
     is_permanently_busy: bool,
 }
@@ -135,11 +136,11 @@ impl RefusedChange<'_> {
     }
 
     fn is_existing_listener(&self) -> bool {
-        self.code == EEXIST && matches!(self.subject, Subject::Listener(_))
+        self.code == Some(EEXIST) && matches!(self.subject, Subject::Listener(_))
     }
 
     fn lacks_log_file(&self) -> bool {
-        self.code == EINVAL && *self.subject == Subject::LogFile
+        self.code == Some(EINVAL) && *self.subject == Subject::LogFile
     }
 
     /// Records what the refusal reveals about the daemon's current process.
@@ -165,7 +166,7 @@ impl RefusedChange<'_> {
     /// Returns whether this is an EBUSY that may still clear. An updater stays busy for as long as a fetch from an
     /// unreachable host is outstanding, which does no harm.
     fn is_harmlessly_busy(&self) -> bool {
-        self.code == EBUSY && (!self.is_permanently_busy || self.has_verb(Verb::UpdtrDel))
+        self.code == Some(EBUSY) && (!self.is_permanently_busy || self.has_verb(Verb::UpdtrDel))
     }
 }
 
@@ -244,27 +245,28 @@ impl Retries {
     ) -> Option<ClusterEvent> {
         let previous = self.attempts.remove(&change.subject).map(|previous| *previous);
         let mut attempt = Attempt::after(previous, change, &result, now.mono);
-        let event = match result {
-            Outcome::Applied | Outcome::AlreadyApplied => {
-                if let Some(entry) = change.remember.clone() {
-                    last_applied.enter(entry);
-                }
-                let was_refused = attempt.reported.take().is_some();
-                was_refused
-                    .then(|| CommandAccepted { daemon: daemon.clone(), subject: change.subject.to_string() }.into())
+        let failure = match result {
+            Outcome::Applied | Outcome::AlreadyApplied => None,
+            Outcome::Refused { step, code, text } => Some((step, Some(code), text)),
+            Outcome::Withheld { step, reason } => Some((step, None, reason)),
+        };
+        let event = if let Some((step, code, text)) = failure {
+            last_applied.refuse(change, step);
+            let refused = RefusedChange {
+                subject: &change.subject,
+                command: change.steps.get(step).map(|step| &step.command),
+                code,
+                text: &text,
+                is_permanently_busy: code == Some(EBUSY) && attempt.delay >= PERMANENTLY_BUSY_DELAY,
+            };
+            refused.update_last_applied(last_applied);
+            self.report_refusal(daemon, &refused, &mut attempt, now)
+        } else {
+            if let Some(entry) = change.remember.clone() {
+                last_applied.enter(entry);
             }
-            Outcome::Refused { step, code, text } => {
-                last_applied.refuse(change, step);
-                let refused = RefusedChange {
-                    subject: &change.subject,
-                    command: change.steps.get(step).map(|step| &step.command),
-                    code,
-                    text: &text,
-                    is_permanently_busy: code == EBUSY && attempt.delay >= PERMANENTLY_BUSY_DELAY,
-                };
-                refused.update_last_applied(last_applied);
-                self.report_refusal(daemon, &refused, &mut attempt, now)
-            }
+            let was_refused = attempt.reported.take().is_some();
+            was_refused.then(|| CommandAccepted { daemon: daemon.clone(), subject: change.subject.to_string() }.into())
         };
         self.attempts.insert(change.subject.clone(), Box::new(attempt));
         event

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{Gauges, Labels, PREFIX};
 use crate::http::Overview;
 use crate::report::catalog::condition_codes;
-use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason, loses_rows};
+use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason, rejection};
 use crate::report::{Code, Condition, Severity};
 
 /// Builds the registry for one scrape.
@@ -107,7 +107,7 @@ fn add_loss_gauges(all: &mut GaugeRegistry, status: &Status) {
     );
     let status = &*status.with_exemptions_applied();
     let found = status.findings.iter().filter(|fact| fact.tone == Severity::Alarm).count();
-    let refused = status.refusals.iter().filter(|refusal| loses_rows(refusal, status)).count();
+    let refused = status.refusals.iter().filter(|refusal| rejection(refusal, status).tone == Severity::Alarm).count();
     all.add_one(
         "loss_causes",
         "Number of critical problems that cause sample loss while the producers are still being collected. \

@@ -1,10 +1,12 @@
 //! Conditions about whether the producers of a group are being collected.
 
+use std::time::Duration;
+
 use super::daemons::resume_command;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
 use super::wording::list;
-use crate::report::{Cases, Condition, MessageTemplate, Severity};
+use crate::report::{Cases, Condition, Impact, MessageTemplate};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
 
@@ -75,6 +77,14 @@ pub enum CollectionObstacle {
 }
 
 impl CollectionObstacle {
+    /// The obstacles that also appear if a sampler plugin takes no samples.
+    pub(crate) const PLUGIN_SYMPTOMS: [CollectionObstacle; 4] = [
+        CollectionObstacle::Connecting,
+        CollectionObstacle::NoSets,
+        CollectionObstacle::Stale,
+        CollectionObstacle::DaemonPaused,
+    ];
+
     /// Returns the cause and the action, as sentences.
     pub(crate) fn explain(&self) -> String {
         let text = match self {
@@ -184,87 +194,6 @@ impl CollectionObstacle {
         };
         text.to_owned()
     }
-
-    /// Returns the part of the condition's key that follows the group. These are identifiers, not messages.
-    pub fn key(&self) -> String {
-        let key = match self {
-            CollectionObstacle::Discovering => {
-                "maestro asks the daemons who collects what. What is collected already goes on."
-            }
-            CollectionObstacle::Connecting => "Their aggregators are connecting. That takes a second or two.",
-            CollectionObstacle::NotAssigned => {
-                "maestro has not chosen an aggregator yet. It does so when it has heard of the aggregators."
-            }
-            CollectionObstacle::Unmanaged => {
-                "No maestro that answers looks after the group. The daemons go on as they are."
-            }
-            CollectionObstacle::NoAggregator { is_only_aggregator: true } => {
-                "No aggregator of the group is up. It collects them again as soon as it is back."
-            }
-            CollectionObstacle::NoAggregator { is_only_aggregator: false } => {
-                "No aggregator of the group is up. The first one that is back gets all of them."
-            }
-            CollectionObstacle::AggregatorUnresponsive => {
-                "The aggregator does not answer, and may still collect them or not. Others take over if it stays \
-                 silent."
-            }
-            CollectionObstacle::DaemonDown { reason } => {
-                return format!("Its daemon is down ({reason}). Collected again as soon as it is back.");
-            }
-            CollectionObstacle::NotConnected | CollectionObstacle::AwaitsBridge => {
-                "The aggregator has no connection. It keeps trying."
-            }
-            CollectionObstacle::NotReady => "The aggregator has not prepared the metric sets yet. It keeps trying.",
-            CollectionObstacle::NoSets => {
-                "Connected, but no metric sets are offered. The plugins do not run, or refuse their configuration."
-            }
-            CollectionObstacle::Stale => {
-                "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded."
-            }
-            CollectionObstacle::DaemonPaused => "paused",
-            CollectionObstacle::HostNameNotResolved => "host name not resolved",
-            CollectionObstacle::KeepsRestarting => "keeps restarting",
-            CollectionObstacle::FailoverPaused => {
-                "Their aggregator is down, and nobody takes over while all is paused."
-            }
-            CollectionObstacle::UnresponsiveWhilePaused => {
-                "Their aggregator is silent, and nobody takes over while all is paused."
-            }
-            CollectionObstacle::DiscoveryPaused => {
-                "maestro asks nobody while all is paused. What is collected goes on."
-            }
-            CollectionObstacle::NotAdvertisedToLiveAggregator => {
-                "They advertise themselves to none of the aggregators that are up: name all of the group in \
-                 `advertise`."
-            }
-            CollectionObstacle::MustAdvertiseAgain => {
-                "They have to advertise themselves anew. maestro has them do so as soon as they answer."
-            }
-            CollectionObstacle::NoAdvertisement { group, filters } => {
-                let mut key = format!("{group} has no advertisement of theirs");
-                if !filters.is_empty() {
-                    key += &format!(", or no `prdcr_listen` takes them: it has {}", filters.join(" and "));
-                }
-                return key + ". Another host may have the same name: `hostname` tells.";
-            }
-            CollectionObstacle::HostNameConflict { group, other, host } => {
-                return format!(
-                    "{other} calls itself `{host}`, and {group} takes one host of each name: correct the names with \
-                     `hostnamectl`."
-                );
-            }
-            CollectionObstacle::DuplicateSets => {
-                "Another producer brings the metric sets of the same daemons: an aggregator takes each set once only."
-            }
-            CollectionObstacle::OnlyPausedAggregators { .. } => "only paused aggregators",
-            CollectionObstacle::AggregatorCannotConnect { .. } => {
-                "Their aggregator has no connection, though maestro has: look at its network and, with \
-                 `getent ahosts HOST`, at the first address that it finds for their hosts. It calls no other."
-            }
-            CollectionObstacle::Published { key, .. } => key,
-        };
-        key.to_owned()
-    }
 }
 
 conditions! {
@@ -273,54 +202,53 @@ conditions! {
         group: Name,
         producers: Cases,
         obstacle: CollectionObstacle,
-        severity: Severity,
+        impact: Impact,
         now_ms: u64,
     } => {
         let phrase = MessageTemplate::new("producer", "{are} not being collected", "{are} being collected again");
-        Condition::per_daemon(*severity, MessageTemplate { of: format!(" of {group}"), ..phrase }, producers, *now_ms)
+        Condition::per_daemon(*impact, MessageTemplate { of: format!(" of {group}"), ..phrase }, producers, *now_ms)
             .advice(obstacle.explain())
             .in_group(group)
             .object(group)
-            .key(format!("{group}: {}", obstacle.key()))
     }
 
     /// Daemons advertise themselves to aggregators of an LDMS version that cannot accept them.
     ADVERTISING_INCOMPATIBLE = AdvertisingIncompatible { daemons: NameSet, aggregators: NameSet, is_v44: bool } => {
         let (own, other) = if *is_v44 { ("4.4", "4.5") } else { ("4.5", "4.4") };
-        Condition::new(Severity::Warning, format!("{} cannot advertise to {}", list(daemons), list(aggregators)))
+        Condition::warning(format!("{} cannot advertise to {}", list(daemons), list(aggregators)))
             .advice(format!(
                 "Aggregators of LDMS {other} do not accept advertisements from LDMS {own}, so they cannot collect these \
                  daemons. Run the same version on both sides, or list the daemons under `peers` during the upgrade."
             ))
             .resolution("the daemons and their aggregators run LDMS versions that can advertise to each other")
-            .harmless(false)
             .affecting(daemons)
             .object(format!("LDMS {own}"))
-            .key(format!("advertising from LDMS {own}"))
     }
 
     /// maestro cannot determine whether producers are being collected.
-    COLLECTION_UNKNOWN = CollectionUnknown { group: Name, producers: NameSet, obstacle: CollectionObstacle, severity: Severity } => {
-        Condition::new(*severity, format!("maestro cannot confirm that {group} is collecting its producers"))
+    COLLECTION_UNKNOWN = CollectionUnknown {
+        group: Name,
+        producers: NameSet,
+        obstacle: CollectionObstacle,
+        impact: Impact,
+        age: Duration,
+    } => {
+        Condition::lasting(*impact, *age, format!("maestro cannot confirm that {group} is collecting its producers"))
             .advice(obstacle.explain())
             .resolution(format!("maestro knows the state of {group} again"))
-            .harmless(false)
             .affecting(producers)
             .in_group(group)
             .object(group)
-            .key(format!("{group}: {}", obstacle.key()))
     }
 
     /// A group has just been configured, and has not received samples from these producers yet.
     WAITING_FOR_SAMPLES = WaitingForSamples { group: Name, producers: NameSet } => {
         let count = pluralize(producers.len(), "producer");
-        Condition::new(Severity::Moving, format!("{group} is waiting for the first samples from {count}"))
+        Condition::new(Impact::Starting, format!("{group} is waiting for the first samples from {count}"))
             .advice("They should arrive within a few seconds or one sampling interval.")
-            .harmless(false)
             .affecting(producers)
             .in_group(group)
             .object(group)
-            .key(format!("{group}: They come within some seconds, or an interval of their plugins."))
     }
 
     /// Producers are moving between aggregators in a planned move.
@@ -335,11 +263,10 @@ conditions! {
             None => format!("within {group}"),
         };
         let count = producers.len();
-        Condition::new(Severity::Moving, format!("{} {} being handed over {route}", pluralize(count, "producer"), are(count)))
+        Condition::new(Impact::Routine, format!("{} {} being handed over {route}", pluralize(count, "producer"), are(count)))
             .advice("Collection continues during the handover.")
             .affecting(producers)
             .in_group(group)
             .object(group)
-            .key(format!("moving {group}"))
     }
 }

@@ -6,13 +6,10 @@ use std::path::PathBuf;
 use super::declare::conditions;
 use super::wording::{list, plural};
 use crate::config::model::Removal;
-use crate::report::{Condition, Severity};
+use crate::report::{Condition, Impact};
 use crate::util::NameSet;
 use crate::util::printable::shell_quoted;
 use crate::util::words::{are, capitalize};
-
-/// The `Condition::key` of all conditions about the configuration source. The status shows at most one of them.
-pub(crate) const SOURCE_KEY: &str = "configuration";
 
 const PREVIOUS_STAYS: &str = "maestro is still using the previous configuration.";
 
@@ -35,10 +32,8 @@ impl fmt::Display for ConfigOrigin {
 conditions! {
     /// maestro is running, but has no cluster configuration.
     CONFIG_MISSING = ConfigMissing {} => {
-        Condition::new(Severity::Moving, "maestro is waiting for a configuration")
+        Condition::new(Impact::Starting, "maestro is waiting for a configuration")
             .advice("Load one with `maestro_ctrl --ldms_config FILE`.")
-            .harmless(false)
-            .key(SOURCE_KEY)
     }
 
     /// The YAML file has errors, and maestro has an earlier configuration from it. Only the log shows the errors
@@ -52,7 +47,6 @@ conditions! {
                 shell_quoted(&path)
             ))
             .resolution(format!("{path} is valid again"))
-            .key(SOURCE_KEY)
     }
 
     /// The configuration in etcd has changed while maestro is running, and is not valid.
@@ -61,7 +55,6 @@ conditions! {
         Condition::warning(format!("{origin} is invalid: {error}"))
             .advice(format!("{PREVIOUS_STAYS} Load a valid YAML file with `maestro_ctrl --ldms_config FILE`."))
             .resolution(format!("{origin} is valid again"))
-            .key(SOURCE_KEY)
     }
 
     /// The YAML file is unreadable, and maestro has an earlier configuration from it.
@@ -73,7 +66,6 @@ conditions! {
         Condition::warning(reason)
             .advice(format!("{PREVIOUS_STAYS} Restore the file, or fix its permissions."))
             .resolution(format!("{} is readable again", path.display()))
-            .key(SOURCE_KEY)
     }
 
     /// etcd is responding, but the configuration has been deleted, is incomplete or cannot be read. maestro has a
@@ -83,7 +75,6 @@ conditions! {
         Condition::warning(format!("cannot read {origin}"))
             .advice(format!("{}. {PREVIOUS_STAYS}", capitalize(reason)))
             .resolution(format!("{origin} is readable again"))
-            .key(SOURCE_KEY)
     }
 
     /// A new configuration removes more than `--max-removed` allows, and has not been confirmed.
@@ -95,7 +86,6 @@ conditions! {
         Condition::warning(format!("a change to {origin} is held back because it would remove {removal}"))
             .advice(format!("{PREVIOUS_STAYS} To apply the change, {confirm}. Otherwise, revert the change."))
             .resolution(format!("the change to {origin} is no longer held back"))
-            .key(SOURCE_KEY)
     }
 
     /// A new configuration has changed the host, port or authentication of daemons, and they do not accept a connection
@@ -115,9 +105,5 @@ conditions! {
             ))
             .resolution("no change of address or authentication is pending any more")
             .affecting(daemons)
-            .key(format!(
-                "found {} do not answer at their new addresses, such as {address}, or not with the new authentication",
-                daemons.excerpt()
-            ))
     }
 }

@@ -3,15 +3,32 @@
 use super::declare::conditions;
 use super::wording::{list, plural};
 use crate::ldmsd::ConfigHazard;
-use crate::report::{Condition, MessageTemplate, Severity};
+use crate::report::compatibility::answer::Answer;
+use crate::report::{Condition, Impact, MessageTemplate};
 use crate::util::{Name, NameSet};
 
-/// Puts the daemon's text in a reply such as `22 (invalid value) text` in quotes.
-fn quote_text(reply: &str) -> String {
-    match reply.split_once(") ") {
-        Some((error, text)) => format!("{error}): \"{}\"", text.trim_end_matches('.')),
-        None => reply.to_owned(),
-    }
+/// Returns the cause of a rejected command and what to do about it, as sentences.
+fn explain_rejection(command: &str, answer: &Answer<'_>, effect: &str) -> String {
+    let Answer { code, text } = answer;
+    let meaning = answer.meaning();
+    let quoted = if text.is_empty() { String::new() } else { format!(": \"{}\"", text.trim_end_matches('.')) };
+    let action = match *code {
+        _ if !command.starts_with("config ") => "maestro retries with backoff. Check the ldmsd log for the cause.",
+        // ldmsd has the same code for a plugin that lacks a file, but then mentions the configuration.
+        libc::ENOENT if !text.contains("configuring") => {
+            "ldmsd did not create the plugin instance. Most plugins allow only one instance per daemon, so give the \
+             instance the name of its plugin."
+        }
+        libc::ENOMEM => {
+            "The ldmsd's memory for metric sets is full. Restart the ldmsd with a larger `-m`, or configure the plugin \
+             for a smaller set."
+        }
+        _ => {
+            "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` or \
+             the file that it names."
+        }
+    };
+    format!("`{command}` failed with error {code} ({meaning}){quoted}.{effect} {action}")
 }
 
 conditions! {
@@ -21,38 +38,24 @@ conditions! {
         /// The object that the command configures, such as `plugin meminfo`.
         subject: String,
         command: String,
-        /// The error code, its meaning, and the daemon's text.
+        /// The published answer of the daemons, or the reason why maestro has not sent the command.
         reply: String,
-        /// Whether the command configures a plugin instance that the daemon does not have.
-        is_plugin_missing: bool,
-        /// Whether a plugin could not allocate memory for its metric set.
-        lacks_set_memory: bool,
-        is_losing_rows: bool,
+        is_withheld: bool,
+        /// Whether a storage policy stores nothing as a result.
+        disables_store: bool,
         since_ms: u64,
         now_ms: u64,
     } => {
-        let tone = if *is_losing_rows { Severity::Alarm } else { Severity::Warning };
-        let action = if *is_plugin_missing {
-            "ldmsd did not create the plugin instance. Most plugins allow only one instance per daemon, so give the \
-             instance the name of its plugin."
-        } else if *lacks_set_memory {
-            "The ldmsd's memory for metric sets is full. Restart the ldmsd with a larger `-m`, or configure the plugin \
-             for a smaller set."
-        } else if reply.contains("this ldmsd") {
-            // maestro has withheld the command, and the reply says what to do.
-            ""
-        } else if command.starts_with("config ") {
-            "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` \
-             or the file that it names."
-        } else {
-            "maestro retries with backoff. Check the ldmsd log for the cause."
+        let impact = if *disables_store { Impact::Interruption } else { Impact::Risk };
+        let effect = if *disables_store { " Data is not being stored." } else { "" };
+        let advice = match Answer::read(reply).filter(|_| !is_withheld) {
+            Some(answer) => explain_rejection(command, &answer, effect),
+            None => format!("maestro withholds `{command}`: {}.{effect}", reply.trim_end_matches('.')),
         };
-        let effect = if *is_losing_rows { " Data is not being stored." } else { "" };
         let phrase = MessageTemplate::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
-        Condition::per_daemon(tone, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
-            .advice(format!("`{command}` failed with error {}.{effect} {action}", quote_text(reply)).trim_end())
+        Condition::per_daemon(impact, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
+            .advice(advice)
             .object(subject)
-            .key(format!("refused {subject}: {command} {reply}"))
     }
 
     /// Daemons accept the commands for an object, but the object does not change.
@@ -66,7 +69,6 @@ conditions! {
             .resolution(format!("changes to {subject} have taken effect"))
             .affecting(daemons)
             .object(subject)
-            .key(format!("found commands for {subject} are accepted and have no effect on {places}"))
     }
 
     /// Daemons refuse all changes, because they run their own failover or have not finished starting.
@@ -134,7 +136,6 @@ conditions! {
             .resolution("maestro's changes are no longer being reverted")
             .losing_samples()
             .affecting(daemons)
-            .key(format!("found somebody else undoes again and again what maestro does to {places}"))
     }
 
     /// Updaters that maestro did not create pull the same metric sets as its own.
@@ -150,7 +151,6 @@ conditions! {
             )
             .resolution("the duplicate updaters have been removed")
             .affecting(aggregators)
-            .key(format!("found updaters on {places} fetch what maestro's updaters fetch, too ({names})"))
     }
 
     /// Producers that maestro did not create collect from the same daemons as its own.
@@ -166,7 +166,6 @@ conditions! {
             )
             .resolution("the duplicate producers have been stopped")
             .affecting(aggregators)
-            .key(format!("found producers on {places} collect from the same daemons as maestro's producers ({names})"))
     }
 
     /// The updaters of an LDMS 4.4 aggregator also fetch from producers that do not belong to this cluster.
@@ -182,7 +181,6 @@ conditions! {
             )
             .resolution("the aggregators collect only from this cluster")
             .affecting(aggregators)
-            .key(format!("found producers of another cluster on {places}"))
     }
 
     /// Metric sets were configured with other names than the configuration gives them.
@@ -195,7 +193,6 @@ conditions! {
             ))
             .resolution("the names of the metric sets match the configuration")
             .affecting(daemons)
-            .key(format!("found the metric sets of {places} will get other names when the daemons restart"))
     }
 
     /// A plugin hangs, so maestro does not change or remove it.
@@ -209,7 +206,6 @@ conditions! {
             .resolution(format!("changes to plugin {plugin} are no longer deferred"))
             .affecting(daemons)
             .object(plugin)
-            .key(format!("found changes to plugin {plugin} are withheld on {places}"))
     }
 
     /// Re-creating metric sets would deadlock a daemon, and another instance manages some of its collectors.
@@ -222,7 +218,6 @@ conditions! {
             )
             .resolution("the plugins are using the current configuration")
             .affecting(daemons)
-            .key(format!("found plugins go on as they were configured before on {places}"))
     }
 
     /// An option that ldmsd reads only at startup differs from the configuration.
@@ -243,6 +238,5 @@ conditions! {
             .resolution(format!("option `{option}` matches the configuration"))
             .affecting(daemons)
             .object(format!("{option}={value}"))
-            .key(format!("found the option `{option}: {value}` is not in force on {places}"))
     }
 }

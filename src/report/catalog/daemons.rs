@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::declare::conditions;
 use super::reasons::explain_down_reason;
 use super::wording::{list, plural};
-use crate::report::{Cases, Condition, MessageTemplate, Severity};
+use crate::report::{Cases, Condition, Impact, MessageTemplate};
 use crate::util::time::millis;
 use crate::util::words::{are, capitalize, format_elapsed, pluralize};
 use crate::util::{Name, NameSet};
@@ -72,15 +72,6 @@ fn aggregators_of(group: &Name, state: &str, end: &str) -> MessageTemplate {
     MessageTemplate { of: format!(" in {group}"), by_name: true, ..MessageTemplate::new("aggregator", state, end) }
 }
 
-/// Returns the condition key of a drain or a pause, which includes its start time.
-fn exemption_key(daemons: &NameSet, kind: &str, state: &str, since_ms: u64) -> String {
-    let subject = match daemons.first() {
-        Some(name) if daemons.len() == 1 => name.to_string(),
-        _ => pluralize(daemons.len(), kind),
-    };
-    format!("{subject} {} {state} {since_ms}", are(daemons.len()))
-}
-
 /// Adds to a condition whose daemons are all paused that maestro repairs nothing there.
 pub(crate) fn while_paused(condition: Condition) -> Condition {
     let subject = plural(condition.names.len(), "The daemon is", "These daemons are");
@@ -108,12 +99,18 @@ conditions! {
         /// The distinct reasons why they are down, as the fixed strings that `explain_down_reason` translates.
         reasons: Vec<String>,
         failover: Failover,
-        is_losing_data: bool,
+        /// Whether all storing aggregators of the cluster are down.
+        is_last_store: bool,
         /// Whether the group can survive another failure.
         has_spare: bool,
         now_ms: u64,
     } => {
-        let tone = if *is_losing_data { Severity::Alarm } else { Severity::Warning };
+        let impact = match failover {
+            _ if *is_last_store => Impact::Loss,
+            Failover::Impossible { .. } => Impact::Interruption,
+            _ if *has_spare => Impact::Advisory,
+            _ => Impact::Risk,
+        };
         let down = count_daemons(aggregators);
         let mut reasons: Vec<String> = reasons.iter().map(|reason| explain_down_reason(reason)).collect();
         reasons.dedup();
@@ -122,45 +119,40 @@ conditions! {
         } else {
             plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.")
         };
-        Condition::per_daemon(tone, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
+        Condition::per_daemon(impact, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
             .advice(format!("{}. {} {action}", capitalize(&reasons.join("; ")), failover.describe(down)))
-            .harmless(*has_spare)
             .in_group(group)
             .object(group)
-            .key(format!("down {group}"))
     }
 
     /// Aggregators are up again, and must stay up for a while before they get their producers back.
     AGGREGATOR_RETURNING = AggregatorReturning { group: Name, aggregators: Cases, remaining_s: u64, now_ms: u64 } => {
         let its = plural(count_daemons(aggregators), "its", "their");
-        Condition::per_daemon(Severity::Moving, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
+        Condition::per_daemon(Impact::Routine, aggregators_of(group, "{are} up again", ""), aggregators, *now_ms)
             .advice(format!("{} producers will move back in {remaining_s} s.", capitalize(its)))
             .in_group(group)
             .object(group)
-            .key(format!("back {group}"))
     }
 
     /// Aggregators are up, and get no producers until their downstream aggregators have connected to them.
     AGGREGATOR_RETURNING = AggregatorAwaitsDownstream { group: Name, aggregators: Cases, now_ms: u64 } => {
         let phrase = aggregators_of(group, "{are} waiting for a downstream connection", "");
-        Condition::per_daemon(Severity::Moving, phrase, aggregators, *now_ms)
+        Condition::per_daemon(Impact::Routine, phrase, aggregators, *now_ms)
             .advice(
                 "The rest of the group keeps the producers until the downstream aggregator has connected. If this \
                  takes longer than `reconnect`, check the ldmsd log of the downstream aggregator.",
             )
             .in_group(group)
             .object(format!("{group} downstream"))
-            .key(format!("awaits downstream {group}"))
     }
 
     /// maestro has drained aggregators that cannot store data.
     AGGREGATOR_CANNOT_STORE = AggregatorCannotStore { group: Name, aggregators: Cases, now_ms: u64 } => {
         let its = plural(count_daemons(aggregators), "its", "their");
-        Condition::per_daemon(Severity::Drained, aggregators_of(group, "cannot store data", ""), aggregators, *now_ms)
+        Condition::per_daemon(Impact::Exempted, aggregators_of(group, "cannot store data", ""), aggregators, *now_ms)
             .advice(format!("The rest of the group is collecting {its} producers until storing works again."))
             .in_group(group)
             .object(group)
-            .key(format!("without work {group}"))
     }
 
     /// An operator or the configuration has drained aggregators.
@@ -175,14 +167,14 @@ conditions! {
     } => {
         let phrase = aggregators_of(group, "{are} drained", "");
         let condition = if *remaining > 0 {
-            Condition::per_daemon(Severity::Moving, phrase, aggregators, *now_ms)
+            Condition::per_daemon(Impact::Routine, phrase, aggregators, *now_ms)
                 .advice(format!("{} {} not handed over yet.", pluralize(*remaining, "producer"), are(*remaining)))
         } else {
             let its = plural(count_daemons(aggregators), "its", "their");
             let advice = format!("The rest of the group is collecting {its} producers. {}", terms.join(" "));
-            Condition::per_daemon(Severity::Drained, phrase, aggregators, *now_ms).advice(advice.trim_end())
+            Condition::per_daemon(Impact::Exempted, phrase, aggregators, *now_ms).advice(advice.trim_end())
         };
-        condition.in_group(group).object(group).key(format!("drained {group}"))
+        condition.in_group(group).object(group)
     }
 
     /// Samplers are down for the same reason.
@@ -190,35 +182,33 @@ conditions! {
         samplers: Cases,
         /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
         reason: String,
-        is_critical: bool,
+        /// Whether a group lacks more than its tolerated share of producers.
+        is_widespread: bool,
         now_ms: u64,
     } => {
-        let tone = if *is_critical { Severity::Alarm } else { Severity::Warning };
+        let impact = if *is_widespread { Impact::Interruption } else { Impact::Risk };
         let advice = plural(
             count_daemons(samplers),
             "Check the node and its ldmsd. Collection resumes automatically when it is back.",
             "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );
-        Condition::per_daemon(tone, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
+        Condition::per_daemon(impact, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
             .advice(format!("{}. {advice}", capitalize(&explain_down_reason(reason))))
-            .key(format!("samplers: {reason}"))
     }
 
     /// An operator has drained samplers with one command.
     SAMPLER_DRAINED = SamplerDrained { samplers: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
         let phrase = MessageTemplate { by_name: true, ..MessageTemplate::new("sampler", "{are} drained", "") };
-        Condition::per_daemon(Severity::Drained, phrase, &vec![(*since_ms, samplers.clone())], *now_ms)
+        Condition::per_daemon(Impact::Exempted, phrase, &vec![(*since_ms, samplers.clone())], *now_ms)
             .advice(terms)
-            .key(exemption_key(samplers, "sampler", "out of service", *since_ms))
     }
 
     /// An operator has paused daemons with one command.
     DAEMON_PAUSED = DaemonPaused { daemons: NameSet, since_ms: u64, terms: String, now_ms: u64 } => {
         let phrase = MessageTemplate { by_name: true, ..MessageTemplate::new("daemon", "{are} paused", "") };
         let target = plural(daemons.len(), "this daemon", "these daemons");
-        Condition::per_daemon(Severity::Drained, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
+        Condition::per_daemon(Impact::Exempted, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
             .advice(format!("maestro sends no commands to {target}. {terms}").trim_end())
-            .key(exemption_key(daemons, "daemon", "paused", *since_ms))
     }
 
     /// Aggregators are paused, and their group has at most one other aggregator that can take over producers.
@@ -233,30 +223,27 @@ conditions! {
             .resolution(format!("a pause no longer leaves group {group} without a spare aggregator"))
             .in_group(group)
             .object(group)
-            .key(format!("no spare {group}"))
     }
 
     /// Handovers in a group are waiting, because paused downstream aggregators would lose samples.
     HANDOVER_WAITING = HandoversAwaitResume { group: Name, paused: NameSet } => {
         let verb = are(paused.len());
-        Condition::new(Severity::Moving, format!("handovers in {group} are waiting while {} {verb} paused", list(paused)))
+        Condition::new(Impact::Routine, format!("handovers in {group} are waiting while {} {verb} paused", list(paused)))
             .advice(format!(
                 "A paused downstream aggregator would lose samples in a handover. Run {} to let the producers move.",
                 resume_command(paused)
             ))
             .in_group(group)
             .object(group)
-            .key(format!("handovers wait {group}"))
     }
 
     /// Paused aggregators still run producers that others have taken over, but nothing is stored twice.
     HANDOVER_WAITING = StopsAwaitResume { group: Name, paused: NameSet, producers: NameSet } => {
-        Condition::new(Severity::Moving, still_running(paused, producers))
+        Condition::new(Impact::Routine, still_running(paused, producers))
             .advice(format!("maestro cannot stop producers on a paused aggregator. Run {}.", resume_command(paused)))
             .affecting(producers)
             .in_group(group)
             .object(format!("{group} paused"))
-            .key(format!("stops wait {group}"))
     }
 
     /// Paused aggregators still run producers that others have taken over, and both store the data.
@@ -267,7 +254,6 @@ conditions! {
             .affecting(producers)
             .in_group(group)
             .object(group)
-            .key(format!("stored twice {group}"))
     }
 
     /// An operator has paused all daemons.
@@ -275,7 +261,6 @@ conditions! {
         let advice = "maestro sends no commands, so failover is disabled. Run `maestro_ctrl resume` to end the pause.";
         Condition { since_ms: *since_ms, ..Condition::warning("all daemons are paused") }
             .advice(format!("{advice} {terms}").trim_end())
-            .key("all paused")
     }
 
     /// The clocks of daemons differ from that of maestro's host.
@@ -294,6 +279,5 @@ conditions! {
             .resolution("the clocks are synchronized again")
             .affecting(daemons)
             .object(direction)
-            .key(format!("found the clock of {places} is {direction}"))
     }
 }

@@ -1,8 +1,8 @@
 //! The macros that declare catalog entries. See [`super`] for their syntax.
 
-/// Declares a struct for each entry, its conversion to `$report`, and the list `CODES`.
+/// Declares a struct for each entry, its conversion to `$report`, which ends with `$finish`, and the list `CODES`.
 macro_rules! entries {
-    ($report:ty; $(
+    ($report:ty, $finish:path; $(
         $(#[$doc:meta])*
         $code:ident = $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? } => $body:block
     )*) => {
@@ -19,7 +19,7 @@ macro_rules! entries {
                 fn from(entry: $name) -> $report {
                     let $name { $($field),* } = &entry;
                     let report: $report = $body;
-                    report.declared($name::CODE, $crate::report::details::Details::new(entry))
+                    $finish(report.declared($name::CODE, $crate::report::details::Details::new(entry)))
                 }
             }
         )*
@@ -29,11 +29,17 @@ macro_rules! entries {
 }
 
 macro_rules! conditions {
-    ($($entries:tt)*) => { $crate::report::catalog::declare::entries! { $crate::report::Condition; $($entries)* } };
+    ($($entries:tt)*) => {
+        $crate::report::catalog::declare::entries! {
+            $crate::report::Condition, $crate::report::compatibility::with_key; $($entries)*
+        }
+    };
 }
 
 macro_rules! events {
-    ($($entries:tt)*) => { $crate::report::catalog::declare::entries! { $crate::report::ClusterEvent; $($entries)* } };
+    ($($entries:tt)*) => {
+        $crate::report::catalog::declare::entries! { $crate::report::ClusterEvent, std::convert::identity; $($entries)* }
+    };
 }
 
 pub(super) use {conditions, entries, events};

@@ -1,13 +1,14 @@
 //! Conditions about etcd.
 
-use std::time::Duration;
-
-use super::configuration::SOURCE_KEY;
 use super::declare::conditions;
-use crate::report::Condition;
+use super::severity::age;
+use crate::report::{Condition, Impact};
 
-/// How long etcd may be unreachable before the overall result becomes `WARNING`: enough for a restart of etcd.
-pub(crate) const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
+/// Returns an [`EtcdUnreachable`] condition with its severity at the time `now_ms`.
+pub(crate) fn outage_at(outage: Condition, now_ms: u64) -> Condition {
+    let age = age(outage.since_ms.unwrap_or(now_ms), now_ms);
+    outage.rated(Impact::ServiceOutage, age)
+}
 
 /// The configuration that maestro uses while etcd is unreachable.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,8 +24,7 @@ pub enum Fallback {
 }
 
 conditions! {
-    /// maestro cannot watch the configuration, because etcd is not responding or is rejecting its requests. The overall
-    /// result becomes `WARNING` after [`TOLERATED_OUTAGE`].
+    /// maestro cannot watch the configuration, because etcd is not responding or is rejecting its requests.
     ETCD_UNREACHABLE = EtcdUnreachable { reason: String, fallback: Fallback } => {
         let effect = match fallback {
             Fallback::LastRead => {
@@ -45,10 +45,9 @@ conditions! {
                  --ldms_config FILE`.".to_owned()
             }
         };
-        Condition::advisory(reason)
+        Condition::new(Impact::ServiceOutage, reason)
             .advice(effect)
             .resolution("etcd is available again")
-            .key(SOURCE_KEY)
     }
 
     /// etcd has reached its storage quota.
@@ -59,7 +58,6 @@ conditions! {
                  instance cannot register. Compact and defragment etcd, then run `etcdctl alarm disarm`.",
             )
             .resolution("etcd has free space and is accepting writes again")
-            .key("found etcd has no space left and refuses all writes")
     }
 
     /// etcd has raised its `CORRUPT` alarm, because its members have different data.
@@ -70,6 +68,5 @@ conditions! {
                  pauses fail. Run `etcdctl alarm list` to find the affected member.",
             )
             .resolution("etcd is no longer corrupt")
-            .key("found etcd is corrupt and refuses all writes")
     }
 }

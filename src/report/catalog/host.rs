@@ -29,10 +29,6 @@ fn describe_disk(aggregators: &NameSet, path: &Path) -> String {
     format!("the disk for {} on {}", path.display(), list(aggregators))
 }
 
-fn disk_key(aggregators: &NameSet, state: &str, path: &Path, detail: &str) -> String {
-    format!("found the disk of {} {state}, {} {detail}", aggregators.folded(), path.display())
-}
-
 conditions! {
     /// The disk of a store on this host has no free space, and the stored files have stopped growing.
     DISK_FULL = DiskFull { aggregators: NameSet, path: PathBuf, may_lock: bool } => {
@@ -47,7 +43,6 @@ conditions! {
             .resolution(format!("{disk} has free space again"))
             .affecting(aggregators)
             .object(path.display())
-            .key(disk_key(aggregators, "is full", path, "has no room left"))
     }
 
     /// The disk of a store on this host has less free space than was used up in the last 12 hours, or since maestro
@@ -59,7 +54,6 @@ conditions! {
             .resolution(format!("{disk} is no longer nearly full"))
             .affecting(aggregators)
             .object(path.display())
-            .key(disk_key(aggregators, "is nearly full", path, "has less room left than the last hours have taken"))
     }
 
     /// The file system of a store on this host is read-only.
@@ -70,7 +64,6 @@ conditions! {
             .resolution(format!("{disk} is writable again"))
             .affecting(aggregators)
             .object(path.display())
-            .key(disk_key(aggregators, "is read-only", path, "cannot be written"))
     }
 
     /// The directory of a store on this host does not exist, and the store plugin does not create it.
@@ -84,7 +77,6 @@ conditions! {
             .resolution(format!("{directory} exists"))
             .affecting(aggregators)
             .object(path.display())
-            .key(disk_key(aggregators, "lacks a directory", path, "does not exist"))
     }
 
     /// A check of the disk of a store on this host has not returned within 30 seconds.
@@ -95,7 +87,6 @@ conditions! {
             .resolution(format!("{disk} is responding again"))
             .affecting(aggregators)
             .object(path.display())
-            .key(disk_key(aggregators, "does not answer", path, "cannot be looked at"))
     }
 
     /// maestro cannot write the copy of the active configuration to its state directory.
@@ -109,7 +100,6 @@ conditions! {
         Condition::advisory(format!("cannot save a copy of the configuration {place}: {error}"))
             .advice(format!("{effect}. Make the directory writable, or choose another with `--state-dir`."))
             .resolution(format!("the copy of the configuration {place} is up to date again"))
-            .key(format!("found cannot keep a copy of the configuration {place}"))
     }
 
     /// maestro cannot save the checkpoint, its record of the settings that it has sent to each daemon. An etcd that is
@@ -131,7 +121,7 @@ conditions! {
                 capitalize(error)
             )),
         };
-        condition.resolution("the checkpoint is being saved again").key("found the checkpoint cannot be written")
+        condition.resolution("the checkpoint is being saved again")
     }
 
     /// The file of drains or of pauses in the state directory is unreadable or damaged.
@@ -148,7 +138,6 @@ conditions! {
             ))
             .resolution(format!("the file of {kind} is readable again"))
             .object(kind)
-            .key(format!("found the file of {kind} {path} cannot be read"))
     }
 
     /// maestro cannot connect to all daemons, because of its limit on open files or because the operating system
@@ -171,11 +160,9 @@ conditions! {
                 open_file_limit.saturating_add(*waiting)
             ),
         };
-        let they_stay = plural(*waiting, "it stays as it is", "they stay as they are");
         Condition::advisory(format!("maestro on {host} is at its connection limit and cannot connect to {daemons}"))
             .advice(format!("{effect} not being configured or monitored. {action}"))
             .resolution(format!("maestro on {host} is below its connection limit again"))
-            .key(format!("found maestro on {host} has no room for the connections to {daemons}; {they_stay}"))
     }
 
     /// maestro cannot open its HTTP port. It retries every 10 seconds.
@@ -186,7 +173,6 @@ conditions! {
                  retries. Free the port, or choose another with `--listen HOST:PORT`.",
             )
             .resolution(format!("maestro is now listening at {address}"))
-            .key(format!("found cannot listen at {address}"))
     }
 
     /// The host name at which maestro listens resolves to a loopback address.
@@ -197,7 +183,6 @@ conditions! {
                  0.0.0.0:PORT`.",
             )
             .resolution(format!("maestro at {address} no longer listens only on a loopback address"))
-            .key(format!("found only programs on its own machine can ask maestro at {address} for its status"))
     }
 
     /// `--start-aggregators` cannot start any aggregator, for example because the directory for their files is not
@@ -206,6 +191,5 @@ conditions! {
         Condition::advisory("maestro cannot start the aggregators of its host")
             .advice(format!("{}. Fix the cause, and restart maestro.", capitalize(error)))
             .resolution("maestro is starting the aggregators of its host again")
-            .key("found the aggregators whose host is this machine are not started")
     }
 }

@@ -1,9 +1,10 @@
 //! Conditions about the maestro instances and their leader.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::declare::conditions;
-use crate::report::{Condition, ConditionId, Severity};
+use crate::report::{Condition, ConditionId, Impact, Severity};
 use crate::util::words::{are, capitalize, pluralize};
 use crate::util::{Name, NameSet};
 
@@ -15,6 +16,10 @@ fn effect_on_cluster(has_leader: bool) -> &'static str {
     }
 }
 
+fn impact_on_cluster(has_leader: bool) -> Impact {
+    if has_leader { Impact::Advisory } else { Impact::Risk }
+}
+
 /// Returns a subject with its verb, such as `maestro instance adm-1 is`.
 fn instances_are(instances: &NameSet) -> String {
     match instances.first() {
@@ -23,7 +28,7 @@ fn instances_are(instances: &NameSet) -> String {
     }
 }
 
-/// Returns a list such as ``a has `x`, b has `y` ``. Condition keys contain such lists, so the format must not change.
+/// Returns a list such as ``a has `x`, b has `y` ``.
 fn settings_list(by_instance: &BTreeMap<Name, String>) -> String {
     let each: Vec<String> = by_instance.iter().map(|(instance, value)| format!("{instance} has `{value}`")).collect();
     each.join(", ")
@@ -47,42 +52,35 @@ fn mismatch_condition(what: &str, by_instance: &BTreeMap<Name, String>) -> Condi
     Condition::advisory(format!("maestro instances have different {what}: {settings}"))
         .resolution(format!("maestro instances {pair} now have the same options and `maestro_members`"))
         .object(pair)
-        .key(format!("found instances of maestro have different {what}: {settings}"))
 }
 
 conditions! {
     /// maestro instances are not running.
     INSTANCE_DOWN = InstanceDown { instances: NameSet, has_leader: bool } => {
-        Condition::warning(format!("{} down", instances_are(instances)))
+        Condition::new(impact_on_cluster(*has_leader), format!("{} down", instances_are(instances)))
             .advice(format!("{} Check `systemctl status maestro` on each affected host.", effect_on_cluster(*has_leader)))
             .resolution("all maestro instances are up")
-            .harmless(*has_leader)
             .affecting(instances)
-            .key("dead")
     }
 
     /// maestro instances are running, but are suspended: they send no commands to daemons.
     INSTANCE_SUSPENDED = InstanceSuspended { instances: NameSet, reason: String, has_leader: bool } => {
-        Condition::warning(format!("{} suspended", instances_are(instances)))
+        Condition::new(impact_on_cluster(*has_leader), format!("{} suspended", instances_are(instances)))
             .advice(format!("{}. {}", capitalize(reason), effect_on_cluster(*has_leader)))
             .resolution("no maestro instance is suspended")
-            .harmless(*has_leader)
             .affecting(instances)
-            .key(format!("suspended: {reason}"))
     }
 
     /// A maestro instance is running, but does not respond to status requests from the others.
     INSTANCE_UNREACHABLE = InstanceUnreachable { instance: Name, reason: String, has_leader: bool } => {
-        Condition::warning(format!("cannot get the status of maestro instance {instance}"))
+        Condition::new(impact_on_cluster(*has_leader), format!("cannot get the status of maestro instance {instance}"))
             .advice(format!(
                 "{}. The daemons that it manages are missing from this status. Check its `--listen` address and the \
                  firewall.",
                 capitalize(reason)
             ))
             .resolution(format!("maestro instance {instance} is reporting its status again"))
-            .harmless(*has_leader)
             .object(instance)
-            .key(format!("silent {instance}"))
     }
 
     /// All maestro instances are running, but none is the leader.
@@ -90,7 +88,6 @@ conditions! {
         Condition::warning("no maestro instance is the leader")
             .advice(format!("{} If this persists, check etcd.", effect_on_cluster(false)))
             .resolution("the cluster has a leader again")
-            .key("leader")
     }
 
     /// Two maestro instances have been started with different values of `--rebalance`, `--band`, `--standby` or
@@ -119,16 +116,20 @@ conditions! {
                 capitalize(reason)
             ))
             .resolution(format!("maestro has registered in etcd as the manager of {cluster}"))
-            .key(format!("found cannot tell other maestros through etcd that this one manages {cluster}"))
     }
 
     /// A maestro instance of a release without codes has reported a condition.
     UNCLASSIFIED = Unclassified { reported: Box<Condition> } => {
         let Condition { tone, lost, is_misdated, key, doing, .. } = &**reported;
         let period = if doing.is_empty() || doing.ends_with(['.', '?']) { "" } else { "." };
+        let impact = match tone {
+            Severity::Alarm => Impact::Loss,
+            _ if lost.is_some() || *is_misdated => Impact::Risk,
+            _ => Impact::Advisory,
+        };
         Condition::clone(reported)
+            .rated(impact, Duration::ZERO)
             .advice(format!("{}{period}", capitalize(doing)))
-            .harmless(*tone != Severity::Alarm && lost.is_none() && !is_misdated)
             .object(key)
     }
 }

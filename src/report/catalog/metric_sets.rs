@@ -1,7 +1,7 @@
 //! Conditions about metric sets that do not reach an aggregator, although their producers are collected.
 
 use super::declare::conditions;
-use super::wording::{list, plural};
+use super::wording::list;
 use crate::report::Condition;
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
@@ -29,15 +29,6 @@ impl AffectedSets {
     /// Returns a subject for messages, such as `meminfo data from node-[1-4]`.
     pub(super) fn data(&self) -> String {
         format!("{} data from {}", list(&self.schemas), list(&self.samplers)).trim_start().to_owned()
-    }
-
-    /// Returns the schemas and samplers as they appear in condition keys.
-    pub(super) fn key_fragment(&self) -> String {
-        format!("{} of {}", self.schemas_key_fragment(), list(&self.samplers))
-    }
-
-    pub(super) fn schemas_key_fragment(&self) -> String {
-        if self.schemas.is_empty() { "metric sets".to_owned() } else { list(&self.schemas) }
     }
 }
 
@@ -98,9 +89,6 @@ conditions! {
             .resolution(format!("the metric sets that {group} collects have unique names"))
             .in_group(group)
             .object(group)
-            .key(format!(
-                "found one name, `{name}`, is given to metric sets of {samplers}: only those of one of them arrive"
-            ))
     }
 
     /// The permissions of metric sets hide them from their aggregator.
@@ -115,7 +103,6 @@ conditions! {
             .resolution(format!("{group} no longer lacks metric sets with {access}"))
             .in_group(group)
             .object(format!("{uid}:{gid}:{mode:o} via {group}"))
-            .key(format!("found {group} may not read metric sets with {access}"))
     }
 
     /// A storage policy matches metric sets that no updater pulls. `policy` includes the policy's group.
@@ -128,7 +115,6 @@ conditions! {
             .resolution(format!("{group} pulls all metric sets for storage {policy}"))
             .in_group(group)
             .object(format!("{policy} via {group}"))
-            .key(format!("found nobody fetches {}, which {policy} is to store", sets.key_fragment()))
     }
 
     /// Metric sets that `aggregator` collects reach no storing aggregator, although some placement would store them.
@@ -156,7 +142,6 @@ conditions! {
             .resolution(format!("{aggregator} no longer collects data that reaches no store"))
             .in_group(group)
             .object(format!("{aggregator}{}", if *is_selected { "" } else { " (not selected)" }))
-            .key(format!("found {} reaches no store from {aggregator}", sets.key_fragment()))
     }
 
     /// An aggregator has no set memory left.
@@ -182,11 +167,6 @@ conditions! {
             .in_group(group)
             .on_aggregator(aggregator)
             .object(aggregator)
-            .key(format!(
-                "found there is no memory left on {aggregator} for metric sets: {missing} of {offered} {} missing, of \
-                 {samplers}",
-                are(missing)
-            ))
     }
 
     /// The metric sets of one aggregator would not fit on the rest of its group.
@@ -199,17 +179,12 @@ conditions! {
             .resolution(format!("{group} has enough set memory for a failover"))
             .in_group(group)
             .object(group)
-            .key(format!(
-                "found the others of {group} cannot take over all from {aggregator}: {needed_kb:.0} kB of metric \
-                 sets, room for {free_kb:.0} kB"
-            ))
     }
 
     /// An aggregator does not complete the lookup of metric sets, and reports no reason.
     SETS_NOT_READY = SetsNotReady { group: Name, aggregator: Name, sets: AffectedSets } => {
         let samplers = list(&sets.samplers);
         let count = pluralize(sets.listed, "metric set");
-        let verb = plural(sets.listed, "does", "do");
         sets.critical(format!("{aggregator} cannot look up {count} from {samplers}"))
             .advice(format!(
                 "This data is not being collected. Check the ldmsd log of {aggregator}. If it reports that the sets \
@@ -219,7 +194,6 @@ conditions! {
             .in_group(group)
             .on_aggregator(aggregator)
             .object(aggregator)
-            .key(format!("found {count} of {samplers} {verb} not get ready on {aggregator}"))
     }
 
     /// An aggregator has older samples than its upstream aggregator.
@@ -235,10 +209,6 @@ conditions! {
             .in_group(group)
             .on_aggregator(aggregator)
             .object(aggregator)
-            .key(format!(
-                "found no new samples of {count} of {samplers} arrive on {aggregator}, though they do on the level \
-                 below"
-            ))
     }
 
     /// An updater pulls at the same instant as its sources update.
@@ -250,11 +220,7 @@ conditions! {
                  `offset` from the updater, so that maestro chooses one.",
             )
             .resolution("the updaters pull after their sources again")
-            .losing_samples()
-            .key(format!(
-                "found an updater of {places} ticks at the same instant as the level below, and misses up to 29 % of \
-                 the samples"
-            ));
+            .losing_samples();
         with_sole_group(condition, groups)
     }
 
@@ -264,8 +230,7 @@ conditions! {
         let condition = Condition::advisory(format!("updater {updater} of {places} pulls no metric sets"))
             .advice(mismatch.explain())
             .resolution(format!("updater {updater} has been corrected or removed"))
-            .object(updater)
-            .key(format!("found updater {updater} of {places} fetches nothing"));
+            .object(updater);
         with_sole_group(condition, groups)
     }
 }

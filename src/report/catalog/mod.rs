@@ -17,14 +17,15 @@
 //! The code that detects the condition calls `recorder.raise(DiskFull { path })`. Several entries may share a code, and
 //! an event that starts or ends a condition has the code of that condition. Every code needs a section in the guide.
 //!
-//! Codes and keys are public interfaces. Many keys read like messages, but they are fixed identifiers that scripts and
-//! the stored notification state depend on: never reword one. A new condition needs no key, and gets one from its code.
+//! Codes are a public interface. An entry states its [`severity::Impact`], from which its severity follows. The `key` in
+//! the JSON comes from `super::compatibility`, and a new condition needs no entry there.
 
 pub mod collection;
 pub mod configuration;
 pub mod daemon_settings;
 pub mod daemons;
 mod declare;
+pub(super) mod detection;
 pub mod etcd;
 pub mod events;
 pub mod host;
@@ -33,6 +34,7 @@ pub mod metric_sets;
 pub mod notifier;
 pub mod plugins;
 mod reasons;
+pub mod severity;
 pub mod storage;
 mod wording;
 

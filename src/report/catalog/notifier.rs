@@ -7,8 +7,6 @@ use super::declare::conditions;
 use crate::report::Condition;
 use crate::util::Name;
 
-const KEY_SUFFIX: &str = "tells nobody by --notify";
-
 /// Why the notification program has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NotifierError {
@@ -18,12 +16,6 @@ pub enum NotifierError {
     /// The text is the exit status or the signal.
     Failed(String),
     TimedOut(Duration),
-}
-
-/// Returns whether a condition is [`NotificationFailed`]. Compares the key, so that it also works for releases without
-/// codes.
-pub fn is_failure(condition: &Condition) -> bool {
-    condition.key.ends_with(KEY_SUFFIX)
 }
 
 conditions! {
@@ -39,6 +31,5 @@ conditions! {
         Condition::advisory(format!("maestro instance {instance} cannot send notifications"))
             .advice(format!("{cause} maestro retries each notification with backoff while it is still true."))
             .resolution(format!("the notification program `{program}` is working again"))
-            .key(format!("found maestro {instance} {KEY_SUFFIX}"))
     }
 }

@@ -4,16 +4,15 @@ use std::time::Duration;
 
 use super::declare::conditions;
 use super::wording::list;
-use crate::report::{Condition, Severity};
+use crate::report::{Condition, Impact};
 use crate::util::{Name, NameSet};
 
-/// Adds what all plugin conditions share. `state` is the part of the condition key between the plugin and the samplers.
-fn with_plugin_details(condition: Condition, plugin: &Name, samplers: &NameSet, state: &str) -> Condition {
+/// Adds what all plugin conditions share.
+fn with_plugin_details(condition: Condition, plugin: &Name, samplers: &NameSet) -> Condition {
     condition
         .resolution(format!("plugin {plugin} is sampling again on {}", list(samplers)))
         .affecting(samplers)
         .object(plugin)
-        .key(format!("found plugin {plugin} {state} on {}", list(samplers)))
 }
 
 conditions! {
@@ -24,7 +23,7 @@ conditions! {
                 "The usual cause is a failed sample, after which ldmsd stops the plugin. maestro restarts the plugin \
                  with backoff. Check the ldmsd log for the error.",
             );
-        with_plugin_details(condition, plugin, samplers, "has stopped")
+        with_plugin_details(condition, plugin, samplers)
     }
 
     /// A plugin has begun a sample and does not finish it.
@@ -35,7 +34,7 @@ conditions! {
                  would block the whole ldmsd. Check the device or file system that the plugin reads, then restart \
                  the ldmsd.",
             );
-        with_plugin_details(condition, plugin, samplers, "hangs")
+        with_plugin_details(condition, plugin, samplers)
     }
 
     /// A plugin is running, but its thread is stuck.
@@ -46,7 +45,7 @@ conditions! {
                  thread. Restart the ldmsd. To isolate a plugin that hangs, set `exclusive_thread: true` for it \
                  (LDMS 4.5.1 or later).",
             );
-        with_plugin_details(condition, plugin, samplers, "is blocked")
+        with_plugin_details(condition, plugin, samplers)
     }
 
     /// A plugin has not finished its sample when the aggregator fetches it.
@@ -78,7 +77,7 @@ conditions! {
             duration.as_millis(),
             fetch_delay.as_millis()
         ));
-        with_plugin_details(condition, plugin, samplers, "is too slow")
+        with_plugin_details(condition, plugin, samplers)
             .resolution(format!("plugin {plugin} is no longer too slow on {}", list(samplers)))
     }
 
@@ -89,15 +88,15 @@ conditions! {
             "ldmsd accepted the plugin's configuration. Check that the nodes have something to sample, and that no \
              required option is missing (procnetdev needs `ifaces`, for example).",
         );
-        with_plugin_details(condition, plugin, samplers, "samples nothing")
+        with_plugin_details(condition, plugin, samplers)
     }
 
     /// A plugin samples on other daemons, but has nothing to sample on these.
     PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
         let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
-        let condition = Condition::new(Severity::Well, what).advice(
+        let condition = Condition::new(Impact::None, what).advice(
             "The plugin creates metric sets on other nodes. If you expect this data here too, check the ldmsd log.",
         );
-        with_plugin_details(condition, plugin, samplers, "finds nothing to sample")
+        with_plugin_details(condition, plugin, samplers)
     }
 }

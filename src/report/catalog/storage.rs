@@ -24,7 +24,6 @@ impl StoreSite {
             .in_group(group)
             .on_aggregator(aggregator)
             .object(format!("{store} on {aggregator}"))
-            .key(format!("found {} is not stored on {aggregator}", sets.key_fragment()))
     }
 }
 
@@ -48,9 +47,7 @@ conditions! {
         has_lists: bool,
     } => {
         let StoreSite { aggregator, store, .. } = site;
-        let condition = site
-            .not_storing(sets)
-            .key(format!("found no new samples of {} are stored on {aggregator}", sets.key_fragment()));
+        let condition = site.not_storing(sets);
         if *has_lists {
             condition.object(format!("{store} on {aggregator}, lists")).advice(format!(
                 "Store plugin {store} has stalled. An empty list in a metric set can make it write until the disk is \
@@ -89,7 +86,6 @@ conditions! {
             .advice(format!("{LOCKED} {SEE_UNLOCK}"))
             .resolution(format!("{places} no longer seems to be blocked by a SOS container"))
             .affecting(aggregators)
-            .key(format!("found the SOS container of {places} may be locked"))
     }
 
     /// The statistics of a store plugin show that its rows do not leave the aggregator.
@@ -112,7 +108,6 @@ conditions! {
             )
             .resolution(format!("the change of the Kafka store is no longer blocking {places}"))
             .affecting(aggregators)
-            .key(format!("found a change of a store blocks {places}"))
     }
 
     /// A store plugin keeps its first configuration, which differs from the configured one.
@@ -126,7 +121,6 @@ conditions! {
             .resolution(format!("store plugin {plugin} matches the configuration"))
             .affecting(aggregators)
             .object(plugin)
-            .key(format!("found the config of store {plugin} is not in force on {places}"))
     }
 
     /// Metric sets have other metrics than the SOS container has columns.
@@ -148,8 +142,7 @@ conditions! {
                  node its own, as `maestro_ctrl --check` explains.",
                 list(samplers)
             ))
-            .resolution("each node has its own `component_id`")
-            .key(format!("found the rows of {places} name no node"));
+            .resolution("each node has its own `component_id`");
         with_sole_group(condition, groups)
     }
 
@@ -168,15 +161,15 @@ conditions! {
         if *is_confirmed {
             condition
         } else {
-            let schemas = sets.schemas_key_fragment();
+            let schemas = list(&sets.schemas);
             let samplers = list(&sets.samplers);
+            let data = format!("{schemas} data");
             let what = format!(
-                "{aggregator} is storing only some {schemas} data, because some of its metric sets from {samplers} have \
-                 different metrics"
+                "{aggregator} is storing only some {}, because some of its metric sets from {samplers} have \
+                 different metrics",
+                data.trim_start()
             );
-            Condition { what, ..condition }.key(format!(
-                "found not all of {schemas} is stored on {aggregator}: {samplers} and the others differ in its metrics"
-            ))
+            Condition { what, ..condition }
         }
     }
 
@@ -218,7 +211,6 @@ conditions! {
             .resolution(format!("storage policy {policy} is no longer disabled"))
             .affecting(aggregators)
             .object(policy)
-            .key(format!("found storage policy {policy} kills the ldmsd of {places}, and is left out there"))
     }
 
     /// A storage policy matches no metric set.
@@ -240,6 +232,5 @@ conditions! {
             .advice(mismatch.explain())
             .resolution(format!("storage policy {policy} has been corrected or removed"))
             .object(policy)
-            .key(format!("found storage policy {policy} of {places} stores nothing"))
     }
 }

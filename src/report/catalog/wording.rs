@@ -3,7 +3,7 @@
 use crate::util::NameSet;
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
 
-/// Returns names as a hostlist that fits into a message. Condition keys contain it, so the format must not change.
+/// Returns names as a hostlist that fits into a message.
 pub(super) fn list(names: &NameSet) -> String {
     truncated_hostlist(names, Some(NAMES_WIDTH))
 }

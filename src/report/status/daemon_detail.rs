@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
-use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, loses_rows, nodes};
+use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes, rejection};
 use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
@@ -78,7 +78,7 @@ impl From<&Condition> for DaemonCondition {
 
 impl DaemonCondition {
     fn line(&self, now_ms: u64) -> String {
-        let mut line = self.what.clone();
+        let mut line = format!("{}{}", self.tone.prefix(), self.what);
         if let Some(since_ms) = self.since_ms {
             line += &format!(" (for {})", format_elapsed(now_ms.saturating_sub(since_ms)));
         }
@@ -95,7 +95,7 @@ impl DaemonCondition {
 pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonCondition> {
     let mut conditions = Vec::new();
     for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
-        let condition = refusal.condition(loses_rows(refusal, status), status.at_ms);
+        let condition = rejection(refusal, status);
         let what = format!("{} rejected {}", truncated_hostlist(&refusal.daemons, Some(NAMES_WIDTH)), refusal.subject);
         conditions.push(DaemonCondition { what, ..DaemonCondition::from(&condition) });
     }
@@ -106,7 +106,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
             || condition.names.contains(daemon)
             || condition.cases.iter().any(|(_, names)| names.contains(daemon));
         let is_listed =
-            condition.code == CommandRejected::CODE || findings.iter().any(|found| found.key == condition.key);
+            condition.code == CommandRejected::CODE || findings.iter().any(|found| found.id() == condition.id());
         // A condition from a release without codes cannot be distinguished from a duplicate.
         if is_affected && !is_listed && !condition.code.is_empty() {
             conditions.push(condition.into());
@@ -402,7 +402,8 @@ mod tests {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/config/orion.yaml");
         let cluster = parse::read_cluster(path, &std::fs::read_to_string(path).unwrap()).0.unwrap();
         let exempted = Exempted { daemons: names(&["orion-1"]), ..Exempted::default() };
-        let rejected = |daemon: &str| Refusal::new(&daemon.into(), "plugin a".into(), "load".into(), (22, "no"), 1_000);
+        let rejected =
+            |daemon: &str| Refusal::new(&daemon.into(), "plugin a".into(), "load".into(), (Some(22), "no"), 1_000);
         let status = Status {
             at_ms: 43_000,
             out_of_service: vec![exempted.clone()],

@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::report::catalog::instances::Unclassified;
-use crate::report::{Condition, Severity};
+use crate::report::Condition;
+use crate::report::compatibility::without_codes;
 
 #[derive(Serialize, Deserialize)]
 struct WireCondition {
@@ -16,14 +16,7 @@ struct WireCondition {
 impl From<WireCondition> for Condition {
     fn from(WireCondition { cure, mut condition }: WireCondition) -> Condition {
         condition.doing = cure;
-        if !condition.code.is_empty() {
-            return condition;
-        }
-        condition.tone = condition.tone.min(Severity::Warning);
-        if condition.key.is_empty() {
-            condition.key = format!("found {}", condition.what);
-        }
-        Unclassified { reported: Box::new(condition) }.into()
+        if condition.code.is_empty() { without_codes::finding(condition) } else { condition }
     }
 }
 

@@ -12,6 +12,7 @@ use super::{
 use crate::config::model::{Cluster, Relations};
 use crate::report::Condition;
 use crate::report::catalog::explain_down_reason;
+use crate::report::compatibility::without_codes;
 use crate::util::{Name, NameSet};
 
 /// The response of another maestro instance to a status query.
@@ -193,7 +194,7 @@ impl Status {
 /// Returns whether one condition says all that another does. An instance of an earlier release names only its own
 /// daemons, so its condition stays separate.
 fn covers(one: &Condition, other: &Condition) -> bool {
-    (one.key == other.key || one.id() == other.id()) && one.names.is_superset(&other.names)
+    (one.id() == other.id() || without_codes::is_same(one, other)) && one.names.is_superset(&other.names)
 }
 
 impl Samplers {

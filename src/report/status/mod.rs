@@ -27,7 +27,7 @@ use crate::report::{Condition, LoggedEvent, Severity};
 use crate::util::{Name, NameSet, serde_hostlist};
 pub use assessment::Assessment;
 pub use conditions::CodeSummary;
-pub(crate) use conditions::loses_rows;
+pub(crate) use conditions::rejection;
 pub use daemon_detail::{DaemonCondition, DaemonDetail, DataPath, daemon_details};
 pub(crate) use nodes::NodeFilter;
 pub use nodes::{Node, NodeRun, alike, nodes};

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::report::catalog::daemon_settings::CommandRejected;
+use crate::report::compatibility::answer::Answer;
 use crate::report::{ClusterEvent, Condition};
 use crate::util::{Name, NameSet, printable, secrets, serde_hostlist};
 
@@ -14,7 +15,11 @@ pub struct Refusal {
     pub subject: String,
     /// The rejected command, without secrets.
     pub command: String,
+    /// The daemon's answer, or the reason why maestro has not sent the command.
     pub answer: String,
+    /// Whether maestro has not sent the command, because it would harm the daemon or does not exist there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_withheld: bool,
     /// In milliseconds since the epoch.
     pub since_ms: u64,
     #[serde(with = "serde_hostlist")]
@@ -25,13 +30,31 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// Creates the refusal of a `command` for `subject`, from the result code and text of the daemon's reply.
-    pub fn new(daemon: &Name, subject: String, command: String, (code, text): (i32, &str), since_ms: u64) -> Refusal {
+    /// Creates the refusal of a `command` for `subject`, from the result code and text of the daemon's reply. A command
+    /// that maestro has withheld has no code.
+    pub fn new(
+        daemon: &Name,
+        subject: String,
+        command: String,
+        (code, text): (Option<i32>, &str),
+        since_ms: u64,
+    ) -> Refusal {
         // The reply may quote secrets from the command.
-        let text = secrets::hide(text, secrets::is_secret);
-        let answer = format!("{code} ({}) {}", describe_result_code(code), printable(&text)).trim_end().to_owned();
+        let text = printable(&secrets::hide(text, secrets::is_secret)).into_owned();
+        let answer = match code {
+            Some(code) => Answer { code, text: &text }.publish(),
+            None => text,
+        };
         let daemons = NameSet::from_iter([daemon.clone()]);
-        Refusal { subject, command, answer, since_ms, daemons, policies: NameSet::default() }
+        Refusal {
+            subject,
+            command,
+            answer,
+            is_withheld: code.is_none(),
+            since_ms,
+            daemons,
+            policies: NameSet::default(),
+        }
     }
 
     /// Merges the refusals with the same subject, verb and reply. A merged entry keeps the command of only one daemon,
@@ -39,7 +62,7 @@ impl Refusal {
     pub(crate) fn merge<'r>(refusals: impl IntoIterator<Item = &'r Refusal>) -> Vec<Refusal> {
         let mut together: BTreeMap<(&str, &str, String), Refusal> = BTreeMap::new();
         for refusal in refusals {
-            let Refusal { subject, command, answer, since_ms, daemons, policies } = refusal;
+            let Refusal { subject, command, answer, since_ms, daemons, policies, .. } = refusal;
             let answer = match daemons.iter().next() {
                 Some(daemon) => answer.replace(daemon.as_str(), ""),
                 None => answer.clone(),
@@ -55,7 +78,8 @@ impl Refusal {
 
     /// Returns whether a plugin could not allocate its metric set, which is what ENOMEM means for `config`.
     pub(crate) fn lacks_set_memory(&self) -> bool {
-        self.command.starts_with("config ") && self.answer.starts_with("12 ")
+        self.command.starts_with("config ")
+            && Answer::read(&self.answer).is_some_and(|answer| answer.code == libc::ENOMEM)
     }
 
     /// Returns the event for the first rejection.
@@ -64,43 +88,9 @@ impl Refusal {
         ClusterEvent { what, ..self.condition(false, self.since_ms).started() }
     }
 
-    pub(super) fn condition(&self, is_losing_rows: bool, now_ms: u64) -> Condition {
-        let Refusal { subject, command, answer: reply, since_ms, daemons, .. } = self.clone();
-        // Instances exchange only the text of the reply, which begins with the error code. A plugin that lacks
-        // a file has the same code as a missing plugin.
-        let is_plugin_missing =
-            command.starts_with("config ") && reply.starts_with("2 ") && !reply.contains("configuring");
-        let lacks_set_memory = self.lacks_set_memory();
-        CommandRejected {
-            daemons,
-            subject,
-            command,
-            reply,
-            is_plugin_missing,
-            lacks_set_memory,
-            is_losing_rows,
-            since_ms,
-            now_ms,
-        }
-        .into()
-    }
-}
-
-/// Describes a result code (see [`crate::ldmsd::protocol::requests`]).
-fn describe_result_code(code: i32) -> &'static str {
-    match code {
-        0 => "malformed request",
-        1 => "not permitted",
-        2 => "does not exist",
-        7 => "message too long",
-        8 => "cannot listen",
-        12 => "out of memory",
-        13 => "permission denied",
-        16 => "busy",
-        17 => "exists already",
-        22 => "invalid value",
-        38 => "not implemented",
-        _ => "error",
+    pub(super) fn condition(&self, disables_store: bool, now_ms: u64) -> Condition {
+        let Refusal { subject, command, answer: reply, is_withheld, since_ms, daemons, .. } = self.clone();
+        CommandRejected { daemons, subject, command, reply, is_withheld, disables_store, since_ms, now_ms }.into()
     }
 }
 
@@ -112,7 +102,7 @@ mod tests {
     fn equal_refusals_of_several_daemons_are_merged() {
         let refusal = |number: u32, name: &str, text: &str| {
             let command = format!("listen xprt=rdma port=10002 host=node-{number}");
-            Refusal::new(&name.into(), "listener rdma:10002".to_owned(), command, (2, text), 5)
+            Refusal::new(&name.into(), "listener rdma:10002".to_owned(), command, (Some(2), text), 5)
         };
         let refusals = [
             refusal(1, "s-1", "no such transport"),
@@ -124,7 +114,15 @@ mod tests {
         assert_eq!(together.iter().map(|one| one.daemons.folded()).collect::<Vec<_>>(), ["s-[3-4]", "s-[1-2]"]);
         assert!(together[1].command.ends_with("host=node-1"));
 
-        let absent = Refusal::new(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (2, "no b"), 5);
-        assert!(absent.condition(false, 5).details.get::<CommandRejected>().unwrap().is_plugin_missing);
+        let absent =
+            Refusal::new(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (Some(2), "no b"), 5);
+        assert!(absent.condition(false, 5).doing.contains("did not create the plugin instance"));
+    }
+
+    #[test]
+    fn withheld_command_has_no_error_code() {
+        let withheld =
+            Refusal::new(&"s-1".into(), "plugin b".into(), "term name=b".into(), (None, "it would crash"), 5);
+        assert_eq!(withheld.condition(false, 5).doing, "maestro withholds `term name=b`: it would crash.");
     }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use super::collection::is_lost;
-use super::timing::is_recent;
 use crate::placement::Readiness;
 use crate::report::catalog::collection::HandoverInProgress;
 use crate::report::catalog::daemons::{
@@ -137,7 +136,6 @@ fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Cond
     let now_ms = status.at_ms;
     let uncollected = group.count_uncollected(|entry| entry.why == UncollectedReason::NoAggregator);
     let is_last_store = !group.stores.is_empty() && !lost_stores(status).is_empty();
-    let is_recent = members.down.iter().all(|down| is_recent(down.since_ms.unwrap_or_default(), now_ms));
     let failover = if uncollected > 0 {
         Failover::Impossible { uncollected, is_only_aggregator: group.aggregators.len() == 1 }
     } else {
@@ -148,8 +146,8 @@ fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Cond
         aggregators: names_by_start_time(&members.down),
         reasons: members.reasons.iter().copied().cloned().collect(),
         failover,
-        is_losing_data: is_last_store || (uncollected > 0 && !is_recent),
-        has_spare: uncollected == 0 && count_spares(group, status) > 1,
+        is_last_store,
+        has_spare: count_spares(group, status) > 1,
         now_ms,
     })
 }
@@ -182,7 +180,11 @@ fn failover_state(group: &Group, members: &Members<'_>, status: &Status) -> Fail
 fn drained_condition(group: &Group, aggregators: &[&Aggregator], now_ms: u64) -> Condition {
     let drains = || aggregators.iter().filter_map(|aggregator| aggregator.drained.as_ref());
     let by_command = drains().filter(|drain| !drain.terms.by.is_empty());
-    let terms: BTreeSet<String> = by_command.map(|drain| terms_as_sentences("Drained", &drain.terms, now_ms)).collect();
+    let mut terms: BTreeSet<String> =
+        by_command.map(|drain| terms_as_sentences("Drained", &drain.terms, now_ms)).collect();
+    if drains().any(|drain| drain.is_configured) {
+        terms.insert("Drained by the configuration.".to_owned());
+    }
     Condition::from(AggregatorDrained {
         group: group.name.clone(),
         aggregators: names_by_start_time(aggregators),

@@ -7,8 +7,10 @@ use crate::report::catalog::collection::{
     CollectionObstacle, CollectionUnknown, ProducersNotCollected, WaitingForSamples,
 };
 use crate::report::catalog::daemons::SamplerDown;
+use crate::report::catalog::severity::{age, severity};
+use crate::report::compatibility::read_obstacle;
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
-use crate::report::{Cases, Condition, Severity};
+use crate::report::{Cases, Condition, Impact, Severity};
 use crate::util::NameSet;
 
 /// Daemons that are down are critical above this percentage of a group's producers. Among thousands of nodes, a few are
@@ -34,21 +36,20 @@ pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
         if entry.is_first {
             starting.extend(entry.producers.iter().cloned());
         } else {
-            by_obstacle
-                .entry((obstacle(entry, group, now_ms), severity(entry, group, now_ms)))
-                .or_default()
-                .push(entry);
+            let (tone, _) = severity(impact(entry, group, now_ms), age(entry.since_ms, now_ms));
+            by_obstacle.entry((obstacle(entry, group, now_ms), tone)).or_default().push(entry);
         }
     }
     let mut conditions = Vec::new();
-    for ((obstacle, severity), entries) in by_obstacle {
+    for ((obstacle, _), entries) in by_obstacle {
+        let (impact, age) = (impact(entries[0], group, now_ms), age(entries[0].since_ms, now_ms));
         let group = group.name.clone();
         conditions.push(if entries.iter().any(|entry| is_lost(entry, now_ms)) {
             let producers = entries.iter().map(|entry| (entry.since_ms, entry.producers.clone())).collect();
-            ProducersNotCollected { group, producers, obstacle, severity, now_ms }.into()
+            ProducersNotCollected { group, producers, obstacle, impact, now_ms }.into()
         } else {
             let producers = entries.iter().flat_map(|entry| &entry.producers).cloned().collect();
-            CollectionUnknown { group, producers, obstacle, severity }.into()
+            CollectionUnknown { group, producers, obstacle, impact, age }.into()
         });
     }
     if !starting.is_empty() {
@@ -74,8 +75,7 @@ fn is_reported_as_down(why: &UncollectedReason, group: &Group, status: &Status) 
 
 fn obstacle(entry: &Uncollected, group: &Group, now_ms: u64) -> CollectionObstacle {
     if !entry.cause.is_empty() {
-        let key = if entry.cause_key.is_empty() { &entry.cause } else { &entry.cause_key };
-        return CollectionObstacle::Published { text: entry.cause.clone(), key: key.clone() };
+        return read_obstacle(&entry.cause_key, &entry.cause);
     }
     let is_recent = is_recent(entry.since_ms, now_ms);
     match &entry.why {
@@ -97,17 +97,15 @@ fn obstacle(entry: &Uncollected, group: &Group, now_ms: u64) -> CollectionObstac
     }
 }
 
-fn severity(entry: &Uncollected, group: &Group, now_ms: u64) -> Severity {
-    let is_recent = is_recent(entry.since_ms, now_ms);
+fn impact(entry: &Uncollected, group: &Group, now_ms: u64) -> Impact {
     let has_specific_cause = !entry.cause.is_empty();
-    if entry.why == UncollectedReason::NotPlanned && is_recent && !has_specific_cause {
-        return Severity::Moving;
-    }
     let is_ordinary_outage = entry.why.is_out_of_reach() && !has_specific_cause && !are_many_down(group);
-    if is_recent || is_ordinary_outage || entry.why == UncollectedReason::Unknown {
-        Severity::Warning
+    if entry.why == UncollectedReason::NotPlanned && is_recent(entry.since_ms, now_ms) && !has_specific_cause {
+        Impact::Starting
+    } else if is_ordinary_outage || entry.why == UncollectedReason::Unknown {
+        Impact::Risk
     } else {
-        Severity::Alarm
+        Impact::Interruption
     }
 }
 
@@ -128,7 +126,6 @@ pub(super) fn samplers_down(status: &Status) -> impl Iterator<Item = Condition> 
         let why = UncollectedReason::DaemonDown { reason: reason.to_owned() };
         let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|entry| entry.why == why);
         let is_widespread = status.groups.iter().any(|group| is_affected(group) && are_many_down(group));
-        let is_recent = samplers.iter().all(|(since_ms, _)| is_recent(*since_ms, now_ms));
-        SamplerDown { samplers, reason: reason.to_owned(), is_critical: is_widespread && !is_recent, now_ms }.into()
+        SamplerDown { samplers, reason: reason.to_owned(), is_widespread, now_ms }.into()
     })
 }

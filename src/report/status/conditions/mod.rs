@@ -13,7 +13,6 @@ pub(super) use collection::is_lost;
 pub use summary::CodeSummary;
 pub(super) use summary::summarize;
 
-use self::timing::is_recent;
 use super::{Aggregator, Refusal, Status, exempted};
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected, WaitingForSamples};
 use crate::report::catalog::daemons::SamplerDown;
@@ -29,9 +28,7 @@ pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
     }
     conditions.extend(collection::samplers_down(status));
     conditions.extend(exempted::conditions(status));
-    for refusal in &status.refusals {
-        conditions.push(refusal.condition(loses_rows(refusal, status), status.at_ms));
-    }
+    conditions.extend(status.refusals.iter().map(|refusal| rejection(refusal, status)));
     conditions.extend(status.findings.iter().cloned());
     conditions.extend(status.groups.iter().filter_map(|group| aggregators::handovers(group, status)));
     conditions.sort_by_key(severity_sort_key);
@@ -55,8 +52,8 @@ pub(super) fn worst(status: &Status, tolerates_missing_producers: bool) -> Optio
     all.iter().filter(|condition| !condition.is_harmless && !is_tolerated(condition)).map(|one| one.tone).min()
 }
 
-/// Returns whether data is not being stored because of a rejected command.
-pub(crate) fn loses_rows(refusal: &Refusal, status: &Status) -> bool {
+/// Returns the condition for a rejected command.
+pub(crate) fn rejection(refusal: &Refusal, status: &Status) -> Condition {
     let stores = |one: &Aggregator| refusal.daemons.contains(&one.name) && !one.producers.is_empty();
-    !refusal.policies.is_empty() && !is_recent(refusal.since_ms, status.at_ms) && status.aggregators().any(stores)
+    refusal.condition(!refusal.policies.is_empty() && status.aggregators().any(stores), status.at_ms)
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::report::catalog::configuration::{ConfigMissing, SOURCE_KEY};
-use crate::report::catalog::instances::{InstanceDown, InstanceSuspended, InstanceUnreachable, NoLeader, Unclassified};
+use crate::report::Condition;
+use crate::report::catalog::configuration::ConfigMissing;
+use crate::report::catalog::instances::{InstanceDown, InstanceSuspended, InstanceUnreachable, NoLeader};
+use crate::report::compatibility::without_codes;
 use crate::report::status::{Configuration, Status};
-use crate::report::{Condition, Severity};
 use crate::util::NameSet;
 
 pub(super) fn instances(status: &Status) -> Vec<Condition> {
@@ -48,13 +49,7 @@ pub(super) fn configuration(status: &Status) -> Option<Condition> {
         Some(_) if status.maestros.iter().any(|maestro| maestro.suspended == *trouble) => None,
         // Releases without codes send only the text.
         Some(trouble) => {
-            let reported = Condition {
-                key: SOURCE_KEY.to_owned(),
-                tone: Severity::Warning,
-                what: trouble.clone(),
-                ..Condition::default()
-            };
-            Some(Unclassified { reported: Box::new(reported) }.into())
+            Some(without_codes::source_condition(Condition { what: trouble.clone(), ..Condition::default() }))
         }
         None if *daemons == 0 => Some(ConfigMissing {}.into()),
         None => None,

@@ -1,6 +1,6 @@
 //! Decides which notifications are due, from the current conditions and from what has been delivered before.
 //!
-//! All conditions with one notification key form a problem, which is notified when it begins, changes and ends. The
+//! All conditions with one ID form a problem, which is notified when it begins, changes and ends. The
 //! state of a problem on one daemon is a case. A notification counts as sent only once its delivery is confirmed.
 
 mod notification;
@@ -17,8 +17,9 @@ pub use notification::{Notification, Transition};
 use serde::{Deserialize, Serialize};
 pub use snapshot::Snapshot;
 
-use self::problem::{Problem, is_found_by_periodic_check};
+use self::problem::Problem;
 use crate::report::catalog::instances::Unclassified;
+use crate::report::compatibility::{notification_key, without_codes};
 use crate::report::{Condition, Severity, in_ms};
 
 /// The rate limit for warnings allows a burst of this size.
@@ -113,17 +114,14 @@ impl NotificationState {
 
     /// Returns the key of the problem that a condition belongs to.
     ///
-    /// Some condition keys list the affected daemons. A problem keeps the key that it began with when that list
-    /// changes.
+    /// A problem keeps the key that it began with, although that may list daemons. A condition without a problem takes
+    /// over any problem that is published under its key, because a receiver could not tell the two apart.
     fn problem_key(&self, condition: &Condition) -> String {
-        let key = notification_key(&condition.key);
-        if !is_found_by_periodic_check(&key) {
-            return key;
-        }
+        let key = notification_key(condition);
         let id = condition.id();
         let is_same = |problem: &Problem| {
             // A release without codes has left only the summary, from which it would have derived the current key.
-            let has_same_summary = || notification_key(&format!("found {}", problem.what)).eq_ignore_ascii_case(&key);
+            let has_same_summary = || without_codes::summary_has_key(&problem.what, &key);
             problem.is_active()
                 && (problem.id.as_ref() == Some(&id) || (problem.code() == Unclassified::CODE && has_same_summary()))
         };
@@ -134,11 +132,4 @@ impl NotificationState {
         let existing = self.problems.iter().find(|(_, problem)| is_same(problem));
         existing.map_or(key, |(existing, _)| existing.clone())
     }
-}
-
-/// Returns a condition's key without the cause and without numbers, both of which can change while it lasts.
-fn notification_key(key: &str) -> String {
-    let subject = key.split_once(": ").map_or(key, |(subject, _)| subject);
-    let is_number = |word: &&str| word.trim_end_matches('%').parse::<f64>().is_ok();
-    subject.split_whitespace().filter(|word| !is_number(word)).collect::<Vec<_>>().join(" ")
 }

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::notification::{Notification, Transition};
 use super::problem_state::{self, ProblemState};
 use super::snapshot::Snapshot;
+use crate::report::catalog::detection;
 use crate::report::catalog::instances::Unclassified;
+use crate::report::compatibility::without_codes;
 use crate::report::{Code, Condition, ConditionId, MessageTemplate, Severity, in_ms, utc};
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
 use crate::util::{ExponentialBackoff, Name, NameSet, printable};
@@ -19,12 +21,6 @@ const RETRY_BACKOFF: ExponentialBackoff =
 
 /// How long periodic checks may take to find a problem again, after maestro has restarted or the daemon has returned.
 const REDISCOVERY_TIMEOUT_MS: u64 = 90_000;
-
-/// Returns whether a key belongs to a problem that maestro finds by periodic checks, and not from the state of its
-/// connections.
-pub(super) fn is_found_by_periodic_check(key: &str) -> bool {
-    key.starts_with("found ")
-}
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Problem {
@@ -115,6 +111,11 @@ impl Problem {
             case.awaited_until_ms = Some(0);
         }
         let id = self.id.clone().unwrap_or_default();
+        let is_found_periodically = if self.code() == Unclassified::CODE {
+            without_codes::is_found_periodically(key)
+        } else {
+            detection::is_found_periodically(&id.code)
+        };
         self.cases.retain(|name, case| {
             if affected.contains_key(name) {
                 return true;
@@ -124,8 +125,7 @@ impl Problem {
             }
             let is_confirmed = snapshot.confirms_recovery(&id, self.aggregator.as_ref(), name);
             if !is_confirmed || case.awaited_until_ms.is_none() {
-                case.awaited_until_ms =
-                    Some(if is_found_by_periodic_check(key) { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
+                case.awaited_until_ms = Some(if is_found_periodically { now_ms + REDISCOVERY_TIMEOUT_MS } else { 0 });
             }
             if is_confirmed && case.awaited_until_ms <= Some(now_ms) {
                 return case.record_recovery(now_ms);

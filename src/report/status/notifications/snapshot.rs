@@ -6,8 +6,9 @@ use crate::report::catalog::collection::{CollectionObstacle, CollectionUnknown, 
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{AggregatorDown, ClusterPaused, SamplerDown};
 use crate::report::catalog::instances::InstanceUnreachable;
-use crate::report::catalog::notifier;
+use crate::report::catalog::notifier::NotificationFailed;
 use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginNoSamples, PluginStopped};
+use crate::report::compatibility::without_codes;
 use crate::report::status::{DaemonState, Status};
 use crate::report::{Condition, ConditionId};
 use crate::util::{Name, NameSet};
@@ -39,7 +40,9 @@ impl<'s> Snapshot<'s> {
     pub fn of(status: &'s Status) -> Snapshot<'s> {
         // A pause is planned, and a failing notifier cannot report itself.
         let is_notified = |condition: &&Condition| {
-            condition.is_warning() && condition.code != ClusterPaused::CODE && !notifier::is_failure(condition)
+            condition.is_warning()
+                && ![ClusterPaused::CODE, NotificationFailed::CODE].contains(&condition.code)
+                && !without_codes::is_notifier_failure(condition)
         };
         let conditions: Vec<&Condition> = status.assessment.matters.iter().filter(is_notified).collect();
         let plugin_faults = [PluginStopped::CODE, PluginHung::CODE, PluginBlocked::CODE, PluginNoSamples::CODE];
@@ -85,14 +88,8 @@ impl<'s> Snapshot<'s> {
         if condition.code == CollectionUnknown::CODE {
             return Some(&self.not_up);
         }
-        let obstacle = condition.details.get::<ProducersNotCollected>()?.obstacle.key();
-        let symptoms = [
-            CollectionObstacle::Connecting,
-            CollectionObstacle::NoSets,
-            CollectionObstacle::Stale,
-            CollectionObstacle::DaemonPaused,
-        ];
-        symptoms.iter().any(|symptom| symptom.key() == obstacle).then_some(&self.not_sampling)
+        let obstacle = &condition.details.get::<ProducersNotCollected>()?.obstacle;
+        CollectionObstacle::PLUGIN_SYMPTOMS.contains(obstacle).then_some(&self.not_sampling)
     }
 
     /// Returns whether a daemon has recovered from a problem that is no longer reported for it. A problem also

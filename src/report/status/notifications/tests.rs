@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::Transition::{Begins, Changes, Ends};
 use super::*;
+use crate::report::Impact;
 use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
 use crate::report::catalog::configuration::{FileInvalid, FileUnreadable};
 use crate::report::catalog::daemon_settings::CommandRejected;
@@ -95,7 +96,7 @@ impl Site {
 }
 
 fn down(samplers: NameSet, reason: &str, since_ms: u64) -> Condition {
-    SamplerDown { samplers: vec![(since_ms, samplers)], reason: reason.into(), is_critical: false, now_ms: 0 }.into()
+    SamplerDown { samplers: vec![(since_ms, samplers)], reason: reason.into(), is_widespread: false, now_ms: 0 }.into()
 }
 
 fn rejected(list: &str) -> Condition {
@@ -104,9 +105,8 @@ fn rejected(list: &str) -> Condition {
         subject: "plugin nosuch".into(),
         command: "load name=nosuch".into(),
         reply: "2 (does not exist)".into(),
-        is_plugin_missing: false,
-        lacks_set_memory: false,
-        is_losing_rows: false,
+        is_withheld: false,
+        disables_store: false,
         since_ms: 0,
         now_ms: 0,
     })
@@ -122,7 +122,7 @@ fn not_collected(list: &str) -> Condition {
         group: "agg".into(),
         producers,
         obstacle: CollectionObstacle::Stale,
-        severity: Severity::Alarm,
+        impact: Impact::Loss,
         now_ms: 0,
     }
     .into()
@@ -247,7 +247,7 @@ fn stopped_plugin_does_not_hide_a_lost_connection() {
     site.expect(&[(Begins, "n1", "")]);
     let producers = vec![(0, names("n1"))];
     let obstacle = CollectionObstacle::NotConnected;
-    let lost = ProducersNotCollected { group: "agg".into(), producers, obstacle, severity: Severity::Alarm, now_ms: 0 };
+    let lost = ProducersNotCollected { group: "agg".into(), producers, obstacle, impact: Impact::Loss, now_ms: 0 };
     site.conditions.push(lost.into());
     assert_eq!(site.expect(&[(Begins, "n1", "")])[0].code, ProducersNotCollected::CODE);
 }
