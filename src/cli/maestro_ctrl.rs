@@ -128,6 +128,10 @@ enum Command {
     Plan(commands::PlanArguments),
     /// Show recent events, their causes, and the actions of maestro
     Events(commands::EventsArguments),
+    /// Explain the code of a condition or an event, and what to do about it
+    ///
+    /// The command prints the section of the manual. It needs neither etcd nor a running maestro.
+    Explain(commands::ExplainArguments),
     /// List the samplers with their state, their aggregator and the age of their newest sample
     Nodes(commands::NodesArguments),
     /// Drain samplers or aggregators for maintenance
@@ -273,7 +277,7 @@ async fn discover_and_run(
         );
     }
     let is_offline = match &arguments.command {
-        Some(command) => matches!(command, Command::Import(_) | Command::Unsupported { .. }),
+        Some(command) => matches!(command, Command::Explain(_) | Command::Import(_) | Command::Unsupported { .. }),
         None => arguments.check || arguments.generate.is_requested(),
     };
     let only_queries_maestro =
@@ -305,6 +309,7 @@ async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> 
         Some(Command::Delete(arguments)) => return commands::delete(selection, arguments).await,
         Some(Command::Unsupported { .. }) => bail!("{COMMAND_SUGGESTIONS}"),
         Some(Command::Names) => commands::names(selection).await?,
+        Some(Command::Explain(arguments)) => commands::explain(arguments)?,
         Some(Command::Dump) => commands::dump(selection).await?,
         Some(Command::Import(arguments)) => commands::import(arguments).await?,
         None => match (&generate.generate_config_path, generate.daemon_name.as_deref()) {

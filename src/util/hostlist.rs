@@ -90,6 +90,24 @@ pub fn fold<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
     words.join(",")
 }
 
+/// Like [`fold`], but names that differ in one number share a bracket even if the numbers have gaps: `n[1,3-4]`.
+pub(crate) fn fold_compactly(names: &[&str]) -> String {
+    let mut words = Vec::new();
+    let mut rest = names;
+    while let Some(first) = rest.first() {
+        let run = rest.get(1).and_then(|next| Run::between(first, next));
+        let numbers: Vec<&str> = run.iter().flat_map(|run| rest.iter().map_while(|name| run.number_in(name))).collect();
+        words.push(match run {
+            Some(Run { before, after, .. }) if numbers.len() > 1 => {
+                format!("{before}[{}]{after}", fold(&numbers).replace(['[', ']'], ""))
+            }
+            _ => (*first).to_owned(),
+        });
+        rest = &rest[numbers.len().max(1)..];
+    }
+    words.join(",")
+}
+
 /// A comma-separated item of a hostlist: a sequence of text and brackets.
 struct Word<'t> {
     offset: usize,
@@ -312,7 +330,13 @@ impl<'n> Run<'n> {
     /// Returns the run at the start of a list and its length, or `None` if the first two names do not form a run.
     pub(super) fn at_start_of<S: AsRef<str>>(names: &'n [S]) -> Option<(Run<'n>, usize)> {
         let [name, next, ..] = names else { return None };
-        let (name, next) = (name.as_ref(), next.as_ref());
+        let run = Run::between(name.as_ref(), next.as_ref())?;
+        let length = names.iter().enumerate().take_while(|(index, name)| name.as_ref() == run.name(*index)).count();
+        (length > 1).then_some((run, length))
+    }
+
+    /// Splits `name` around the number in which it first differs from `next`.
+    fn between(name: &'n str, next: &str) -> Option<Run<'n>> {
         let common = name.bytes().zip(next.bytes()).take_while(|(a, b)| a == b).count();
         let is_digit = |byte: &&u8| byte.is_ascii_digit();
         let begin = common - name.as_bytes()[..common].iter().rev().take_while(is_digit).count();
@@ -323,9 +347,13 @@ impl<'n> Run<'n> {
         // Digits are characters of one byte each, so both cuts fall between characters.
         let (before, rest) = name.split_at(begin);
         let (first, after) = rest.split_at(digits);
-        let run = Run { before, first, after };
-        let length = names.iter().enumerate().take_while(|(index, name)| name.as_ref() == run.name(*index)).count();
-        (length > 1).then_some((run, length))
+        Some(Run { before, first, after })
+    }
+
+    /// Returns the number in a name that has the same text around it as the run.
+    fn number_in<'o>(&self, name: &'o str) -> Option<&'o str> {
+        let number = name.strip_prefix(self.before)?.strip_suffix(self.after)?;
+        ((1..=MAX_DIGITS).contains(&number.len()) && number.bytes().all(|byte| byte.is_ascii_digit())).then_some(number)
     }
 
     pub(super) fn name(&self, index: usize) -> String {
@@ -343,6 +371,15 @@ impl<'n> Run<'n> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn compact_form_shares_brackets_and_expands_to_the_same_names() {
+        for compact in ["nid[0017,0044,0101-0116,0250]-ep", "agg[1,3-4],top", "r1n[1,9-11],r2n[1,3]", "a,b1", "n[1,01]"]
+        {
+            let names = expand(compact).unwrap();
+            assert_eq!(fold_compactly(&names.iter().map(String::as_str).collect::<Vec<_>>()), compact);
+        }
+    }
 
     #[track_caller]
     fn assert_expands(text: &str, names: &[&str]) {

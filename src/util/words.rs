@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use textwrap::WordSplitter;
+
 use super::{Name, NameSet, hostlist};
 
 /// The maximum width of a list of names in a log line.
@@ -59,10 +61,26 @@ pub(crate) fn capitalize(text: &str) -> String {
 /// Formats names as a hostlist, truncated after a whole name if it exceeds `width` characters. The result has at least
 /// one name, and ends with the number of omitted names.
 pub(crate) fn truncated_hostlist(names: &NameSet, width: Option<usize>) -> String {
-    let whole = names.folded();
+    truncated(names, width, |names| hostlist::fold(names))
+}
+
+/// Like [`truncated_hostlist`], in the shorter form of [`hostlist::fold_compactly`].
+pub(crate) fn compact_hostlist(names: &NameSet, width: Option<usize>) -> String {
+    truncated(names, width, hostlist::fold_compactly)
+}
+
+/// Wraps one line between words. The lines that follow the first are indented by `hanging` more columns than it is.
+pub(crate) fn wrap(line: &str, width: usize, hanging: usize) -> String {
+    let indent = " ".repeat(line.len() - line.trim_start().len() + hanging);
+    let options = textwrap::Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    textwrap::fill(line, options.subsequent_indent(&indent))
+}
+
+fn truncated(names: &NameSet, width: Option<usize>, fold: fn(&[&str]) -> String) -> String {
     let names: Vec<&str> = names.iter().map(Name::as_str).collect();
+    let whole = fold(&names);
     let Some(width) = width.filter(|width| whole.chars().count() > *width) else { return whole };
-    let cut = |count: usize| format!("{} and {} more", hostlist::fold(&names[..count]), names.len() - count);
+    let cut = |count: usize| format!("{} and {} more", fold(&names[..count]), names.len() - count);
     // A longer list occasionally folds to a shorter text, so the binary search may miss a name or two.
     let (mut fits, mut too_many) = (1, names.len());
     while fits + 1 < too_many {
