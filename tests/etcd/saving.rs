@@ -9,7 +9,10 @@ async fn saved_configuration_loads_unchanged() {
     assert_eq!(store.load("orion").await.unwrap(), None);
 
     let saved = save(&store, "orion", &samplers("node-2")).await;
-    assert_eq!(saved, SaveReport { added: 5, changed: 0, removed: 0, unchanged: 0, revision: saved.revision });
+    assert_eq!(
+        saved,
+        SaveReport { added: 5, changed: 0, removed: 0, unchanged: 0, revision: saved.revision, edition: None }
+    );
     assert_eq!(load(&store, "orion").await, Snapshot { tree: Arc::new(samplers("node-2")), revision: saved.revision });
 
     let mut client = etcd.client().await;
@@ -55,7 +58,10 @@ async fn only_changed_keys_are_written() {
     second.remove("daemons/sampler-1/endpoints/a/port");
     second.insert("daemons/sampler-1/endpoints/b/port".to_owned(), "412".to_owned());
     let report = save(&store, "orion", &second).await;
-    assert_eq!(report, SaveReport { added: 1, changed: 1, removed: 1, unchanged: 3, revision: report.revision });
+    assert_eq!(
+        report,
+        SaveReport { added: 1, changed: 1, removed: 1, unchanged: 3, revision: report.revision, edition: None }
+    );
     assert_eq!(*load(&store, "orion").await.tree, second);
 
     let mut client = etcd.client().await;
@@ -69,7 +75,7 @@ async fn unchanged_save_notifies_no_watcher() {
     let store = store_of(&etcd);
     let first = save(&store, "orion", &samplers("node-2")).await;
     let second = save(&store, "orion", &samplers("node-2")).await;
-    assert_eq!(second, SaveReport { unchanged: 5, added: 0, ..first });
+    assert_eq!(second, SaveReport { unchanged: 5, added: 0, ..first.clone() });
     assert_eq!(mod_revision(&mut etcd.client().await, "/orion/last_updated").await, first.revision);
 }
 

@@ -12,7 +12,7 @@ use super::load::{origin, save};
 use super::printing::{json, print};
 use super::target::{self, EtcdTarget};
 use crate::cli::output::outln;
-use crate::config::model::{Cluster, changes};
+use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::config_store::{Edition, EditionDraft, Origin, SaveOptions, layout};
 use crate::report::utc;
@@ -144,9 +144,6 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
         return diff_in_etcd(&target, &cluster, options).await;
     }
     outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
-    if let Some(Ok(present)) = store.load(prefix).await?.map(|present| layout::read(&present.tree)) {
-        outln!("{}", changes(&present, &cluster));
-    }
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
     let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
     // A limit of 100% also keeps the running maestro from holding back the rollback.

@@ -8,7 +8,7 @@ use super::target::{self, EtcdTarget};
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
-use crate::config_store::{EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
+use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
 use crate::report::now_ms;
 use crate::util::words::pluralize;
 
@@ -52,7 +52,7 @@ pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: 
     )
 }
 
-/// Saves `tree` as the configuration under `prefix`, and prints the number of changed etcd keys.
+/// Saves `tree` as the configuration under `prefix`, and prints what has changed in the cluster and in etcd.
 ///
 /// # Errors
 /// `terms` reject the change, the write fails, or SIGINT or SIGTERM interrupts it.
@@ -68,6 +68,10 @@ pub(super) async fn save(store: &EtcdStore, prefix: &str, tree: &Tree, terms: Sa
     let bar = Bar::new();
     let saving = store.save_with_options(prefix, tree, terms, |progress| bar.show(&progress), stop);
     let report = bar.show_if_slow(saving).await?;
+    match &report.edition {
+        Some(Edition { number, summary, .. }) => errln!("{prefix}: loaded as configuration {number}: {summary}"),
+        None => errln!("{prefix}: the configuration is unchanged"),
+    }
     errln!(
         "{prefix}: {} changed, {} added, {} removed",
         pluralize(report.changed, "key"),

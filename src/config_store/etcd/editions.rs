@@ -75,7 +75,7 @@ impl EtcdStore {
 }
 
 /// Writes the YAML file of the edition that a save creates, and returns the operations that commit the edition when the
-/// save completes. `before` is the current cluster, if it is readable. `change` is the difference that readers will
+/// save completes, with that edition. `before` is the current cluster, if it is readable. `change` is the difference that readers will
 /// see.
 ///
 /// If another program saved the previous configuration, that configuration also becomes an edition, with a YAML file
@@ -85,7 +85,7 @@ pub(super) async fn prepare(
     draft: &EditionDraft<'_>,
     before: Option<&Cluster>,
     change: &Difference<'_>,
-) -> Result<Vec<TxnOp>, StoreError> {
+) -> Result<(Vec<TxnOp>, Option<Edition>), StoreError> {
     let keys = writer.keys;
     let mut earlier = read(writer.session, keys).await?;
     let is_of_another_program = |newest: &Edition| newest.is_present && newest.yaml_bytes == 0;
@@ -94,7 +94,7 @@ pub(super) async fn prepare(
         && let Some(present) = earlier.first().filter(|newest| newest.is_present)
     {
         // Rewriting the edition together with `last_updated` keeps it current.
-        return Ok(vec![put(keys, present)]);
+        return Ok((vec![put(keys, present)], None));
     }
     let mut created = Vec::new();
     if !change.is_empty()
@@ -112,7 +112,8 @@ pub(super) async fn prepare(
     let too_old =
         [(keys.edition_key(0), keys.edition_key(oldest)), (keys.yaml_parts_root(0), keys.yaml_parts_root(oldest))];
     let too_old = too_old.map(|(start, end)| delete_range(start, end));
-    Ok(created.iter().map(|edition| put(keys, edition)).chain(too_old).collect())
+    let operations = created.iter().map(|edition| put(keys, edition)).chain(too_old).collect();
+    Ok((operations, created.into_iter().next_back()))
 }
 
 /// Writes the YAML files of new editions (saved configuration versions), which must be sorted oldest first.

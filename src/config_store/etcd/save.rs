@@ -15,10 +15,10 @@ use super::writer::{Writer, batches};
 use super::{EtcdStore, editions};
 use crate::config::model::Cluster;
 use crate::config_store::etcd_keys::ClusterKeys;
-use crate::config_store::{Difference, EditionDraft, StoreError, Tree, layout};
+use crate::config_store::{Difference, Edition, EditionDraft, StoreError, Tree, layout};
 
 /// How many keys a save has changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SaveReport {
     pub added: usize,
     pub changed: usize,
@@ -26,6 +26,8 @@ pub struct SaveReport {
     pub unchanged: usize,
     /// The revision at which `last_updated` was written, by this save or, if nothing had to be done, by an earlier one.
     pub revision: i64,
+    /// The entry that the save has added to the history, if any.
+    pub edition: Option<Edition>,
 }
 
 /// A check that receives the current cluster, and returns a reason if the new configuration must not replace it. An
@@ -135,6 +137,7 @@ async fn write_difference(
         removed: difference.removed.len(),
         unchanged: current.tree.len() - difference.changed.len() - difference.removed.len(),
         revision: 0,
+        edition: None,
     };
     if difference.is_empty()
         && options.max_removed.is_none()
@@ -162,7 +165,9 @@ async fn write_difference(
     let to_complete = match options.draft {
         Some(draft) => {
             let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };
-            editions::prepare(&mut writer, draft, before.as_ref(), &change).await?
+            let (operations, edition) = editions::prepare(&mut writer, draft, before.as_ref(), &change).await?;
+            report.edition = edition;
+            operations
         }
         None => Vec::new(),
     };
