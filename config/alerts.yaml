@@ -7,6 +7,7 @@
 #         - targets: [ "mgmt-1:4411" ]        # list every maestro instance; see `maestro --listen`
 #
 # `severity: page` needs immediate attention, even at night. `severity: ticket` can wait until working hours.
+# The label `code` names the condition. The last rules cover every condition for which no other rule is raising an alert.
 # Each description has two paragraphs: what the alert means, and what to do.
 # Each runbook_url points to the guide that the packages install. Browsers do not follow file: links from a web page, so
 # copy the URL, or publish /usr/share/doc/maestro on a web server and replace the start of each URL.
@@ -36,7 +37,7 @@ groups:
       - alert: MaestroNoLeader
         expr: sum by (job) (maestro_leader) == 0
         for: 1m
-        labels: { severity: page }
+        labels: { severity: page, code: NO_LEADER }
         annotations:
           summary: "No maestro instance of {{ $labels.job }} is the leader"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#no_leader"
@@ -51,7 +52,7 @@ groups:
           max by (job, group)
           (maestro_missed_producers{reason="no_aggregator"} or maestro_uncollected_producers{reason="no_aggregator"}) > 0
         for: 10s
-        labels: { severity: page }
+        labels: { severity: page, code: AGGREGATOR_DOWN }
         annotations:
           summary: "All aggregators of {{ $labels.group }} are down (producers not being collected: {{ $value }})"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
@@ -69,7 +70,7 @@ groups:
           (maestro_group_producers - sum without (reason) (maestro_uncollected_producers - maestro_missed_producers)
           or maestro_group_producers)
         for: 2m
-        labels: { severity: page }
+        labels: { severity: page, code: PRODUCERS_NOT_COLLECTED }
         annotations:
           summary: "More than 10% of the producers of {{ $labels.group }} are not being collected (count: {{ $value }}, reason: {{ $labels.reason }})"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#producers_not_collected"
@@ -79,39 +80,6 @@ groups:
 
             Run `maestro_ctrl status` to see which producers are affected and why. For details on one producer, run
             `maestro_ctrl status NAME`.
-
-      - alert: LdmsSomeNotCollected
-        expr: >-
-          max by (job, group, reason)
-          (maestro_missed_producers{reason!~"no_aggregator|daemon_down|not_connected"} or maestro_uncollected_producers{reason!~"no_aggregator|daemon_down|not_connected"}) > 0
-          <= on (job, group) group_left 0.1 * max by (job, group)
-          (maestro_group_producers - sum without (reason) (maestro_uncollected_producers - maestro_missed_producers)
-          or maestro_group_producers)
-        for: 10m
-        labels: { severity: ticket }
-        annotations:
-          summary: "Some producers of {{ $labels.group }} are not being collected (count: {{ $value }}, reason: {{ $labels.reason }})"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#producers_not_collected"
-          description: >-
-            Up to 10% of the group's producers are losing samples for the same reason. Usually, a sampler plugin is hung
-            or has rejected its configuration. Producers that are down, unreachable or drained are not counted.
-
-            Run `maestro_ctrl status` to see which producers are affected and why. For details on one producer, run
-            `maestro_ctrl status NAME`.
-
-      - alert: LdmsSamplesLost
-        expr: max by (job) (maestro_loss_causes) > 0
-        for: 1m
-        labels: { severity: page }
-        annotations:
-          summary: "Samples of {{ $labels.job }} are being lost"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/alerts.md#ldmssampleslost"
-          description: >-
-            The producers are being collected, but some of their data is not arriving or is not being stored. Typical
-            causes are an aggregator that is out of set memory, a plugin that has stopped sampling, a rejected storage
-            policy, and a full disk.
-
-            Run `maestro_ctrl status` to see the cause and the fix.
 
       - alert: LdmsManySamplersDown
         # A dead sampler is `daemon_down` if the reporting instance manages it, and `not_connected` otherwise.
@@ -123,7 +91,7 @@ groups:
           (maestro_group_producers - sum without (reason) (maestro_uncollected_producers - maestro_missed_producers)
           or maestro_group_producers)
         for: 5m
-        labels: { severity: page }
+        labels: { severity: page, code: SAMPLER_DOWN }
         annotations:
           summary: "More than 10% of the producers of {{ $labels.group }} are down or unreachable (count: {{ $value }})"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#sampler_down"
@@ -142,7 +110,7 @@ groups:
           max by (job, group, aggregator) (maestro_aggregator_up + maestro_aggregator_drained) == 0
           or (maestro_aggregator_drained == 1 and on (job) maestro_conditions{code="AGGREGATOR_CANNOT_STORE"} > 0))
         for: 5m
-        labels: { severity: page }
+        labels: { severity: page, code: AGGREGATOR_DOWN }
         annotations:
           summary: "Only one aggregator of {{ $labels.group }} is left"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
@@ -158,7 +126,7 @@ groups:
           max by (job, group, aggregator) (maestro_aggregator_up) == 0
           and max by (job, group, aggregator) (maestro_aggregator_drained) == 0
         for: 10m
-        labels: { severity: ticket }
+        labels: { severity: ticket, code: AGGREGATOR_DOWN }
         annotations:
           summary: "Aggregator {{ $labels.aggregator }} is down"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
@@ -173,7 +141,7 @@ groups:
       - alert: MaestroPaused
         expr: max by (job) (maestro_paused) == 1
         for: 1h
-        labels: { severity: ticket }
+        labels: { severity: ticket, code: CLUSTER_PAUSED }
         annotations:
           summary: "All daemons of {{ $labels.job }} have been paused for more than an hour"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#cluster_paused"
@@ -187,7 +155,7 @@ groups:
       - alert: MaestroInstanceMissing
         expr: max by (job) (maestro_instances) > min by (job) (maestro_instances_alive)
         for: 10m
-        labels: { severity: ticket }
+        labels: { severity: ticket, code: INSTANCE_DOWN }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} is down"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#instance_down"
@@ -198,7 +166,7 @@ groups:
             Run `maestro_ctrl status` to see which instance is down, and start maestro on that host.
 
       - alert: MaestroConfigurationHeldBack
-        expr: max by (job) (maestro_configuration_held_back) == 1
+        expr: max by (job, code) (maestro_conditions{code=~"CONFIG_HELD_BACK|CONFIG_INVALID"}) > 0
         for: 1m
         labels: { severity: ticket }
         annotations:
@@ -214,7 +182,7 @@ groups:
 
       - alert: EtcdOutOfSpace
         expr: max by (job) (maestro_etcd_out_of_space) == 1
-        labels: { severity: page }
+        labels: { severity: page, code: ETCD_FULL }
         annotations:
           summary: "The etcd database of {{ $labels.job }} is full"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#etcd_full"
@@ -223,7 +191,7 @@ groups:
             cannot save its state, and an instance that starts now cannot join the other instances.
 
             Get the current REVISION from `etcdctl endpoint status -w json`. Then free space and clear the alarm:
-            run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm disarm`.
+            run `etcdctl compact REVISION`, `etcdctl defrag --cluster` and `etcdctl alarm disarm`.
 
       - alert: EtcdFullSoon
         # 80% of etcd's default quota. Adjust this if etcd runs with --quota-backend-bytes.
@@ -237,13 +205,13 @@ groups:
             The etcd database has reached 80% of the default quota of 2 GiB. When it is full, etcd rejects all writes.
 
             Get the current REVISION from `etcdctl endpoint status -w json`.
-            Then run `etcdctl compact REVISION` and `etcdctl defrag`. Alternatively, raise etcd's `--quota-backend-bytes` and
-            the threshold of this rule.
+            Then run `etcdctl compact REVISION` and `etcdctl defrag --cluster`. Alternatively, raise etcd's
+            `--quota-backend-bytes` and the threshold of this rule.
 
       - alert: EtcdUnreachable
         expr: min by (job) (maestro_etcd_up) == 0
         for: 5m
-        labels: { severity: ticket }
+        labels: { severity: ticket, code: ETCD_UNREACHABLE }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} cannot reach etcd"
           runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#etcd_unreachable"
@@ -254,3 +222,46 @@ groups:
 
             Check the etcd members with `etcdctl endpoint status --cluster`. Run `maestro_ctrl status` to see whether
             there is still a leader.
+
+      - alert: MaestroNoConfiguration
+        expr: max by (job) (maestro_result) == 2 unless on (job) maestro_conditions{severity="critical"} > 0
+        for: 5m
+        labels: { severity: page, code: CONFIG_MISSING }
+        annotations:
+          summary: "maestro has no configuration for {{ $labels.job }}"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#config_missing"
+          description: >-
+            The result is `CRITICAL`, because maestro is running without a configuration. It manages no daemon.
+
+            Load the configuration with `maestro_ctrl --ldms_config FILE`.
+
+      - alert: LdmsSamplesLost
+        expr: >-
+          max by (job, code) (maestro_conditions{severity="critical"}) > 0
+          unless on (job, code) ALERTS{alertname!="LdmsSamplesLost", severity="page"}
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Samples of {{ $labels.job }} are being lost ({{ $labels.code }})"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#{{ $labels.code | toLower }}"
+          description: >-
+            A condition is critical: data is not arriving, or is not being stored.
+
+            Run `maestro_ctrl status` to see the affected daemons and the fix. For details, run `maestro_ctrl explain {{
+            $labels.code }}`.
+
+      - alert: MaestroWarning
+        expr: >-
+          max by (job, code) (maestro_conditions{severity="warning"}) > 0
+          unless on (job, code) ALERTS{alertname!="MaestroWarning"}
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A warning of {{ $labels.job }} has lasted for 30 minutes ({{ $labels.code }})"
+          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#{{ $labels.code | toLower }}"
+          description: >-
+            Some data is lost or at risk, or something needs attention. This includes the warnings that leave the result
+            unaffected, such as a nearly full disk.
+
+            Run `maestro_ctrl status` to see the affected daemons and the fix. For details, run `maestro_ctrl explain {{
+            $labels.code }}`. Drain the samplers that are meant to stay down.

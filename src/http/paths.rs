@@ -135,7 +135,7 @@ async fn index(State(sources): Shared, headers: HeaderMap) -> Result<Response, C
 
 async fn serve_metrics(State(sources): Shared) -> Result<Response, ControlLoopUnavailable> {
     let (overview, status) = sources.cluster_status().await?;
-    let text = sources.metrics.render(&overview, &status.assessment.matters);
+    let text = sources.metrics.render(&overview, &status);
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
 

@@ -1,12 +1,15 @@
 //! `config/alerts.yaml` and `config/grafana.json`, with a real Prometheus.
 
+use std::fs;
 use std::process::{Command, Stdio};
 
 use maestro::http::get_json;
+use maestro::report::catalog::condition_codes;
+use maestro::report::catalog::configuration::ConfigMissing;
 use maestro::report::status::Status;
 use maestro::simulation::site::{FreePort, Process, eventually};
 use regex::Regex;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::http::get;
 use crate::site::{Site, TIMEOUT, WITH_ETCD};
@@ -22,6 +25,42 @@ fn each_alert_fires_only_when_expected() {
         let output = output.expect(INSTALL_HINT);
         assert!(output.status.success(), "{output:?}");
     }
+}
+
+/// Holds the scraped `metrics` for an hour, and checks the most urgent alert for each code: `page`, `ticket` or none.
+pub(crate) fn assert_alerts<'c>(metrics: &str, expected: impl Iterator<Item = (&'c str, Option<&'c str>)>) {
+    let series = metrics.lines().filter(|line| !line.starts_with('#')).map(|line| {
+        let (series, value) = line.rsplit_once(' ').unwrap();
+        json!({ "series": series, "values": format!("{value}x60") })
+    });
+    let checks = expected.map(|(code, severity)| {
+        let firing = |severity: &str| format!(r#"ALERTS{{alertstate="firing",code="{code}",severity="{severity}"}}"#);
+        let most_urgent = format!("group by (severity) ({} or on (code) {})", firing("page"), firing("ticket"));
+        let samples = severity.map(|severity| json!({ "labels": format!(r#"{{severity="{severity}"}}"#), "value": 1 }));
+        json!({ "expr": most_urgent, "eval_time": "1h", "exp_samples": Vec::from_iter(samples) })
+    });
+    let test = json!({
+        "rule_files": [concat!(env!("CARGO_MANIFEST_DIR"), "/config/alerts.yaml")],
+        "tests": [{ "input_series": Vec::from_iter(series), "promql_expr_test": Vec::from_iter(checks) }],
+    });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, test.to_string()).unwrap();
+    let output = Command::new("promtool").args(["test", "rules"]).arg(file.path()).output().expect(INSTALL_HINT);
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
+
+#[test]
+fn every_critical_condition_pages_and_every_lasting_warning_raises_a_ticket() {
+    let codes = condition_codes();
+    for (severity, alert) in [("critical", "page"), ("warning", "ticket")] {
+        let series = codes.iter().map(|code| format!(r#"maestro_conditions{{code="{code}",severity="{severity}"}} 1"#));
+        assert_alerts(&Vec::from_iter(series).join("\n"), codes.iter().map(|code| (code.as_str(), Some(alert))));
+    }
+}
+
+#[test]
+fn critical_result_without_a_critical_condition_pages() {
+    assert_alerts("maestro_result 2", [(ConfigMissing::CODE.as_str(), Some("page"))].into_iter());
 }
 
 #[tokio::test]
@@ -50,7 +89,7 @@ fn expressions(value: &Value) -> Vec<String> {
         Value::Object(fields) => {
             let own = fields.get("expr").and_then(Value::as_str).map(|expression| {
                 let filled = expression.replace("$job", "maestro").replace("$group", ".*");
-                filled.replace("$__rate_interval", "1m")
+                filled.replace("$__rate_interval", "1m").replace("$__range", "1h")
             });
             own.into_iter().chain(fields.values().flat_map(expressions)).collect()
         }
@@ -127,4 +166,11 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     site.sim_command("kill", &["top"]);
     let fired = until(alert).await;
     assert_eq!(fired["data"]["result"][0]["metric"]["group"], "top", "{fired}");
+
+    let top_row = dashboard["panels"].as_array().unwrap().iter().filter(|panel| panel["gridPos"]["y"] == 0);
+    let top_row: Vec<String> = top_row.flat_map(self::expressions).collect();
+    let [result, conditions, lost_samples, ..] = &top_row[..] else { panic!("{top_row:?}") };
+    until(&format!("{result} == 2")).await;
+    until(&format!(r#"({conditions}) and on (code) maestro_conditions{{code="AGGREGATOR_DOWN"}}"#)).await;
+    until(lost_samples).await;
 }

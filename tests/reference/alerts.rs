@@ -8,6 +8,8 @@ use crate::page::{assert_generated, read};
 /// Where the packages install the guide.
 const GUIDE_URL: &str = "file:///usr/share/doc/maestro/src/guide/";
 
+const ANCHOR_OF_CODE: &str = "{{ $labels.code | toLower }}";
+
 fn rules() -> Vec<Value> {
     let file: Value = serde_yaml::from_str(include_str!("../../config/alerts.yaml")).unwrap();
     file["groups"].as_array().unwrap().iter().flat_map(|group| group["rules"].as_array().unwrap()).cloned().collect()
@@ -32,6 +34,10 @@ fn every_alert_links_to_a_heading_of_the_installed_guide() {
     assert!(include_str!("../../config/package.sh").contains("put_docs $root/usr/share/doc/maestro\n"));
     for rule in &rules() {
         let (page, anchor) = runbook(rule);
+        // Every code has a heading, which `codes.rs` checks.
+        if (page, anchor) == ("conditions.md", ANCHOR_OF_CODE) {
+            continue;
+        }
         let text = read(page);
         let mut headings = text.lines().filter_map(|line| line.strip_prefix("##"));
         let exists = headings.any(|heading| heading.trim_start_matches(['#', ' ']).to_lowercase() == anchor);
@@ -51,6 +57,7 @@ fn page_describes_every_alert() {
         let (meaning, action) = description.split_once('\n').unwrap_or_else(|| panic!("{name} needs two paragraphs"));
         overview += &format!("| [{name}](#{}) | `{severity}` | {delay} | {summary} |\n", name.to_lowercase());
         let see_also = match runbook(rule) {
+            (_, ANCHOR_OF_CODE) => String::new(),
             ("conditions.md", anchor) => format!(" See [`{}`](conditions.md#{anchor}).", anchor.to_uppercase()),
             _ => String::new(),
         };

@@ -4,7 +4,7 @@
 //! groups while another instance manages them, so queries must take the maximum per group before they sum. Labels name
 //! groups, aggregators, commands and codes, but never samplers, so the number of series stays small in a large cluster.
 //!
-//! `maestro_conditions` is the exception: each instance reports it for the whole cluster. Conditions derived from one
+//! `maestro_result` and `maestro_conditions` are the exceptions: each instance reports them for the whole cluster. One
 //! instance's status would be wrong, because another instance may know that an unconnected producer's sampler is down.
 //!
 //! The help texts are also the descriptions in `src/guide/metrics.md`: `GOLDEN=write cargo test --test reference`.
@@ -22,7 +22,8 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::Overview;
-use crate::report::{ClusterEvent, Condition, MetricUpdate};
+use crate::report::status::Status;
+use crate::report::{ClusterEvent, MetricUpdate};
 
 /// The values of the `reason` label for moved producers.
 const MOVE_REASON_LABELS: [&str; 4] = ["loss", "return", "balance", "drain"];
@@ -149,10 +150,10 @@ impl Metrics {
     }
 
     /// Returns all metrics in the Prometheus text format. `conditions` are those of the whole cluster.
-    pub(super) fn render(&self, overview: &Overview, conditions: &[Condition]) -> String {
+    pub(super) fn render(&self, overview: &Overview, cluster: &Status) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
-        let _ = encode(&mut text, &state::registry(overview, conditions));
+        let _ = encode(&mut text, &state::registry(overview, cluster));
         let _ = encode(&mut text, &self.registry);
         text
     }
@@ -167,7 +168,8 @@ mod tests {
     use super::*;
     use crate::report::catalog::instances::NoLeader;
     use crate::report::status::{
-        Aggregator, Configuration, DaemonState, Gaps, Group, Maestro, Newest, Status, Uncollected, UncollectedReason,
+        Aggregator, Assessment, Configuration, DaemonState, Gaps, Group, Maestro, Newest, Uncollected,
+        UncollectedReason,
     };
 
     fn aggregator(name: &str, state: DaemonState, weight_percent: u32) -> Aggregator {
@@ -218,7 +220,13 @@ mod tests {
         metrics.record_event(&measuring(MetricUpdate::Takeover(Duration::from_millis(900))));
         metrics.probes().observe(0.002);
         metrics.set_etcd_state(true, Some(20_480), Some(false));
-        let text = metrics.render(&overview(), &[NoLeader {}.into()]);
+        let text = metrics.render(
+            &overview(),
+            &Status {
+                assessment: Assessment { matters: vec![NoLeader {}.into()], ..Assessment::default() },
+                ..Status::default()
+            },
+        );
         for expected in [
             "maestro_build_info{version=\"",
             "maestro_uncollected_producers{group=\"agg-[1-3]\",reason=\"stale\"} 1.0\n",
@@ -234,7 +242,10 @@ mod tests {
             assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
         }
         metrics.set_etcd_state(true, None, None);
-        assert!(!metrics.render(&overview(), &[]).contains("\nmaestro_etcd_size_bytes "), "it is not known any more");
+        assert!(
+            !metrics.render(&overview(), &Status::default()).contains("\nmaestro_etcd_size_bytes "),
+            "it is not known any more"
+        );
         let mut promtool = Command::new("promtool");
         promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut promtool = promtool.spawn().expect("install promtool (Debian: apt-get install prometheus)");

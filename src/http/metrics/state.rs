@@ -13,12 +13,18 @@ use crate::report::catalog::condition_codes;
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason, rejection};
 use crate::report::{Code, Condition, Severity};
 
-/// Builds the registry for one scrape.
-pub(super) fn registry(overview: &Overview, cluster_conditions: &[Condition]) -> Registry {
+/// Builds the registry for one scrape. `cluster` is the merged status of all instances.
+pub(super) fn registry(overview: &Overview, cluster: &Status) -> Registry {
     let mut all = GaugeRegistry(Registry::with_prefix(PREFIX));
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
     all.0.register("build", "Always 1. The label gives the version of maestro", Info::new(version));
-    add_condition_gauges(&mut all, cluster_conditions);
+    all.add_one(
+        "result",
+        "Overall result of the whole cluster, as the exit status of `maestro_ctrl status`: 0 is OK, 1 is WARNING and 2 \
+         is CRITICAL",
+        f64::from(cluster.verdict(0) as u8),
+    );
+    add_condition_gauges(&mut all, &cluster.assessment.matters);
     add_instance_gauges(&mut all, overview);
     add_configuration_gauges(&mut all, &overview.status);
     add_loss_gauges(&mut all, &overview.status);
