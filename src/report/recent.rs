@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::{Code, LoggedEvent};
-use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
+use crate::util::words::{NAMES_WIDTH, compact_hostlist};
 use crate::util::{Name, NameSet};
 
 /// The maximum number of events.
@@ -193,7 +193,8 @@ impl MergedEvent {
                 event.daemons.iter().filter(|name| self.first.as_ref() != Some(name)).cloned().collect();
             // The other daemons belong to the first sentence, which states the problem.
             let end = event.text.find(". ").unwrap_or(event.text.len());
-            event.text.insert_str(end, &format!(" (also {})", truncated_hostlist(&others, Some(NAMES_WIDTH))));
+            let list = compact_hostlist(&others, Some(NAMES_WIDTH));
+            event.text.insert_str(end, &format!(" (also {list}, {} in total)", event.daemons.len()));
         }
         event
     }

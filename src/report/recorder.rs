@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
+use tracing::debug;
 
 use super::event_filter::predicate;
 use super::logged_event::now_ms;
@@ -86,6 +87,10 @@ impl EventRecorder {
     /// Records and logs an event. The same event for thousands of daemons takes only a few lines of the log.
     pub fn emit(&self, event: impl Into<ClusterEvent>) {
         let event = event.into();
+        if event.is_step {
+            debug!("{}", event.line());
+            return;
+        }
         let recorded = self.record(LoggedEvent::from(&event));
         match recorded.joined {
             0..MAX_LOGGED_INDIVIDUALLY => event.log_only(),

@@ -17,12 +17,15 @@ use crate::http::QueryError;
 use crate::report::{Code, EventFilter, Gap, LoggedEvent, in_ms, now_ms, select, utc};
 use crate::runtime::{read_event_log, read_from_etcd};
 use crate::util::printable::printable_lines;
-use crate::util::words::pluralize;
+use crate::util::words::{compact_hostlist, pluralize};
+use crate::util::{Name, NameSet, hostlist};
 
 /// How often `--follow` polls maestro.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The age of the oldest events that each poll of `--follow` requests.
 const POLL_WINDOW: Duration = Duration::from_mins(1);
+/// A longer list of names below an event is truncated.
+const LIST_WIDTH: usize = 200;
 
 /// The arguments of `maestro_ctrl events`.
 #[derive(Debug, Clone, Args)]
@@ -153,27 +156,44 @@ async fn read_saved_events(maestro: &Finder, arguments: &EventsArguments) -> any
 
 /// Formats an event: its message and code, followed by the affected daemons and any lost samples.
 pub(super) fn format_event(event: &LoggedEvent, time: &str) -> String {
-    let mark = if event.is_warning { '!' } else { ' ' };
+    let mark = match (event.is_critical, event.is_warning) {
+        (true, _) => "!!",
+        (false, true) => "!",
+        (false, false) => " ",
+    };
     let margin = format!("\n{:width$}", "", width = time.chars().count() + 3);
     let mut lines = vec![format!("{time} {mark} {}{}", event.text.replace('\n', &margin), code_suffix(event))];
-    for moving in &event.moves {
-        lines.push(format!("  {} -> {}: {}", moving.from, moving.to, moving.producers.excerpt()));
+    // A planned move loses nothing, so its totals in the text are enough.
+    for moving in event.moves.iter().filter(|_| event.is_warning) {
+        lines.push(format!("  {} -> {}: {}", moving.from, moving.to, list(&moving.producers)));
     }
-    if event.moves.is_empty() && event.daemons.len() > 1 {
-        lines.push(format!("  {}", event.daemons.excerpt()));
+    if event.moves.is_empty() && event.daemons.len() > 1 && !names_all_daemons(event) {
+        lines.push(format!("  {}", list(&event.daemons)));
     }
     if !event.uncollected.is_empty() {
-        lines.push(format!("  not collected: {}", event.uncollected.excerpt()));
+        lines.push(format!("  not collected: {}", list(&event.uncollected)));
     }
     if let Some(Gap { samples, from_ms, until_ms, samplers }) = event.gap.as_deref() {
         let (from, until) = (utc(*from_ms), utc(*until_ms));
         lines.push(format!(
             "  lost: about {} from {}, between {from} and {until}",
             pluralize(*samples, "sample"),
-            samplers.excerpt()
+            list(samplers)
         ));
     }
     printable_lines(&lines.join(&margin)) + "\n"
+}
+
+fn list(names: &NameSet) -> String {
+    compact_hostlist(names, Some(LIST_WIDTH))
+}
+
+/// Returns whether the hostlists among the words of an event's text cover all its daemons.
+fn names_all_daemons(event: &LoggedEvent) -> bool {
+    let words = event.text.split(' ').map(|word| word.trim_matches(['(', ')', ',', '.', ':']));
+    let lists = words.filter(|word| hostlist::count(word).is_some_and(|count| count <= event.daemons.len() as u64));
+    let named: NameSet = lists.flat_map(|list| hostlist::expand(list).unwrap_or_default()).map(Name::from).collect();
+    named.is_superset(&event.daemons)
 }
 
 /// Returns ` [CODE]` or ` [CODE resolved]`, or nothing for an event without a code.
@@ -188,7 +208,6 @@ fn code_suffix(event: &LoggedEvent) -> String {
 mod tests {
     use super::*;
     use crate::report::Moving;
-    use crate::util::{Name, NameSet};
 
     #[test]
     fn first_line_ends_with_the_code() {
@@ -215,6 +234,8 @@ mod tests {
             ..LoggedEvent::from_text(false, "node-1 answers now".into())
         };
         assert_eq!(format_event(&many, "10:00:00"), "10:00:00   node-1 answers now\n             node-[1-5000]\n");
+        let named = LoggedEvent { text: "node-1 is down (also node-[2-5000], 5000 in total)".into(), ..many };
+        assert_eq!(format_event(&named, "10:00:00").lines().count(), 1, "the names are not repeated");
         let gap = Gap { samples: 9, from_ms: 5_000, until_ms: 9_000, samplers: names("node", 1..=3) };
         let over = LoggedEvent { gap: Some(Box::new(gap)), ..LoggedEvent::from_text(false, "collected again".into()) };
         let text = "10:00:00   collected again\n             lost: about 9 samples from node-[1-3], between \

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::handover_events::Departures;
 use super::state::GroupState;
 use crate::controller::drains::{Drain, DrainCause};
 use crate::controller::plan::{PlanContext, PlanOutcome};
@@ -22,13 +23,8 @@ pub(super) struct DrainEvents {
 struct ReportedDrain {
     /// The cause when the drain began, so that its end is reported with the same code.
     cause: DrainCause,
-    phase: DrainPhase,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum DrainPhase {
-    HasProducers,
-    Empty,
+    /// The producers that the aggregator has had during the drain; `None` while it has none left.
+    leaving: Option<Departures>,
 }
 
 impl DrainEvents {
@@ -54,7 +50,7 @@ impl DrainEvents {
         }
     }
 
-    /// Records the phase of a drain, and returns an event if the drain has just begun or completed.
+    /// Records the progress of a drain, and returns an event if the drain has just begun or completed.
     fn on_drained(
         &mut self,
         state: &GroupState,
@@ -64,15 +60,23 @@ impl DrainEvents {
         has_spare: bool,
     ) -> Option<ClusterEvent> {
         let remaining = state.remaining_on(aggregator);
-        let phase = if remaining == 0 { DrainPhase::Empty } else { DrainPhase::HasProducers };
-        let Some(reported) = self.reported.get_mut(aggregator) else {
-            self.reported.insert(aggregator.clone(), ReportedDrain { cause: drain.cause, phase });
-            return Some(started_event(context, aggregator, drain, remaining, has_spare));
-        };
-        let previous = std::mem::replace(&mut reported.phase, phase);
+        let is_new = !self.reported.contains_key(aggregator);
+        let reported =
+            self.reported.entry(aggregator.clone()).or_insert(ReportedDrain { cause: drain.cause, leaving: None });
         // If the aggregator has producers again, that was reported with the failure of the other aggregators.
-        let has_completed = previous == DrainPhase::HasProducers && phase == DrainPhase::Empty;
-        has_completed.then(|| DrainComplete { group: context.name.clone(), aggregator: aggregator.clone() }.into())
+        if remaining > 0 {
+            let leaving = reported.leaving.get_or_insert_with(|| Departures::new(context.now.mono));
+            leaving.origins.extend(state.owned_by(aggregator).map(|producer| (producer.clone(), aggregator.clone())));
+        }
+        if is_new {
+            return Some(started_event(context, aggregator, drain, remaining, has_spare));
+        }
+        let left = reported.leaving.take_if(|_| remaining == 0)?;
+        let (group, aggregator) = (context.name.clone(), aggregator.clone());
+        Some(
+            DrainComplete { group, aggregator, moves: left.moves(state), duration: context.now.mono - left.since }
+                .into(),
+        )
     }
 
     /// Returns the event for the end of an aggregator's drain, if it was drained until now.
@@ -119,7 +123,7 @@ fn started_event(
     } else if !context.paused_downstream(aggregator).is_empty() {
         DrainEffect::DownstreamPaused(remaining)
     } else {
-        DrainEffect::HandingOver(remaining)
+        DrainEffect::HandingOver { count: remaining, has_subscriptions: !context.group.subscriptions.is_empty() }
     };
     let group = context.name.clone();
     let aggregator = aggregator.clone();

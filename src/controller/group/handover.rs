@@ -66,15 +66,23 @@ pub(super) fn revert_if_owner_failed(state: &mut GroupState, context: PlanContex
     }
 }
 
+/// The moves of one plan.
+pub(super) struct OwnerChanges {
+    /// The producers that an aggregator which is down owned, or had yet to hand over.
+    pub(super) failovers: Vec<Moving>,
+    pub(super) handovers: Vec<Moving>,
+    /// The handovers that wait for their turn. Those of a pinned producer or from a paused aggregator are not included.
+    pub(super) queued: Vec<Moving>,
+}
+
 /// Gives producers to their `new_owners`. A handover may be postponed to a later plan, but a failover never is.
-///
-/// Returns the failovers: the producers that an aggregator which is down owned, or had yet to hand over.
 pub(super) fn change_owners(
     state: &mut GroupState,
     new_owners: BTreeMap<Name, Name>,
     context: PlanContext<'_>,
     outcome: &mut PlanOutcome,
-) -> Vec<Moving> {
+) -> OwnerChanges {
+    let mut queued = Moves::default();
     let mut failovers = Moves::default();
     let mut handovers = Moves::default();
     let mut first_starts = Moves::default();
@@ -92,6 +100,10 @@ pub(super) fn change_owners(
                     continue;
                 }
                 if postpone_if_needed(state, context, &producer, &from, outcome) {
+                    let is_pinned = state.pinned.get(&producer).is_some_and(|until| context.now.mono < *until);
+                    if !is_pinned && !context.drains.is_paused(&from) {
+                        queued.add(&from, &to, &producer);
+                    }
                     continue;
                 }
                 redirect_handovers(state, &producer, &to, context.now);
@@ -113,13 +125,14 @@ pub(super) fn change_owners(
     if slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL && !state.has_delivered {
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
-    for moving in handovers.into_grouped() {
-        outcome.events.push(started_event(state, context, &moving));
+    let handovers: Vec<Moving> = handovers.into_grouped().collect();
+    for moving in &handovers {
+        outcome.events.push(started_event(state, context, moving));
         if needs_boost(context) && !context.exact_timing().hands_over_at_ticks(context.group) {
-            outcome.moved.push((MovePhase::Starting, moving));
+            outcome.moved.push((MovePhase::Starting, moving.clone()));
         }
     }
-    failovers.into_grouped().collect()
+    OwnerChanges { failovers: failovers.into_grouped().collect(), handovers, queued: queued.into_grouped().collect() }
 }
 
 /// Returns whether a new owner first fetches the sets with a temporary fast updater. That is necessary if the group's
@@ -253,13 +266,11 @@ fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) 
         moving: moving.clone(),
         cause: cause_of(state, context, moving),
         load: load_of(context, &moving.producers),
-        is_paused: context.drains.is_paused(&moving.to),
-        has_subscriptions: !context.group.subscriptions.is_empty(),
     }
     .into()
 }
 
-fn cause_of(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> HandoverCause {
+pub(super) fn cause_of(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> HandoverCause {
     if context.drains.of(&moving.from).is_some_and(|drain| drain.cause != DrainCause::Removal) {
         HandoverCause::Drain
     } else if state.returned.contains(&moving.to) {

@@ -155,7 +155,7 @@ impl Delivery {
     }
 }
 
-/// Returns the load of each aggregator that is up.
+/// Returns the load of each aggregator that is up, except drained ones without producers.
 fn loads(state: &GroupState, context: PlanContext<'_>) -> Vec<AggregatorLoad> {
     let load = |aggregator: &Name| AggregatorLoad {
         aggregator: aggregator.clone(),
@@ -163,7 +163,8 @@ fn loads(state: &GroupState, context: PlanContext<'_>) -> Vec<AggregatorLoad> {
         down: state.owned_by(aggregator).filter(|producer| context.is_down(producer)).count(),
         load: balancer::load_of(context, state.owned_by(aggregator)),
     };
-    context.up().map(|(aggregator, _)| load(aggregator)).collect()
+    let loads = context.up().map(|(aggregator, _)| load(aggregator));
+    loads.filter(|load| load.producers > 0 || !context.drains.is_drained(&load.aggregator)).collect()
 }
 
 /// Returns whether a producer should have metric sets.

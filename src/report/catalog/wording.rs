@@ -1,11 +1,11 @@
 //! Small helpers for the texts of the catalog.
 
 use crate::util::NameSet;
-use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
+use crate::util::words::{NAMES_WIDTH, compact_hostlist};
 
 /// Returns names as a hostlist that fits into a message.
 pub(super) fn list(names: &NameSet) -> String {
-    truncated_hostlist(names, Some(NAMES_WIDTH))
+    compact_hostlist(names, Some(NAMES_WIDTH))
 }
 
 /// Chooses the singular or the plural form for a count.

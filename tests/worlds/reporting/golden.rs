@@ -82,7 +82,9 @@ impl Scenario {
         writeln!(self.transcript, "\n=== {} s: {what}", second(self.world.now_us())).unwrap();
         action(&mut self.world);
         self.world.run_for(seconds * SECOND_US);
-        for (at_us, event) in &self.world.history.events[self.recorded_events..] {
+        for (at_us, event) in
+            self.world.history.events[self.recorded_events..].iter().filter(|(_, event)| !event.is_step)
+        {
             writeln!(self.transcript, "{:4} s  {}", second(*at_us), format_event(event)).unwrap();
         }
         self.recorded_events = self.world.history.events.len();

@@ -1,17 +1,26 @@
 //! Events about the progress of an aggregator's drain.
 
+use std::time::Duration;
+
+use super::balancing::{DELIVERED_TWICE, totals};
 use super::failover::{UNTIL_RESUMED, describe_paused_owners};
-use crate::report::ClusterEvent;
 use crate::report::catalog::declare::events;
+use crate::report::catalog::wording::list;
 use crate::report::template::clock;
-use crate::util::words::pluralize;
+use crate::report::{ClusterEvent, Moving};
+use crate::util::time::millis;
+use crate::util::words::{format_elapsed, pluralize};
 use crate::util::{Name, NameSet};
 
 /// What happens to the producers of an aggregator when its drain begins. Each number counts those producers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrainEffect {
     NoProducers,
-    HandingOver(usize),
+    HandingOver {
+        count: usize,
+        /// Whether the group subscribes to streams or messages.
+        has_subscriptions: bool,
+    },
     /// The aggregator is paused, so its producers cannot move.
     Paused(usize),
     /// A downstream aggregator is paused, and would lose samples in a handover.
@@ -24,11 +33,10 @@ impl DrainEffect {
     fn describe(self, aggregator: &Name) -> String {
         match self {
             DrainEffect::NoProducers => format!("{aggregator} has no producers, so you can safely stop it."),
-            DrainEffect::HandingOver(count) => {
-                format!(
-                    "Do not stop it yet: maestro is handing over {} to the rest of the group.",
-                    pluralize(count, "producer")
-                )
+            DrainEffect::HandingOver { count, has_subscriptions } => {
+                let count = pluralize(count, "producer");
+                let text = format!("Do not stop it yet: maestro is handing over {count} to the rest of the group.");
+                if has_subscriptions { format!("{text} {DELIVERED_TWICE}") } else { text }
             }
             DrainEffect::Paused(count) => {
                 format!(
@@ -100,8 +108,13 @@ events! {
     }
 
     /// A drained aggregator has handed over its last producer.
-    DRAIN_COMPLETE = DrainComplete { group: Name, aggregator: Name } => {
-        ClusterEvent::info(format!("drained aggregator {aggregator} has no producers left"))
+    DRAIN_COMPLETE = DrainComplete { group: Name, aggregator: Name, moves: Vec<Moving>, duration: Duration } => {
+        let mut what = format!("drained aggregator {aggregator} has no producers left");
+        if !moves.is_empty() {
+            let (count, _, to) = totals(moves);
+            what += &format!(": {count} moved to {} in {}", list(&to), format_elapsed(millis(*duration)));
+        }
+        ClusterEvent { moves: moves.clone(), ..ClusterEvent::info(what) }
             .advice("You can now safely stop its ldmsd.")
             .of([aggregator])
             .in_group(group)

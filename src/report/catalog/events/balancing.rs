@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::failover::UNTIL_RESUMED;
-use crate::placement::Load;
+use crate::placement::{Load, Weight};
 use crate::report::catalog::declare::events;
 use crate::report::catalog::wording::{list, plural};
 use crate::report::{ClusterEvent, MetricUpdate, Moving};
 use crate::util::time::millis;
-use crate::util::words::{format_elapsed, pluralize};
+use crate::util::words::{are, format_elapsed, pluralize};
 use crate::util::{Name, NameSet};
 
 /// Why producers are handed over.
@@ -44,18 +44,29 @@ pub struct AggregatorLoad {
     pub load: Option<Load>,
 }
 
-impl AggregatorLoad {
-    fn describe(&self) -> String {
-        let aggregator = &self.aggregator;
-        let producers = pluralize(self.producers, "producer");
-        match self.load {
-            None => format!("{aggregator} has {producers}"),
-            // The load includes samplers that are down, so it is not what the aggregator collects now.
-            Some(_) if self.down > 0 => format!("{aggregator} has {producers} ({} down)", self.down),
-            Some(load) => format!("{aggregator} has {load}"),
-        }
+/// Describes what each aggregator of a group has, such as `106-107 producers`.
+fn describe_loads(loads: &[AggregatorLoad]) -> String {
+    // A weight includes samplers that are down, so it would not be what the aggregator collects now.
+    let weights: Option<Vec<Weight>> =
+        loads.iter().map(|each| each.load.filter(|_| each.down == 0).map(|load| load.weight)).collect();
+    if let Some(weights) = weights {
+        let [least, most] = [weights.iter().min(), weights.iter().max()].map(|end| end.copied().unwrap_or_default());
+        let [least, most] = [least, most].map(|weight| weight.to_string());
+        return if least == most { most } else { format!("{least} to {most}") };
     }
+    let counts = || loads.iter().map(|each| each.producers);
+    let (least, most) = (counts().min().unwrap_or_default(), counts().max().unwrap_or_default());
+    if least == most { pluralize(most, "producer") } else { format!("{least}-{most} producers") }
 }
+
+/// Returns the number of moving producers as a text, the aggregators that they leave, and those that they go to.
+pub(super) fn totals(moves: &[Moving]) -> (String, NameSet, NameSet) {
+    let count = pluralize(moves.iter().map(|moving| moving.producers.len()).sum::<usize>(), "producer");
+    let from = moves.iter().map(|moving| moving.from.clone()).collect();
+    (count, from, moves.iter().map(|moving| moving.to.clone()).collect())
+}
+
+pub(super) const DELIVERED_TWICE: &str = "Streams and messages are delivered twice until the handover is complete.";
 
 /// Returns a sentence about producers that deliver nothing, such as `2 producers (a,b) are not connected.`
 fn describe_fault(producers: &NameSet, singular: &str, several: &str) -> Option<String> {
@@ -64,44 +75,66 @@ fn describe_fault(producers: &NameSet, singular: &str, several: &str) -> Option<
     (count > 0).then(|| format!("{} ({}) {fault}.", pluralize(count, "producer"), list(producers)))
 }
 
-/// Returns an event about a move, which concerns both aggregators.
-fn move_event(what: String, moving: &Moving) -> ClusterEvent {
-    ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::info(what) }.of([&moving.from, &moving.to])
+/// Returns the event for one batch, which concerns both aggregators.
+fn batch_event(what: String, moving: &Moving) -> ClusterEvent {
+    ClusterEvent { moves: vec![moving.clone()], is_step: true, ..ClusterEvent::info(what) }
+        .of([&moving.from, &moving.to])
 }
 
 events! {
-    /// maestro has begun a planned move of producers. The old aggregator keeps collecting them until the new one is
-    /// ready.
+    /// maestro has begun a return or a rebalancing. The old aggregators keep collecting until the new ones are ready.
+    HANDOVER_IN_PROGRESS = MovesStarted {
+        group: Name,
+        moves: Vec<Moving>,
+        /// The new aggregators that are paused. No handover begins while the old one is.
+        paused: NameSet,
+        /// Whether the group subscribes to streams or messages.
+        has_subscriptions: bool,
+    } => {
+        let (count, from, to) = totals(moves);
+        let advice = if !paused.is_empty() {
+            format!("The handover to {}, which {} paused, waits {UNTIL_RESUMED}.", list(paused), are(paused.len()))
+        } else if *has_subscriptions {
+            DELIVERED_TWICE.to_owned()
+        } else {
+            String::new()
+        };
+        let what = format!("maestro is handing over {count} from {} to {}", list(&from), list(&to));
+        ClusterEvent { moves: moves.clone(), ..ClusterEvent::info(what) }.advice(advice).of(from.union(&to)).in_group(group)
+    }
+
+    /// No producer of a return or a rebalancing is moving any more. `moves` is empty if all handovers have failed.
+    HANDOVER_IN_PROGRESS = MovesFinished { group: Name, moves: Vec<Moving>, duration: Duration } => {
+        let (count, from, to) = totals(moves);
+        let duration = format_elapsed(millis(*duration));
+        let what = if moves.is_empty() {
+            format!("the handovers in {group} have ended after {duration}, and no producer has moved")
+        } else {
+            format!("{count} moved from {} to {} in {duration}", list(&from), list(&to))
+        };
+        ClusterEvent { moves: moves.clone(), ..ClusterEvent::resolved(what) }.of(from.union(&to)).in_group(group)
+    }
+
+    /// One batch of a planned move has begun.
     HANDOVER_IN_PROGRESS = HandoverStarted {
         group: Name,
         moving: Moving,
         cause: HandoverCause,
         /// `None` unless the group is balanced by metric sets.
         load: Option<Load>,
-        /// Whether the new aggregator is paused. No handover begins while the old one is.
-        is_paused: bool,
-        /// Whether the group subscribes to streams or messages.
-        has_subscriptions: bool,
     } => {
         let Moving { from, to, producers } = moving;
-        let count = pluralize(producers.len(), "producer");
         let load = load.map(|load| format!(" with {load}")).unwrap_or_default();
-        let event = if *is_paused {
-            move_event(format!("the handover of {count}{load} from {from} to {to} is waiting"), moving)
-                .advice(format!("{to} is paused, so collection continues on {from} {UNTIL_RESUMED}."))
-        } else {
-            let duplicates = "Streams and messages are delivered twice until the handover is complete.";
-            move_event(format!("maestro is handing over {count}{load} from {from} to {to}"), moving)
-                .advice(if *has_subscriptions { duplicates } else { "" })
-        };
-        event.measured(MetricUpdate::Moves(cause.label())).in_group(group)
+        batch_event(format!("handing over {}{load} from {from} to {to}", list(producers)), moving)
+            .measured(MetricUpdate::Moves(cause.label()))
+            .in_group(group)
     }
 
-    /// The new aggregator of a planned move is collecting the producers, so the old one can stop them.
+    /// The new aggregator of one batch is collecting the producers, so the old one can stop them.
     HANDOVER_IN_PROGRESS = HandoverComplete { group: Name, moving: Moving } => {
         let Moving { from, to, producers } = moving;
-        let what = format!("{to} has taken over {} from {from}", pluralize(producers.len(), "producer"));
-        ClusterEvent { is_resolved: true, ..move_event(what, moving) }.in_group(group)
+        let what = format!("{to} has taken over {} from {from}", list(producers));
+        ClusterEvent { is_resolved: true, ..batch_event(what, moving) }.in_group(group)
     }
 
     /// The new aggregator of a producer was not ready in time, so the producer stays on the old one.
@@ -135,7 +168,7 @@ events! {
     /// some producers deliver nothing, the event comes after 15 s without progress.
     GROUP_BALANCED = GroupBalanced {
         group: Name,
-        /// One entry for each aggregator that is up.
+        /// One entry for each aggregator that is up, except drained ones without producers.
         loads: Vec<AggregatorLoad>,
         not_connected: NameSet,
         without_sets: NameSet,
@@ -147,15 +180,15 @@ events! {
         } else {
             " by metric sets"
         };
-        let loads: Vec<String> = loads.iter().map(AggregatorLoad::describe).collect();
+        let each = describe_loads(loads);
         let faults = [
             describe_fault(not_connected, "is not connected", "are not connected"),
             describe_fault(without_sets, "has no metric sets", "have no metric sets"),
         ];
         let faults: Vec<String> = faults.into_iter().flatten().collect();
         let what = match &loads[..] {
-            [only] => format!("{only}, and is the only running aggregator of its group"),
-            _ => format!("group {group} is balanced{basis}: {}", loads.join(", ")),
+            [only] => format!("{} has {each}, and is the only working aggregator of its group", only.aggregator),
+            _ => format!("group {group} is balanced{basis}: {}, {each} each", pluralize(loads.len(), "aggregator")),
         };
         ClusterEvent::info(what)
             .advice(faults.join(" "))

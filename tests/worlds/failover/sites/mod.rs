@@ -1,5 +1,6 @@
 //! Failover with the settings that sites use: long intervals, a long `reconnect`, advertisers, pauses and drains.
 
+mod events;
 mod exactly_once;
 mod leftovers;
 mod losses;
