@@ -173,6 +173,7 @@ pub(crate) fn status() -> Status {
         assessment: assessment(),
         words: StatusText {
             verdict: text(),
+            sentence: text(),
             aggregators: [("agg-1".into(), text())].into(),
             samplers: text(),
             service: vec![text()],
@@ -235,6 +236,7 @@ fn event() -> LoggedEvent {
         at_ms: 1,
         code: SamplerDown::CODE,
         is_warning: true,
+        is_critical: true,
         is_resolved: true,
         text: text(),
         daemons: names(),

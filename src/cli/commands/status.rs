@@ -11,14 +11,14 @@ use tokio::time::{Instant, timeout_at};
 
 use super::finder::{BadEtcdFile, Finder, Response};
 use super::name_query::query_by_names;
-use super::printing::{json, print};
+use super::printing::{json, print, terminal_width};
 use super::{Selection, events};
 use crate::cli::output::errln;
 use crate::http::QueryError;
 use crate::report::LoggedEvent;
 use crate::report::status::daemon_detail::{about, condition_lines, conditions_of, steps};
 use crate::report::status::nodes::findings_for;
-use crate::report::status::text::overview;
+use crate::report::status::text::{overview, wrap_below_first_line};
 use crate::report::status::{DaemonDetail, DaemonState, DataPath, Status, Verdict};
 use crate::util::printable::printable_lines;
 use crate::util::words::format_elapsed;
@@ -68,8 +68,7 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
     let maestro = selection.finder();
     let mut deadline = started + TIMEOUT;
     loop {
-        let width = terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
-        let outcome = timeout_at(deadline, query_and_format(&maestro, arguments, width, deadline)).await;
+        let outcome = timeout_at(deadline, query_and_format(&maestro, arguments, terminal_width(), deadline)).await;
         let outcome =
             outcome.unwrap_or_else(|_| Err(anyhow!("maestro did not respond within {} s", TIMEOUT.as_secs())));
         let (text, exit_status) = match outcome {
@@ -174,7 +173,7 @@ async fn query_and_format(
     // The events are optional, so a timeout here must not fail the command.
     let events =
         timeout_at(deadline, format_recent_events(maestro, &arguments.names, status.at_ms)).await.unwrap_or_default();
-    Ok((format_daemon_details(&daemons, &status) + &events + &etcd_error, verdict))
+    Ok((wrap_below_first_line(&(format_daemon_details(&daemons, &status) + &events + &etcd_error), width), verdict))
 }
 
 /// Formats the status of individual daemons, without their events. The first line gives the overall verdict.

@@ -99,8 +99,8 @@ function drawCondition(item, condition, nowMs) {
  */
 function drawHeadline(item, { code, tone, what, names }, isHarmless) {
   // A check mark beside a problem would be misleading.
-  const isNotice = tone === "well" || (tone === "warning" && isHarmless);
-  item.dataset.tone = isNotice ? "noted" : tone;
+  item.dataset.tone = tone === "well" ? "noted" : tone;
+  part(item, ".unaffected").hidden = !(tone === "warning" && isHarmless);
   item.dataset.code = code;
   sign(item, item.dataset.tone);
   say(part(item, ".code"), code);

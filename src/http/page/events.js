@@ -25,7 +25,7 @@ export function drawEvents(events, now_ms, name) {
   fill(part(section, "tbody"), newest, key, () => make("event"), (row, event) => {
     row.dataset.code = event.code;
     part(row, ".sign").toggleAttribute("hidden", !event.is_warning && !event.is_resolved);
-    sign(row, event.is_warning ? "warning" : "well");
+    sign(row, event.is_critical ? "alarm" : event.is_warning ? "warning" : "well");
     say(part(row, ".code"), event.code);
     part(row, ".resolved").hidden = !event.is_resolved;
     say(part(row, "time"), moment(event.at_ms, now_ms, "medium"));

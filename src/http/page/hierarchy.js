@@ -39,8 +39,6 @@ function drawGroup(box, group, status, found) {
   const paused = new Set((status.paused ?? []).flatMap(({ daemons }) => expandHostlist(daemons.names)));
 
   say(part(box, "h3"), group.name);
-  const storing = status.groups.filter(({ stores }) => stores.count).flatMap(({ aggregators }) => aggregators);
-  const is_store_lost = group.stores.count && storing.every((one) => one.state.is === "down");
   const [present, wanted] = [at_work.length, group.aggregators.length];
   const at_work_text = present < wanted ? `, ${present} of ${wanted} aggregators active` : "";
   say(part(box, ".state"), many(group.producers, "producer") + at_work_text);
@@ -48,9 +46,7 @@ function drawGroup(box, group, status, found) {
     const missing = countOf(missed(group).filter(({ aggregator }) => aggregator === one.name));
     const words = status.words.aggregators[one.name];
     const load = told(carried(one));
-    const matter = status.assessment.matters.find(({ key }) => key === `down ${group.name}`);
-    const grave = matter?.is_harmless ? "noted" : is_store_lost ? "alarm" : "warning";
-    drawAggregator(tile, one, missing, share(one) ? carried(one) / share(one) : 0, words, load, grave);
+    drawAggregator(tile, one, missing, share(one) ? carried(one) / share(one) : 0, words, load);
     part(tile, ".paused").hidden = !paused.has(one.name) && !paused.has("*");
     // One that is alone has all there is.
     part(tile, ".load").hidden = present < 2 || !all;
@@ -66,13 +62,12 @@ function drawGroup(box, group, status, found) {
 const amount = (number) => (number < 10 ? String(Math.round(number * 10) / 10) : figure(number));
 
 /** `words` say how the aggregator is, for its tooltip and for screen readers. */
-function drawAggregator(tile, one, missing, of_share, words, load, grave) {
+function drawAggregator(tile, one, missing, of_share, words, load) {
   const { tone, word } = one.drained ? drained(one.drained) : {
     up: missing
       ? { tone: "warning", word: `${many(missing, "producer")} not collected` }
       : { tone: "well", word: load },
-    // As grave as the matter that tells of it.
-    down: { tone: grave, word: "down" },
+    down: { tone: "alarm", word: "down" },
     returning: { tone: "moving", word: "up again" },
     unknown: { tone: "unknown", word: "state unknown" },
   }[one.state.is];

@@ -59,15 +59,11 @@ async function showEvents() {
   drawEvents(events, last.status.at_ms, name && found.name);
 }
 
-function drawSummary(verdict, assessment, subtitle, now_ms) {
-  const { matters } = assessment;
-  // The first line of `maestro_ctrl status` keeps this term for scripts.
-  const sentence = spaced(assessment.sentence.replace("out of service", "drained"));
-  // What harms nothing has a sign of its own: all is well, and there is something to know.
-  const isNoted = verdict === "OK" && matters.some(({ tone }) => tone === "warning");
+function drawSummary(words, assessment, subtitle, now_ms) {
+  const { verdict } = words;
+  const sentence = spaced(words.sentence);
   document.body.dataset.tone = TONES[verdict];
-  document.body.classList.toggle("noted", isNoted);
-  sign(part(document, "header"), isNoted ? "noted" : TONES[verdict]);
+  sign(part(document, "header"), TONES[verdict]);
   say(element("verdict"), `${verdict}:`);
   say(element("sentence"), sentence);
   say(element("subtitle"), subtitle);
@@ -78,7 +74,7 @@ function drawSummary(verdict, assessment, subtitle, now_ms) {
 function drawStatus(status) {
   document.body.classList.remove("old");
   const { assessment, cluster, at_ms, words } = status;
-  drawSummary(words.verdict, assessment, `${cluster}, ${clock(new Date(at_ms))}`, at_ms);
+  drawSummary(words, assessment, `${cluster}, ${clock(new Date(at_ms))}`, at_ms);
   document.title += ` – ${cluster}`;
   drawFound(status);
   say(element("maestros"), words.service.join("; "));
@@ -91,7 +87,7 @@ function drawSilence(error) {
   const sentence = "maestro is not responding";
   const subtitle = last ? `Showing the last known status, from ${clock(new Date(last.status.at_ms))}` : "";
   document.body.classList.add("old");
-  drawSummary("CRITICAL", { sentence, matters: [matter], by_code: [matter] }, subtitle);
+  drawSummary({ verdict: "CRITICAL", sentence }, { matters: [matter], by_code: [matter] }, subtitle);
 }
 
 function drawFound(status) {

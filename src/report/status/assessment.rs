@@ -32,11 +32,13 @@ impl Assessment {
             None | Some(Severity::Drained) => Severity::Well,
             Some(worst) => worst,
         };
-        Assessment { tone, sentence: sentence(status), matters, ..Assessment::default() }
+        Assessment { tone, sentence: sentence(status, "out of service"), matters, ..Assessment::default() }
     }
 }
 
-fn sentence(status: &Status) -> String {
+/// Summarizes the collection. `drained` is the word for drained samplers: the first line of the status keeps an older
+/// one for scripts.
+pub(super) fn sentence(status: &Status, drained: &str) -> String {
     if status.configuration.daemons == 0 {
         return "There is no configuration yet".to_owned();
     }
@@ -71,7 +73,7 @@ fn sentence(status: &Status) -> String {
             lost.map(|lost| format!("{lost}, ")).unwrap_or_default() + &missing
         }
     };
-    let also = |count, thing, state| match count {
+    let also = |count, thing, state: &str| match count {
         0 => String::new(),
         _ => format!(", {} {} {state}", pluralize(count, thing), are(count)),
     };
@@ -79,7 +81,7 @@ fn sentence(status: &Status) -> String {
     let down = also(down, "aggregator", "down");
     let refused = also(status.refusals.len(), "command", "refused");
     let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum();
-    let out_of_service = also(out_of_service, "sampler", "out of service");
+    let out_of_service = also(out_of_service, "sampler", drained);
     let leader = if status.leader().is_none() {
         ", no maestro leads"
     } else if status.is_paused() {

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::assessment::sentence;
 use super::conditions::summarize;
 use super::{
     Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, StatusText,
@@ -59,6 +60,7 @@ impl Status {
         self.explain_reasons();
         self.words = StatusText {
             verdict: self.verdict(0).to_string(),
+            sentence: sentence(&self.with_exemptions_applied(), "drained"),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
             service: text::service(&self),

@@ -73,6 +73,9 @@ pub struct StatusText {
     /// The overall result: `OK`, `WARNING` or `CRITICAL`.
     #[serde(default)]
     pub verdict: String,
+    /// The summary that follows the result.
+    #[serde(default)]
+    pub sentence: String,
     /// The state of each aggregator.
     pub aggregators: BTreeMap<Name, String>,
     pub samplers: String,

@@ -4,6 +4,7 @@ mod browser;
 mod cluster;
 mod large_cluster;
 mod running;
+mod same_story;
 
 use std::time::Duration;
 
@@ -83,7 +84,7 @@ async fn open_page_shows_failures_and_maestro_actions() {
     let checks = async {
         // The same wording as in `maestro_ctrl status`.
         page.until("body[data-tone=well] h1", "OK: All 8 producers are collected, 1 aggregator is down").await;
-        page.until("#matters [data-code=AGGREGATOR_DOWN][data-tone=noted] .names", "agg-2").await;
+        page.until("#matters [data-code=AGGREGATOR_DOWN][data-tone=warning] .names", "agg-2").await;
         assert_eq!(page.count("#matters li").await, 1);
     };
     port.serve_while(|| overview_of(status.clone()), checks).await;

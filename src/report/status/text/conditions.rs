@@ -2,17 +2,22 @@
 
 use super::name_lists::{NameLists, room};
 use crate::report::catalog::daemons::{DaemonPaused, SamplerDrained};
-use crate::report::status::{CodeSummary, Status};
+use crate::report::status::{CodeSummary, Status, Verdict};
 use crate::report::{Code, Condition, Severity};
 use crate::util::NameSet;
-use crate::util::words::format_elapsed;
+use crate::util::words::{compact_hostlist, format_elapsed};
 
 /// At most this many conditions with one code are shown individually.
 const MAX_DETAILS: usize = 5;
 const INDENT: usize = 4;
 
-pub(super) fn condition_lines(status: &Status, width: Option<usize>, lists: &mut NameLists) -> Vec<String> {
-    let mut text = ConditionWriter { lines: Vec::new(), now_ms: status.at_ms, width, lists };
+pub(super) fn condition_lines(
+    status: &Status,
+    verdict: Verdict,
+    width: Option<usize>,
+    lists: &mut NameLists,
+) -> Vec<String> {
+    let mut text = ConditionWriter { lines: Vec::new(), now_ms: status.at_ms, verdict, width, lists };
     let conditions = &status.assessment.matters;
     // A maestro of a release without codes sends no summaries.
     if status.assessment.by_code.is_empty() {
@@ -27,24 +32,30 @@ pub(super) fn condition_lines(status: &Status, width: Option<usize>, lists: &mut
             _ => text.push_code_summary(summary, &members),
         }
     }
+    if conditions.iter().any(|condition| condition.is_warning() && !condition.code.is_empty()) {
+        text.lines.push("For details about a code, run `maestro_ctrl explain CODE`.".to_owned());
+    }
     text.lines
 }
 
 struct ConditionWriter<'l> {
     lines: Vec<String>,
     now_ms: u64,
+    verdict: Verdict,
     width: Option<usize>,
     lists: &'l mut NameLists,
 }
 
 impl ConditionWriter<'_> {
     fn push_condition(&mut self, condition: &Condition) {
-        self.lines.push(heading(condition.tone, &self.summary(condition), &condition.code));
+        let remarks = [self.age(condition), self.effect_on_result(&[condition])];
+        self.lines.push(heading(condition.tone, &with_remarks(&condition.what, remarks), &condition.code));
         self.push_details(condition, INDENT);
     }
 
     fn push_code_summary(&mut self, summary: &CodeSummary, members: &[&Condition]) {
-        self.lines.push(heading(summary.tone, &summary.what, &summary.code));
+        let what = with_remarks(&summary.what, [self.effect_on_result(members)]);
+        self.lines.push(heading(summary.tone, &what, &summary.code));
         let is_planned = summary.code == SamplerDrained::CODE || summary.code == DaemonPaused::CODE;
         if is_planned {
             self.push_names(&summary.names, INDENT);
@@ -53,7 +64,7 @@ impl ConditionWriter<'_> {
             return;
         }
         for condition in members.iter().take(MAX_DETAILS) {
-            self.push_line(&format!("- {}", self.summary(condition)), INDENT);
+            self.push_line(&format!("- {}", with_remarks(&condition.what, [self.age(condition)])), INDENT);
             self.push_details(condition, INDENT + 2);
         }
         if members.len() > MAX_DETAILS {
@@ -62,17 +73,23 @@ impl ConditionWriter<'_> {
         }
     }
 
-    fn summary(&self, condition: &Condition) -> String {
-        match condition.since_ms {
-            Some(since_ms) => {
-                format!("{} (for {})", condition.what, format_elapsed(self.now_ms.saturating_sub(since_ms)))
-            }
-            None => condition.what.clone(),
-        }
+    fn age(&self, condition: &Condition) -> Option<String> {
+        Some(format!("for {}", format_elapsed(self.now_ms.saturating_sub(condition.since_ms?))))
+    }
+
+    /// Returns a remark if the conditions include a warning, but none of them has made the result worse. A condition
+    /// that is more severe than the result is within the limit of `--tolerate`.
+    fn effect_on_result(&self, conditions: &[&Condition]) -> Option<String> {
+        let is_tolerated = |condition: &Condition| {
+            self.verdict == Verdict::Ok || (self.verdict == Verdict::Warning && condition.tone == Severity::Alarm)
+        };
+        let is_unaffected = conditions.iter().all(|condition| condition.is_harmless || is_tolerated(condition));
+        (is_unaffected && conditions.iter().any(|condition| condition.is_warning())).then(|| "result unaffected".into())
     }
 
     fn push_details(&mut self, condition: &Condition, indent: usize) {
-        if !mentions_hostlist(&condition.what, &condition.names.folded()) {
+        let hostlist = compact_hostlist(&condition.names, None);
+        if ![&condition.what, &condition.doing].iter().any(|text| mentions_hostlist(text, &hostlist)) {
             self.push_names(&condition.names, indent);
         }
         if !condition.doing.is_empty() {
@@ -94,14 +111,15 @@ impl ConditionWriter<'_> {
 
 /// Returns whether a hostlist is one of the words of a text.
 fn mentions_hostlist(text: &str, hostlist: &str) -> bool {
-    text.split(' ').any(|word| word.trim_end_matches(',') == hostlist)
+    text.split(' ').any(|word| word.trim_end_matches([',', '.']) == hostlist)
+}
+
+fn with_remarks<const N: usize>(what: &str, remarks: [Option<String>; N]) -> String {
+    let remarks: Vec<String> = remarks.into_iter().flatten().collect();
+    if remarks.is_empty() { what.to_owned() } else { format!("{what} ({})", remarks.join(", ")) }
 }
 
 fn heading(tone: Severity, what: &str, code: &Code) -> String {
-    let severity = match tone {
-        Severity::Alarm => "CRITICAL: ",
-        Severity::Warning => "WARNING: ",
-        _ => "",
-    };
+    let severity = tone.prefix();
     if code.is_empty() { format!("{severity}{what}") } else { format!("{severity}{what} [{code}]") }
 }

@@ -1,10 +1,10 @@
 //! Fits lists of names to the width of the terminal.
 
 use crate::util::NameSet;
-use crate::util::words::truncated_hostlist;
+use crate::util::words::compact_hostlist;
 
 /// A list of names gets at least this many characters, however narrow the terminal is.
-const MIN_WIDTH: usize = 24;
+const MIN_WIDTH: usize = 16;
 
 /// Formats the name lists of one overview, and records whether any of them had to be truncated.
 #[derive(Default)]
@@ -15,8 +15,8 @@ pub(super) struct NameLists {
 impl NameLists {
     /// Returns the names as a hostlist, truncated to `width` characters if a width is given.
     pub(super) fn fit(&mut self, names: &NameSet, width: Option<usize>) -> String {
-        let list = truncated_hostlist(names, width);
-        if width.is_some() && list != names.folded() {
+        let list = compact_hostlist(names, width);
+        if width.is_some() && list != compact_hostlist(names, None) {
             self.is_any_truncated = true;
         }
         list

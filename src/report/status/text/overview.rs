@@ -6,21 +6,21 @@ use super::table::table;
 use crate::report::status::conditions::is_lost;
 use crate::report::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
 use crate::util::NameSet;
-use crate::util::words::{age, format_elapsed, pluralize, rate, truncated_hostlist};
+use crate::util::words::{age, format_elapsed, pluralize, rate, truncated_hostlist, wrap};
 
 /// The maximum width of the list of uncollected producers in the first line.
 const HEADLINE_NAMES_WIDTH: usize = 60;
 
-const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.\n";
+const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.";
 
-/// Renders the status for a terminal of the given width. With `None`, the lists below the first line are not truncated.
-/// The first line begins with the `verdict`.
+/// Renders the status for a terminal of the given width. With `None`, the text below the first line is neither
+/// truncated nor wrapped. The first line begins with the `verdict`.
 pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> String {
     let mut lists = NameLists::default();
-    let mut lines = vec![headline(status, verdict, &mut lists)];
+    let mut lines = vec![headline(status, verdict)];
     if !status.assessment.matters.is_empty() {
         lines.push(String::new());
-        lines.extend(condition_lines(status, width, &mut lists));
+        lines.extend(condition_lines(status, verdict, width, &mut lists));
     }
     if !status.groups.is_empty() {
         lines.push(String::new());
@@ -29,19 +29,27 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     lines.push(String::new());
     lines.push(format!("samplers: {}", samplers(status)));
     lines.extend(service(status));
-    let text = lines.join("\n") + "\n";
-    let is_truncated = width.is_some() && lists.is_any_truncated;
-    let hint = TRUNCATION_HINT;
-    if is_truncated { text + hint } else { text }
+    lines.extend(lists.is_any_truncated.then(|| TRUNCATION_HINT.to_owned()));
+    wrap_below_first_line(&lines.join("\n"), width)
+}
+
+/// Wraps a status between words. The first line stays whole, because monitoring systems and scripts read it.
+pub(crate) fn wrap_below_first_line(text: &str, width: Option<usize>) -> String {
+    let wrapped = text.lines().enumerate().map(|(number, line)| match width {
+        // An indented paragraph already stands out from the next line.
+        Some(width) if number > 0 => wrap(line, width, if line.starts_with("    ") { 0 } else { 4 }),
+        _ => line.to_owned(),
+    });
+    wrapped.map(|line| line + "\n").collect()
 }
 
 /// Returns the first line, which is the output of a monitoring check: the overall result and the uncollected producers.
-fn headline(status: &Status, verdict: Verdict, lists: &mut NameLists) -> String {
+fn headline(status: &Status, verdict: Verdict) -> String {
     let status = &*status.with_exemptions_applied();
     let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
     let missing: NameSet = lost.flat_map(|entry| entry.producers.iter()).cloned().collect();
     let detail = match &status.configuration.trouble {
-        _ if !missing.is_empty() => format!(". Missing: {}", lists.fit(&missing, Some(HEADLINE_NAMES_WIDTH))),
+        _ if !missing.is_empty() => format!(". Missing: {}", truncated_hostlist(&missing, Some(HEADLINE_NAMES_WIDTH))),
         Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
         _ => String::new(),
     };
@@ -104,13 +112,23 @@ fn aggregator_cells(status: &Status, aggregator: &Aggregator, is_weighed: bool) 
     let age = aggregator.newest.as_ref().map_or_else(none, |newest| age(newest.age_ms));
     let mut cells = vec![
         format!("  {}", aggregator.name),
-        state(status, aggregator),
+        short_state(status, aggregator),
         aggregator.producers.len().to_string(),
         aggregator.sets.to_string(),
         age,
     ];
     cells.extend(is_weighed.then(|| aggregator.load_bytes_per_s.map_or_else(none, rate)));
     cells
+}
+
+/// Describes an aggregator in the table. The conditions above the table have the details.
+fn short_state(status: &Status, aggregator: &Aggregator) -> String {
+    match (&aggregator.drained, &aggregator.state) {
+        (Some(_), DaemonState::Down { .. }) => "drained, down".to_owned(),
+        (Some(_), _) => "drained".to_owned(),
+        (None, DaemonState::Returning { .. }) => "up again".to_owned(),
+        (None, _) => state(status, aggregator),
+    }
 }
 
 pub(crate) fn state(status: &Status, aggregator: &Aggregator) -> String {
@@ -131,7 +149,9 @@ pub(crate) fn state(status: &Status, aggregator: &Aggregator) -> String {
     }
 }
 
-pub(crate) fn samplers(Status { samplers, out_of_service, .. }: &Status) -> String {
+/// Counts the samplers by state. A drained sampler counts only as drained.
+pub(crate) fn samplers(status: &Status) -> String {
+    let Status { samplers, out_of_service, .. } = &*status.with_exemptions_applied();
     let down: usize = samplers.down.iter().map(|down| down.daemons.len()).sum();
     let unknown = match samplers.unknown.len() {
         0 => String::new(),
@@ -139,7 +159,7 @@ pub(crate) fn samplers(Status { samplers, out_of_service, .. }: &Status) -> Stri
     };
     let exempted = match out_of_service.iter().map(|one| one.daemons.len()).sum() {
         0_usize => String::new(),
-        exempted => format!("; {exempted} drained (up or down)"),
+        exempted => format!(", {exempted} drained"),
     };
     format!("{} up, {down} down{unknown}{exempted}", samplers.up.len())
 }
@@ -194,7 +214,7 @@ mod tests {
     #[test]
     fn truncation_hint_appears_only_if_a_list_was_cut_to_a_terminal() {
         let status = large();
-        let has_hint = |width| overview(&status, width, status.verdict(0)).ends_with(TRUNCATION_HINT);
+        let has_hint = |width| overview(&status, width, status.verdict(0)).contains(TRUNCATION_HINT);
         assert!(has_hint(Some(80)));
         assert!(!has_hint(Some(usize::MAX)));
         assert!(!has_hint(None));
@@ -242,11 +262,20 @@ mod tests {
             let text = text(large(), width);
             let lines: Vec<&str> = text.lines().collect();
             assert_eq!(lines[0], "OK: All 30000 producers are collected, 1 aggregator is down");
-            assert!(lines[2].starts_with("WARNING: agg-3 ") && lines[2].ends_with(" [AGGREGATOR_DOWN]"), "{text}");
-            assert!(lines[7].starts_with("  agg-3     down for 12 min"), "{text}");
-            let widest = lines.iter().filter(|line| line.starts_with("  agg-")).map(|line| line.chars().count()).max();
+            assert!(lines[2] == "WARNING: agg-3 is down (for 12 min, result unaffected) [AGGREGATOR_DOWN]", "{text}");
+            let first_row = lines.iter().find(|line| line.starts_with("  agg-")).unwrap();
+            assert!(first_row.starts_with("  agg-3     down for 12 min"), "{text}");
+            let widest = lines[1..].iter().map(|line| line.chars().count()).max();
             assert!(widest <= Some(width) && lines.len() < 80, "{text}");
         }
+    }
+
+    #[test]
+    fn only_a_terminal_wraps_and_never_the_first_line() {
+        let line = "one two-three [A,B] four";
+        let text = format!("{line}\n    {line}\n");
+        assert_eq!(wrap_below_first_line(&text, None), text);
+        assert_eq!(wrap_below_first_line(&text, Some(14)), format!("{line}\n    one\n    two-three\n    [A,B] four\n"));
     }
 
     #[test]
@@ -292,16 +321,16 @@ mod tests {
     }
 
     #[test]
-    fn table_shows_the_duration_and_origin_of_a_drain() {
+    fn drain_is_shown_with_its_duration_and_origin() {
         let mut status = large();
         status.groups[0].aggregators[0].drained = Some(Drained {
             terms: Exemption { since_ms: Some(1_000_000), ..Exemption::default() },
             is_configured: true,
             is_unable: false,
-            left: 2,
+            left: 0,
         });
         let text = text(status, 160);
-        assert!(text.contains("  up, drained for 12 min by the configuration, 2 to hand over  "), "{text}");
+        assert!(text.contains("\nagg-1 is drained (for 12 min) ") && text.contains(" by the configuration."), "{text}");
     }
 
     #[test]
