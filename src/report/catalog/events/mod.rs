@@ -1,6 +1,6 @@
 //! The events, by area.
 
-pub(crate) mod aggregator_drains;
+pub mod aggregator_drains;
 pub mod balancing;
 pub mod configuration;
 pub mod daemons;
