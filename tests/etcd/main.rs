@@ -54,9 +54,9 @@ fn samplers(host: &str) -> Tree {
     ])
 }
 
-/// A configuration that takes many transactions to save.
+/// A configuration that takes several times as many transactions as a save has in flight.
 fn many(host: &str) -> Tree {
-    (0..3000).map(|i| (format!("daemons/{i}/addr"), host.to_owned())).collect()
+    (0..9000).map(|i| (format!("daemons/{i}/addr"), host.to_owned())).collect()
 }
 
 async fn save(store: &EtcdStore, prefix: &str, tree: &Tree) -> SaveReport {

@@ -112,8 +112,8 @@ async fn cancelled_save_is_invisible_and_blocks_no_other_save() {
         store.save_with_options("orion", &new, SaveOptions::default(), on_write(sender), stop).await.unwrap_err();
     assert!(matches!(error, StoreError::Interrupted { .. }), "{error}");
     let mut client = etcd.client().await;
-    let first = client.get("/orion/daemons/0/addr", None).await.unwrap();
-    assert_eq!(first.kvs()[0].value(), b"new", "nothing was written yet");
+    let written = client.get("/orion/daemons/", Some(etcd_client::GetOptions::new().with_prefix())).await.unwrap();
+    assert!(written.kvs().iter().any(|entry| entry.value() == b"new"), "nothing was written yet");
     assert!(*load(&store, "orion").await.tree == old, "a mixture of two configurations");
     let on_progress = |progress| assert!(!matches!(progress, Progress::Waiting { .. }), "the lock is still held");
     store.save("orion", &new, on_progress).await.unwrap();
@@ -179,4 +179,62 @@ async fn save_that_is_overtaken_stops() {
     // The lock is free again at once.
     save(&store, "orion", &many).await;
     assert!(*load(&store, "orion").await.tree == many);
+}
+
+/// A group of 3,000 producers, between two groups whose names begin alike.
+fn with_group(group: &str) -> Tree {
+    let producers = (0..3000).map(|number| (format!("producers/{group}/{number}/name"), number.to_string()));
+    tree(&[("producers/agg/a/name", "a"), ("producers/agg-2.1/a/name", "a")]).into_iter().chain(producers).collect()
+}
+
+async fn revision(client: &mut Client) -> i64 {
+    client.get("/", None).await.unwrap().header().unwrap().revision()
+}
+
+#[tokio::test]
+async fn vanished_group_is_deleted_as_a_range_before_the_save_completes() {
+    let etcd = Etcd::start().await;
+    let store = store_of(&etcd);
+    let mut client = etcd.client().await;
+    save(&store, "orion", &with_group("agg-2")).await;
+    let before = revision(&mut client).await;
+    let new = with_group("agg-3");
+    let report = save(&store, "orion", &new).await;
+    assert_eq!((report.added, report.removed), (3000, 3000));
+    assert!(*load(&store, "orion").await.tree == new);
+    // The puts take 24 transactions, and so would deletions by key.
+    assert!(report.revision - before < 30, "{} transactions", report.revision - before);
+    let later = etcd_client::GetOptions::new().with_prefix().with_min_mod_revision(report.revision + 1);
+    assert_eq!(client.get("/orion/", Some(later)).await.unwrap().kvs().len(), 0);
+}
+
+#[tokio::test]
+async fn save_that_is_killed_after_any_transaction_is_invisible_and_repaired_by_the_next() {
+    let etcd = Etcd::start().await;
+    let store = store_of(&etcd);
+    let mut client = etcd.client().await;
+    let (old, new) = (with_group("agg-2"), with_group("agg-3"));
+    for (round, transactions) in [1, 5, 12, 24, 25].into_iter().enumerate() {
+        save(&store, "orion", &old).await;
+        let (sender, mut receiver) = mpsc::unbounded_channel();
+        let killed = async {
+            for _ in 0..transactions {
+                receiver.recv().await;
+            }
+        };
+        // A save that is dropped leaves its lock and its requests in flight, as a killed program does.
+        let is_complete = tokio::select! {
+            biased;
+            () = killed => false,
+            saved = store.save("orion", &new, on_write(sender)) => saved.is_ok(),
+        };
+        client.delete("/maestro/orion/save-lock", None).await.unwrap();
+        let seen = load(&store, "orion").await.tree;
+        assert!(*seen == old || (*seen == new && (is_complete || transactions == 25)), "after {transactions}");
+        let repaired = [&old, &new][round % 2];
+        save(&store, "orion", repaired).await;
+        assert!(*load(&store, "orion").await.tree == *repaired, "after {transactions}");
+        let all = etcd_client::GetOptions::new().with_prefix().with_count_only();
+        assert_eq!(client.get("/orion/producers/", Some(all)).await.unwrap().count(), 3002, "after {transactions}");
+    }
 }

@@ -23,6 +23,7 @@ mod save;
 mod session;
 mod state;
 mod tls_requirements;
+mod transactions;
 mod watch;
 mod writer;
 

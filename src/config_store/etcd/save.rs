@@ -11,7 +11,8 @@ use etcd_client::TxnOp;
 use super::lock::{Progress, SaveLock};
 use super::read::{Contents, count_keys, load, read_current};
 use super::session::Session;
-use super::writer::{Writer, batches};
+use super::transactions::transactions;
+use super::writer::Writer;
 use super::{EtcdStore, editions};
 use crate::config::model::Cluster;
 use crate::config_store::etcd_keys::ClusterKeys;
@@ -152,16 +153,12 @@ async fn write_difference(
     let replaced_revision = current.last_updated.unwrap_or(0);
     let mut writer = Writer { session, keys, lock, replaced_revision };
     writer.begin().await?;
-    let total = difference.len();
-    let mut done = 0;
-    let put = difference.added.iter().copied().chain(difference.changed.iter().map(|change| (change.key, change.new)));
-    let put = put.map(|(key, text)| (keys.absolute_key(key), Some(text)));
-    let deleted = difference.removed.iter().map(|(key, _)| (keys.absolute_key(key), None));
-    for batch in batches(put.chain(deleted), None) {
-        done += batch.len();
-        writer.write(batch).await?;
+    let (total, mut done) = (difference.len(), 0);
+    let written = writer.write_all(transactions(keys, &difference, tree), |count| {
+        done += count;
         on_progress(Progress::Writing { done, total });
-    }
+    });
+    written.await?;
     let to_complete = match options.draft {
         Some(draft) => {
             let change = if visible_revision.is_some() { difference } else { Difference::between(&previous, tree) };

@@ -3,7 +3,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp};
+use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp, TxnResponse};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 
 use super::EtcdStore;
 use super::lock::SaveLock;
@@ -12,6 +13,9 @@ use super::read::{read_current, read_save_revisions};
 use super::session::Session;
 use crate::config_store::StoreError;
 use crate::config_store::etcd_keys::ClusterKeys;
+
+/// The most transactions of one save that await their response. etcd syncs those that arrive together at once.
+const MAX_IN_FLIGHT: usize = 16;
 
 /// Writes to a cluster's configuration while holding the save lock.
 pub(super) struct Writer<'a> {
@@ -33,6 +37,31 @@ impl Writer<'_> {
         match self.transact(operations).await? {
             Outcome::Done { .. } => Ok(()),
             Outcome::Refused { error, .. } => Err(error),
+        }
+    }
+
+    /// Like [`Writer::write`] for many transactions in any order. Each comes with a count, which `on_done` receives.
+    /// Returns only when all have succeeded, or one has failed.
+    pub(super) async fn write_all(
+        &mut self,
+        mut transactions: impl Iterator<Item = (Vec<TxnOp>, usize)>,
+        mut on_done: impl FnMut(usize),
+    ) -> Result<(), StoreError> {
+        let session = self.session;
+        let mut in_flight = FuturesUnordered::new();
+        loop {
+            self.lock.renew_if_due(session).await?;
+            while in_flight.len() < MAX_IN_FLIGHT
+                && let Some((operations, count)) = transactions.next()
+            {
+                let transaction = self.guarded(operations);
+                in_flight.push(async move { (session.transact(&transaction).await, count) });
+            }
+            let Some((response, count)) = in_flight.next().await else { return Ok(()) };
+            match self.outcome_of(&response?) {
+                Outcome::Done { .. } => on_done(count),
+                Outcome::Refused { error, .. } => return Err(error),
+            }
         }
     }
 
@@ -75,17 +104,24 @@ impl Writer<'_> {
     /// Executes a transaction. It is idempotent, so it can be retried on another member.
     async fn transact(&mut self, operations: Vec<TxnOp>) -> Result<Outcome, StoreError> {
         self.lock.renew_if_due(self.session).await?;
+        Ok(self.outcome_of(&self.session.transact(&self.guarded(operations)).await?))
+    }
+
+    /// Returns a transaction that fails if the lock is lost or a save has completed, which may be this one.
+    fn guarded(&self, operations: Vec<TxnOp>) -> Txn {
         let last_updated = self.keys.last_updated_key();
         let nobody_else_saved = Compare::mod_revision(&*last_updated, CompareOp::Equal, self.replaced_revision);
-        let transaction = Txn::new()
+        Txn::new()
             .when([self.lock.is_held(), nobody_else_saved])
             .and_then(operations)
-            .or_else([TxnOp::get(last_updated, None)]);
-        let response = self.session.transact(&transaction).await?;
+            .or_else([TxnOp::get(last_updated, None)])
+    }
+
+    fn outcome_of(&self, response: &TxnResponse) -> Outcome {
         if response.succeeded() {
-            return Ok(Outcome::Done { revision: response.header().map_or(0, etcd_client::ResponseHeader::revision) });
+            return Outcome::Done { revision: response.header().map_or(0, etcd_client::ResponseHeader::revision) };
         }
-        let last_updated = entries_by_operation(&response).flatten().next();
+        let last_updated = entries_by_operation(response).flatten().next();
         let last_updated =
             last_updated.map(|entry| (String::from_utf8_lossy(entry.value()).into_owned(), entry.mod_revision()));
         let prefix = self.keys.prefix();
@@ -94,7 +130,7 @@ impl Writer<'_> {
         } else {
             StoreError::Overtaken { prefix }
         };
-        Ok(Outcome::Refused { last_updated, error })
+        Outcome::Refused { last_updated, error }
     }
 }
 
@@ -123,7 +159,7 @@ fn seconds_since_epoch() -> String {
 
 /// etcd refuses a transaction of more than 128 operations, unless `--max-txn-ops` is set. One operation is reserved for
 /// the write that a caller adds to each transaction.
-const OPERATIONS_PER_TRANSACTION: usize = 127;
+pub(super) const OPERATIONS_PER_TRANSACTION: usize = 127;
 
 /// The maximum size of the keys and values in one transaction. etcd refuses a request of more than 1.5 MiB.
 const TRANSACTION_SIZE_BYTES: usize = 1 << 20;
