@@ -4,7 +4,7 @@
 //! branches with the segments `000000`, `000001`, ….
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use litemap::LiteMap;
@@ -107,25 +107,29 @@ fn insert<'t>(branch: &mut Branch<'t>, key: &'t str, value: &'t str) -> Result<(
 
 /// A cursor for writing to a tree.
 pub(crate) struct WriteCursor<'t> {
-    tree: &'t mut Tree,
+    entries: &'t mut Vec<(String, String)>,
     path: String,
 }
 
-impl<'t> WriteCursor<'t> {
-    pub(crate) fn root(tree: &'t mut Tree) -> WriteCursor<'t> {
-        WriteCursor { tree, path: String::new() }
+impl WriteCursor<'_> {
+    /// Returns the tree that `write` writes. A later value for a key replaces an earlier one.
+    pub(crate) fn build(write: impl FnOnce(&mut WriteCursor<'_>)) -> Tree {
+        // Sorting once is faster than inserting each key, and fills the nodes of the tree.
+        let mut entries = Vec::new();
+        write(&mut WriteCursor { entries: &mut entries, path: String::new() });
+        entries.into_iter().collect()
     }
 
     /// Returns a cursor for the child `segment`.
     pub(crate) fn at(&mut self, segment: &str) -> WriteCursor<'_> {
         let segment = escape(segment);
-        let path = if self.path.is_empty() { segment } else { format!("{}/{segment}", self.path) };
-        WriteCursor { tree: self.tree, path }
+        let path = if self.path.is_empty() { segment.into_owned() } else { [&self.path, "/", &segment].concat() };
+        WriteCursor { entries: self.entries, path }
     }
 
     /// Sets the value at the cursor.
     pub(crate) fn set(self, value: impl Display) {
-        self.tree.insert(self.path, value.to_string());
+        self.entries.push((self.path, value.to_string()));
     }
 
     pub(crate) fn put(&mut self, segment: &str, value: impl Display) {
@@ -183,8 +187,8 @@ pub(super) fn is_index(segment: &str) -> bool {
 }
 
 /// Escapes a segment for use in a key.
-pub(super) fn escape(segment: &str) -> String {
-    segment.replace('%', "%25").replace('/', "%2F")
+pub(super) fn escape(segment: &str) -> Cow<'_, str> {
+    if segment.contains(['%', '/']) { segment.replace('%', "%25").replace('/', "%2F").into() } else { segment.into() }
 }
 
 /// Reverses [`escape`]. Other sequences with `%` are left unchanged, because the Python maestro does not escape.
@@ -213,18 +217,27 @@ pub struct Change<'a> {
 impl<'a> Difference<'a> {
     pub(crate) fn between(old: &'a Tree, new: &'a Tree) -> Difference<'a> {
         let mut difference = Difference::default();
-        for (key, new_text) in new {
-            match old.get(key) {
+        let mut old = old.iter().map(|(key, text)| (key.as_str(), text.as_str())).peekable();
+        for (key, new_text) in new.iter().map(|(key, text)| (key.as_str(), text.as_str())) {
+            difference.removed.extend(std::iter::from_fn(|| old.next_if(|(old_key, _)| *old_key < key)));
+            match old.next_if(|(old_key, _)| *old_key == key) {
                 None => difference.added.push((key, new_text)),
-                Some(old_text) if old_text != new_text => {
+                Some((_, old_text)) if old_text != new_text => {
                     difference.changed.push(Change { key, old: old_text, new: new_text });
                 }
                 Some(_) => {}
             }
         }
-        difference.removed =
-            old.iter().filter(|(key, _)| !new.contains_key(*key)).map(|(key, text)| (&**key, &**text)).collect();
+        difference.removed.extend(old);
         difference
+    }
+
+    /// Returns the first segments of all keys that differ.
+    pub(crate) fn sections(&self) -> BTreeSet<String> {
+        let keys = self.added.iter().chain(&self.removed).map(|(key, _)| *key);
+        let keys = keys.chain(self.changed.iter().map(|change| change.key));
+        let sections: BTreeSet<&str> = keys.filter_map(|key| key.split('/').next()).collect();
+        sections.into_iter().map(str::to_owned).collect()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -269,9 +282,7 @@ mod tests {
                 }
             }
         }
-        let mut tree = Tree::new();
-        write(root, &mut WriteCursor::root(&mut tree));
-        tree
+        WriteCursor::build(|cursor| write(root, cursor))
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use anstyle::{AnsiColor, Style};
 use serde::Serialize;
@@ -40,7 +41,7 @@ pub struct DiffOptions {
 struct ActiveConfiguration {
     /// The name of the cluster in etcd, or the path of its file.
     cluster: String,
-    tree: Tree,
+    tree: Arc<Tree>,
     /// The current placement by group. Empty if maestro does not respond, and `None` if no maestro is running.
     running: Option<BTreeMap<Name, PlacementInput>>,
     /// The advice on how to confirm a large removal. `None` if the safeguard against large removals does not apply.
@@ -102,7 +103,7 @@ pub async fn diff(selection: &Selection, options: DiffOptions) -> anyhow::Result
             let running = Some(maestro.query("/placement").await.unwrap_or_default());
             let advice = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
             let max_removed = running_limit(&maestro).await.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
-            ActiveConfiguration { cluster: name, tree, running, advice, max_removed }
+            ActiveConfiguration { cluster: name, tree: Arc::new(tree), running, advice, max_removed }
         }
     };
     let active = ActiveConfiguration { max_removed: options.max_removed.unwrap_or(active.max_removed), ..active };
@@ -139,7 +140,7 @@ async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyh
     if snapshot.is_none() {
         errln!("cluster `{prefix}` is not in etcd yet, so a load would add everything");
     }
-    let tree = snapshot.map(|snapshot| Tree::clone(&snapshot.tree)).unwrap_or_default();
+    let tree = snapshot.map(|snapshot| snapshot.tree).unwrap_or_default();
     let is_running = store.instances(prefix).await.is_ok_and(|instances| !instances.is_empty());
     let running = if is_running { Some(maestro.query("/placement").await.unwrap_or_default()) } else { None };
     // A load applies the default limit, and then maestro applies its own.
@@ -172,11 +173,18 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
         return report;
     }
     // Parse both configurations from their keys, so that only differences that etcd would store are reported.
-    match (layout::read(&active.tree), layout::read(&new)) {
+    let mut reader = layout::IncrementalReader::default();
+    let clusters = (reader.read(&active.tree, None), reader.read(&new, Some(&difference.sections())));
+    drop(reader);
+    match clusters {
         (Ok(before), Ok(after)) => {
             let removal = Removal::between(&before, cluster);
             report.large_removal = (active.advice.is_some() && removal.exceeds(active.max_removed)).then_some(removal);
-            report.changes = Some(predict_changes(before, after, active.running.as_ref()));
+            report.changes = Some(predict_changes(
+                Arc::unwrap_or_clone(before),
+                Arc::unwrap_or_clone(after),
+                active.running.as_ref(),
+            ));
         }
         (Err(error), _) | (_, Err(error)) => {
             errln!("the effect on the daemons is unknown, because the active configuration cannot be read: {error}");
@@ -277,7 +285,7 @@ mod tests {
         ActiveConfiguration {
             max_removed: DEFAULT_MAX_REMOVED_PERCENT,
             cluster: "orion".into(),
-            tree: layout::write(&read(YAML)),
+            tree: Arc::new(layout::write(&read(YAML))),
             running: None,
             advice: Some(LARGE_REMOVAL_ADVICE),
         }

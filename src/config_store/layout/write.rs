@@ -14,8 +14,10 @@ use crate::util::{Name, boolean, hostlist};
 
 /// Converts a cluster to keys and values. Equal clusters give equal trees.
 pub fn write(cluster: &Cluster) -> Tree {
-    let mut tree = Tree::new();
-    let mut root = WriteCursor::root(&mut tree);
+    WriteCursor::build(|root| write_cluster(cluster, root))
+}
+
+fn write_cluster(cluster: &Cluster, root: &mut WriteCursor<'_>) {
     let group_of = infer_daemon_groups(&cluster.groups, &cluster.samplers);
     for daemon in cluster.daemons.values() {
         write_daemon(daemon, &group_of(&daemon.name), &mut root.at("daemons").at(&daemon.name));
@@ -35,11 +37,10 @@ pub fn write(cluster: &Cluster) -> Tree {
             write_listener(listener, &mut root.at("prdcr_listeners").at(name).at(&listener.name));
         }
     }
-    write_samplers(cluster, &mut root);
+    write_samplers(cluster, root);
     for (key, plugin) in &cluster.plugins {
         write_plugin(plugin, key, &mut root.at("plugins").at(key));
     }
-    tree
 }
 
 /// Writes a daemon. `inferred_group` is the group that a reader infers if there is no `group` key.
