@@ -1,4 +1,5 @@
-//! A cache for one value, which is computed at most once a second regardless of the number of callers.
+//! A cache for one value, which is computed at most once a second regardless of the number of callers, unless a caller
+//! needs a fresh one.
 
 use std::time::Duration;
 
@@ -7,9 +8,24 @@ use tokio::time::Instant;
 
 const TTL: Duration = Duration::from_secs(1);
 
-/// The cached value, and when its computation finished.
+/// How recent a value must be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Freshness {
+    Cached,
+    /// The computation must not have begun before this time.
+    Since(Instant),
+}
+
 #[derive(Debug)]
-pub(super) struct TtlCache<T>(Mutex<Option<(Instant, T)>>);
+pub(super) struct TtlCache<T>(Mutex<Option<Entry<T>>>);
+
+#[derive(Debug)]
+struct Entry<T> {
+    value: T,
+    started: Instant,
+    /// The TTL starts after the computation. Otherwise, a slow value would be recomputed for each waiting caller.
+    finished: Instant,
+}
 
 impl<T> Default for TtlCache<T> {
     fn default() -> TtlCache<T> {
@@ -20,15 +36,26 @@ impl<T> Default for TtlCache<T> {
 impl<T: Clone> TtlCache<T> {
     /// Returns the cached value, or computes a new one if it has expired. Concurrent callers share one computation.
     pub(super) async fn get<E>(&self, compute: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+        self.get_with(Freshness::Cached, compute).await
+    }
+
+    /// Like [`TtlCache::get`], but also computes a new value if the cached one is not fresh enough.
+    pub(super) async fn get_with<E>(
+        &self,
+        freshness: Freshness,
+        compute: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         let mut last = self.0.lock().await;
-        if let Some((since, value)) = &*last
-            && since.elapsed() < TTL
-        {
-            return Ok(value.clone());
+        let is_usable = |entry: &&Entry<T>| match freshness {
+            Freshness::Cached => entry.finished.elapsed() < TTL,
+            Freshness::Since(time) => entry.started >= time,
+        };
+        if let Some(entry) = last.as_ref().filter(is_usable) {
+            return Ok(entry.value.clone());
         }
+        let started = Instant::now();
         let value = compute.await?;
-        // The TTL starts after the computation. Otherwise, a slow value would be recomputed for each waiting caller.
-        *last = Some((Instant::now(), value.clone()));
+        *last = Some(Entry { value: value.clone(), started, finished: Instant::now() });
         Ok(value)
     }
 }

@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use axum::http::response::Parts;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::client::conn::http1;
-use hyper::{Request, StatusCode, header};
+use hyper::{HeaderMap, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
@@ -74,7 +74,18 @@ pub async fn get_json<T: DeserializeOwned>(
     cluster: Option<&str>,
     time_limit: Duration,
 ) -> Result<T, QueryError> {
-    let response = timeout(time_limit, get_with_retries(address, path)).await;
+    get_json_with_headers(address, path, &HeaderMap::new(), cluster, time_limit).await
+}
+
+/// Like [`get_json`], with further request headers.
+pub(super) async fn get_json_with_headers<T: DeserializeOwned>(
+    address: &str,
+    path: &str,
+    headers: &HeaderMap,
+    cluster: Option<&str>,
+    time_limit: Duration,
+) -> Result<T, QueryError> {
+    let response = timeout(time_limit, get_with_retries(address, path, headers)).await;
     let response = response.map_err(|_| QueryError::TimedOut { address: address.to_owned(), timeout: time_limit })?;
     let unreachable =
         |error: BoxError| QueryError::Unreachable { address: address.to_owned(), reason: error.to_string() };
@@ -101,21 +112,22 @@ pub async fn get_json<T: DeserializeOwned>(
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-async fn get_with_retries(address: &str, path: &str) -> Result<(Parts, Bytes), BoxError> {
+async fn get_with_retries(address: &str, path: &str, headers: &HeaderMap) -> Result<(Parts, Bytes), BoxError> {
     let mut delays = RETRY_DELAYS.into_iter();
     loop {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
         let stream = connecting.map_err(|_| format!("no connection within {} s", CONNECT_TIMEOUT.as_secs()))??;
-        match (get(stream, address, path).await, delays.next()) {
+        match (get(stream, address, path, headers).await, delays.next()) {
             (Err(_), Some(delay)) => sleep(delay).await,
             (response, _) => return response,
         }
     }
 }
 
-async fn get(stream: TcpStream, address: &str, path: &str) -> Result<(Parts, Bytes), BoxError> {
+async fn get(stream: TcpStream, address: &str, path: &str, headers: &HeaderMap) -> Result<(Parts, Bytes), BoxError> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let request = Request::get(path).header(header::HOST, address).body(Empty::<Bytes>::new())?;
+    let mut request = Request::get(path).header(header::HOST, address).body(Empty::<Bytes>::new())?;
+    request.headers_mut().extend(headers.clone());
     let exchange = async {
         let (head, body) = sender.send_request(request).await?.into_parts();
         Ok((head, Limited::new(body, MAX_RESPONSE_BYTES).collect().await?.to_bytes()))

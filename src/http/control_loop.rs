@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::cache::TtlCache;
+use super::cache::{Freshness, TtlCache};
 use crate::config::model::Cluster;
 use crate::placement::PlacementInput;
 use crate::report::status::{Gaps, Status};
@@ -90,7 +90,11 @@ impl ControlLoop {
 
     /// Returns the overview of this instance, cached for one second.
     pub(super) async fn overview(&self) -> Result<Arc<Overview>, ControlLoopUnavailable> {
-        self.overview.get(async { self.query(ControlQuery::Overview).await.map(Arc::new) }).await
+        self.overview_with(Freshness::Cached).await
+    }
+
+    pub(super) async fn overview_with(&self, freshness: Freshness) -> Result<Arc<Overview>, ControlLoopUnavailable> {
+        self.overview.get_with(freshness, async { self.query(ControlQuery::Overview).await.map(Arc::new) }).await
     }
 
     /// Returns the placement input of each group that this instance plans, cached for one second.

@@ -35,5 +35,9 @@ const CLUSTER_HEADER: &str = "maestro-cluster";
 /// The response header that marks an instance as waiting to take over from the one that manages the cluster.
 const WAITING_HEADER: &str = "maestro-waiting";
 
+/// The request header with which an instance asks another for a status that is not from its cache. Earlier releases
+/// accept no other parameter beside `own`.
+const FRESH_HEADER: &str = "maestro-fresh";
+
 /// The default address that `maestro` listens on and `maestro_ctrl` queries.
 pub(crate) const DEFAULT_ADDRESS: &str = "127.0.0.1:4411";

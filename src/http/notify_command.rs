@@ -15,6 +15,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::cache::Freshness;
 use super::control_loop::ControlLoop;
 use super::other_instances::merged_status;
 use crate::report::catalog::events::notifier::NotificationsEnabled;
@@ -73,7 +74,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
             notifier.state = None;
             continue;
         }
-        let Ok(status) = merged_status(overview).await else { continue };
+        let Ok(status) = merged_status(overview, Freshness::Cached).await else { continue };
         if notifier.may_notify(&status, &me) {
             notifier.notify(&status, &me).await;
         }

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::{HeaderMap, HeaderValue};
 use serde::de::DeserializeOwned;
 use tokio::task::{JoinSet, spawn_blocking};
 
-use super::client;
+use super::cache::Freshness;
 use super::control_loop::{ControlLoopUnavailable, Overview};
+use super::{FRESH_HEADER, client};
 use crate::placement::PlacementInput;
 use crate::report::status::{PeerStatus, Status};
 use crate::util::Name;
@@ -20,8 +22,11 @@ pub(super) const OWN_DATA_QUERY: &str = "own";
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the status of the cluster, merged from this instance and the others.
-pub(super) async fn merged_status(overview: Arc<Overview>) -> Result<Arc<Status>, ControlLoopUnavailable> {
-    let responses = query_all(&overview, "/status").await;
+pub(super) async fn merged_status(
+    overview: Arc<Overview>,
+    freshness: Freshness,
+) -> Result<Arc<Status>, ControlLoopUnavailable> {
+    let responses = query_all(&overview, "/status", freshness).await;
     let responses = responses.into_iter().map(|(maestro, status)| PeerStatus { maestro, status }).collect();
     // With 30,000 daemons, merging is slow.
     let merging = spawn_blocking(move || {
@@ -41,7 +46,9 @@ pub(super) async fn merged_placement_inputs(
 ) -> Result<BTreeMap<Name, PlacementInput>, String> {
     let mut groups = own;
     let mut reasons = Vec::new();
-    for (maestro, response) in query_all::<BTreeMap<Name, PlacementInput>>(overview, "/placement").await {
+    for (maestro, response) in
+        query_all::<BTreeMap<Name, PlacementInput>>(overview, "/placement", Freshness::Cached).await
+    {
         match response {
             Ok(others) => groups.extend(others),
             Err(reason) => reasons.push(format!("; {maestro}: {reason}")),
@@ -59,14 +66,22 @@ pub(super) async fn merged_placement_inputs(
 async fn query_all<T: DeserializeOwned + Send + 'static>(
     overview: &Overview,
     path: &str,
+    freshness: Freshness,
 ) -> Vec<(Name, Result<T, String>)> {
+    let mut headers = HeaderMap::new();
+    if freshness != Freshness::Cached {
+        headers.insert(FRESH_HEADER, HeaderValue::from_static("yes"));
+    }
     let mut queries = JoinSet::new();
     for (maestro, address) in overview.others.iter().cloned() {
         let cluster = overview.status.cluster.clone();
         let path = format!("{path}?{OWN_DATA_QUERY}");
+        let headers = headers.clone();
         queries.spawn(async move {
             let response = match address {
-                Some(address) => client::get_json(&address, &path, Some(&cluster), QUERY_TIMEOUT).await,
+                Some(address) => {
+                    client::get_json_with_headers(&address, &path, &headers, Some(&cluster), QUERY_TIMEOUT).await
+                }
                 None => {
                     return (
                         maestro,

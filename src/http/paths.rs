@@ -17,12 +17,15 @@ use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
-use super::cache::TtlCache;
+use super::cache::{Freshness, TtlCache};
 use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Overview};
 use super::host::AllowedHosts;
 use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status};
-use super::{CLUSTER_HEADER, ConfigSource, Identity, Metrics, WAITING_HEADER, host, page, resolve_addresses};
+use super::{
+    CLUSTER_HEADER, ConfigSource, FRESH_HEADER, Identity, Metrics, WAITING_HEADER, host, page, resolve_addresses,
+};
 use crate::config::model::{Cluster, Relations, UnknownNames};
 use crate::report::status::text::overview;
 use crate::report::status::{NodeFilter, Status, alike, daemon_details};
@@ -139,14 +142,23 @@ async fn serve_metrics(State(sources): Shared) -> Result<Response, ControlLoopUn
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
 
-/// Serves the status merged from all instances. With `?own`, serves the status of this instance alone.
-async fn status(State(sources): Shared, RawQuery(query): RawQuery) -> Result<Response, ControlLoopUnavailable> {
+/// Serves the status merged from all instances. With `?own`, serves the status of this instance alone. With `?fresh`,
+/// the status is from after the request.
+async fn status(
+    State(sources): Shared,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, ControlLoopUnavailable> {
+    let is_fresh = query.as_deref() == Some("fresh") || headers.contains_key(FRESH_HEADER);
+    // A cache entry counts from the start of its computation, so each cache that it uses gets that later time.
+    let freshness = || if is_fresh { Freshness::Since(Instant::now()) } else { Freshness::Cached };
     let overview = sources.control_loop.overview().await?;
     let body = if query.as_deref() == Some(OWN_DATA_QUERY) {
-        sources.own_json.get(json(Arc::clone(&overview), |overview| &overview.status)).await
+        let own = async { json(sources.control_loop.overview_with(freshness()).await?, |own| &own.status).await };
+        sources.own_json.get_with(freshness(), own).await
     } else {
-        let merged = async { json(sources.cluster_status().await?.1, |status| &**status).await };
-        sources.merged_json.get(merged).await
+        let merged = async { json(sources.cluster_status_with(freshness()).await?.1, |status| &**status).await };
+        sources.merged_json.get_with(freshness(), merged).await
     };
     Ok(json_response(&overview, body?))
 }
@@ -256,8 +268,17 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
 impl Sources {
     /// Returns the overview of this instance, and the status merged from all instances.
     async fn cluster_status(&self) -> Result<(Arc<Overview>, Arc<Status>), ControlLoopUnavailable> {
-        let overview = self.control_loop.overview().await?;
-        let status = self.merged.get(merged_status(Arc::clone(&overview))).await?;
+        self.cluster_status_with(Freshness::Cached).await
+    }
+
+    async fn cluster_status_with(
+        &self,
+        freshness: Freshness,
+    ) -> Result<(Arc<Overview>, Arc<Status>), ControlLoopUnavailable> {
+        let overview = self.control_loop.overview_with(freshness).await?;
+        // Another caller may have begun to merge an older overview since.
+        let freshness = if freshness == Freshness::Cached { freshness } else { Freshness::Since(Instant::now()) };
+        let status = self.merged.get_with(freshness, merged_status(Arc::clone(&overview), freshness)).await?;
         Ok((overview, status))
     }
 

@@ -8,6 +8,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
+use super::cache::Freshness;
 use super::control_loop::{ControlLoop, Overview};
 use super::other_instances::merged_status;
 
@@ -67,7 +68,7 @@ async fn status_line(overview: Arc<Overview>) -> String {
     }
     match &overview.unready {
         Some(reason) => reason.clone(),
-        None => merged_status(overview)
+        None => merged_status(overview, Freshness::Cached)
             .await
             .map_or_else(|error| error.to_string(), |status| status.assessment.sentence.clone()),
     }

@@ -201,6 +201,13 @@ impl EtcdSource {
     }
 }
 
+/// Stores the YAML of a configuration that another program has saved. Without it, commands read all keys.
+async fn add_missing_yaml(store: EtcdStore, prefix: String, revision: i64, cluster: Arc<Cluster>) {
+    if let Err(error) = store.add_missing_yaml(&prefix, revision, cluster).await {
+        debug!("cannot store the YAML of the configuration: {error}");
+    }
+}
+
 async fn read_all_exemptions(store: &EtcdStore, prefix: &str) -> Result<Exemptions, StoreError> {
     let mut state = store.state(prefix)?;
     let drained = read_exemptions(&state.read(StateKind::Drained).await?);
@@ -266,6 +273,12 @@ impl ConfigFollower {
     }
 
     async fn on_configuration(&mut self, snapshot: Snapshot, cluster: Arc<Cluster>) -> Option<ConfigEvent> {
+        tokio::spawn(add_missing_yaml(
+            self.store.clone(),
+            self.prefix.clone(),
+            snapshot.revision,
+            Arc::clone(&cluster),
+        ));
         if let Some(removal) = self.guard.excessive_removal(&cluster) {
             let allowed = self.confirmed_removal_percent(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {

@@ -10,7 +10,7 @@ use tracing::debug;
 
 use crate::config::model::ExemptionMap;
 use crate::config_store::{
-    EtcdStore, ExemptionChanges, ExemptionFile, LocalCopies, StateChanges, StateKey, StateKind, StateStore, StoreError,
+    EtcdStore, ExemptionChanges, ExemptionFile, LocalCopies, StateKey, StateKind, StateStore, StoreError,
     read_exemptions, write_exemptions,
 };
 use crate::util::ExponentialBackoff;
@@ -139,7 +139,7 @@ async fn update_etcd(
         }
         if state.write_if_unchanged(&changes, stored.revision, depends_on_others.then_some(kind)).await? {
             if command.is_some()
-                && let Err(error) = prune_history(&mut state).await
+                && let Err(error) = state.keep_last(StateKind::Commands, HISTORY_LENGTH).await
             {
                 debug!("old commands stay in the history: {error}");
             }
@@ -149,12 +149,6 @@ async fn update_etcd(
         sleep(rand::random_range(Duration::ZERO..=CONFLICT_BACKOFF.delay(conflicts))).await;
     }
     bail!("other commands kept changing drains or pauses for {} s. Run this command again", CONFLICT_TIMEOUT.as_secs())
-}
-
-async fn prune_history(state: &mut StateStore) -> Result<(), StoreError> {
-    let commands = state.read(StateKind::Commands).await?.entries;
-    let oldest: StateChanges = commands.into_keys().rev().skip(HISTORY_LENGTH).map(|key| (key, None)).collect();
-    state.write(&oldest, None).await
 }
 
 /// Returns the commands in the history of a cluster, oldest first.

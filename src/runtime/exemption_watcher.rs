@@ -23,8 +23,8 @@ use crate::util::{Name, NameSet};
 
 const EXEMPTION_KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
 
-/// How often the drain and pause files in the state directory are read.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the drain and pause files in the state directory are read. A command waits for the next read.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The least time between two attempts to write expiries and renames to the store.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 
 use crate::config::model::{Cluster, Exemptions};
+use crate::config::parse;
 use crate::config_store::{EtcdStore, Snapshot, StoreError, layout};
 use crate::controller::CheckpointEntries;
 use crate::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin, FileInvalid, FileUnreadable};
@@ -56,6 +57,23 @@ pub(crate) async fn read_from_etcd(store: &EtcdStore, prefix: Option<String>) ->
     let (prefix, snapshot) = load(store, prefix).await?;
     let cluster = layout::read(&snapshot.tree).with_context(|| ConfigOrigin::Etcd { prefix: prefix.clone() })?;
     Ok((prefix, cluster))
+}
+
+/// Like [`read_from_etcd`], but from the stored YAML file if that is current. The keys of a large cluster are thousands
+/// of times larger.
+///
+/// # Errors
+/// Those of [`read_from_etcd`].
+pub(crate) async fn read_preferring_yaml(store: &EtcdStore, prefix: &str) -> anyhow::Result<Cluster> {
+    let yaml = match store.current_yaml(prefix).await {
+        Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
+        yaml => yaml.ok().flatten(),
+    };
+    // This release may reject a file that an earlier one has loaded.
+    match yaml.and_then(|yaml| parse::read_active_cluster(prefix, &yaml).0) {
+        Some(cluster) => Ok(cluster),
+        None => Ok(read_from_etcd(store, Some(prefix.to_owned())).await?.1),
+    }
 }
 
 /// The error for a cluster that does not exist in etcd.

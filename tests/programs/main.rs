@@ -5,6 +5,7 @@
 mod any_arguments;
 mod closed_pipes;
 mod cluster_selection;
+mod command_costs;
 mod concurrent_commands;
 mod configuring;
 mod diff_json;

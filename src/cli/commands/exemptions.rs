@@ -22,11 +22,12 @@ use crate::runtime::{ExemptionStore, HistoryEntry, Update};
 use crate::util::hostlist::{self, Hostlist};
 use crate::util::printable::shell_quoted;
 use crate::util::words::truncated_hostlist;
-use crate::util::{Name, NameSet};
+use crate::util::{ExponentialBackoff, Name, NameSet};
 
 /// How long a running maestro may take to show a stored drain or pause, or its end, in its status.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(300);
+const POLL_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_millis(20), max: Duration::from_millis(300) };
 
 /// The maximum length of the names in one history entry, in characters.
 const HISTORY_NAMES_WIDTH: usize = 10_000;
@@ -158,9 +159,10 @@ impl ExemptionTarget {
         }
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
         let mut maestro = self.maestro.clone();
+        let mut polls = 0;
         loop {
             let is_last_attempt = Instant::now() >= deadline;
-            let status: Status = match maestro.find("/status").await {
+            let status: Status = match maestro.find("/status?fresh").await {
                 Ok(response) => {
                     maestro = maestro.at(response.address);
                     response.body
@@ -199,7 +201,8 @@ impl ExemptionTarget {
                     CONFIRMATION_TIMEOUT.as_secs()
                 );
             }
-            sleep(POLL_INTERVAL).await;
+            polls += 1;
+            sleep(POLL_BACKOFF.delay(polls)).await;
         }
     }
 

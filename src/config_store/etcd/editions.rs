@@ -8,11 +8,18 @@
 //! The metadata is written in the transaction that completes the save. Every configuration that readers have seen
 //! therefore has an edition, and an unfinished save has none. The newest edition is the current one if its key has the
 //! same revision as `last_updated`.
+//!
+//! A configuration that another program has saved has no edition until the next save. A running maestro stores its YAML
+//! file in advance, so that commands need not read the keys. That file is valid if it is newer than `last_updated`.
 
-use etcd_client::{GetOptions, KeyValue, Txn, TxnOp};
+use std::sync::Arc;
+
+use etcd_client::{Compare, CompareOp, GetOptions, KeyValue, Txn, TxnOp};
+use tokio::task::spawn_blocking;
 
 use super::EtcdStore;
 use super::pages::{entries_by_operation, get};
+use super::read::read_save_revisions;
 use super::session::Session;
 use super::writer::{Writer, batches, delete_range};
 use crate::config::model::{Cluster, changes};
@@ -72,6 +79,61 @@ impl EtcdStore {
         let text = String::from_utf8(parts.copied().collect()).map_err(|_| StoreError::NotText { key: root })?;
         Ok(Some(text).filter(|text| !text.is_empty()))
     }
+
+    /// Returns the YAML file of the configuration that readers see, or `None` if etcd does not have it.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`EtcdStore::yaml`].
+    pub async fn current_yaml(&self, prefix: &str) -> Result<Option<String>, StoreError> {
+        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
+        match read(session, keys).await?.into_iter().next().filter(|newest| newest.is_present) {
+            Some(present) if present.yaml_bytes > 0 => self.yaml(prefix, present.number).await,
+            Some(foreign) => foreign_yaml(session, keys, foreign.number).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Stores a YAML file for the `cluster` that was saved at `revision`, unless etcd has one or the configuration has
+    /// changed since. A file of more than one part is not stored, because a reader could not tell that it is complete.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::InvalidPrefix`], and connection errors.
+    pub(crate) async fn add_missing_yaml(
+        &self,
+        prefix: &str,
+        revision: i64,
+        cluster: Arc<Cluster>,
+    ) -> Result<(), StoreError> {
+        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
+        let newest = read(session, keys).await?.into_iter().next();
+        let Some(foreign) = newest.filter(|newest| newest.is_present && newest.yaml_bytes == 0) else { return Ok(()) };
+        if foreign_yaml(session, keys, foreign.number).await?.is_some() {
+            return Ok(());
+        }
+        let yaml = spawn_blocking(move || parse::write(&cluster)).await.unwrap_or_default();
+        if (1..MAX_YAML_PART_BYTES).contains(&yaml.len()) {
+            let is_current = Compare::mod_revision(keys.last_updated_key(), CompareOp::Equal, revision);
+            let no_save_runs = Compare::version(keys.save_lock_key(), CompareOp::Equal, 0);
+            let put = TxnOp::put(yaml_part_key(keys, foreign.number, 0), yaml, None);
+            session.transact(&Txn::new().when([is_current, no_save_runs]).and_then([put])).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Reads the YAML file that [`EtcdStore::add_missing_yaml`] has stored for the current configuration.
+async fn foreign_yaml(session: &Session, keys: &ClusterKeys, number: u32) -> Result<Option<String>, StoreError> {
+    let response = get(session, yaml_part_key(keys, number, 0).as_bytes(), &GetOptions::new()).await?;
+    let saved = read_save_revisions(session, keys).await?.last_save.unwrap_or(i64::MAX);
+    let part = response.as_ref().and_then(|response| response.kvs().first());
+    let whole = part.filter(|part| part.mod_revision() > saved && part.value().len() < MAX_YAML_PART_BYTES);
+    Ok(whole.and_then(|part| part.value_str().ok()).map(str::to_owned))
+}
+
+fn yaml_part_key(keys: &ClusterKeys, edition: u32, part: usize) -> String {
+    format!("{}{part:03}", keys.yaml_parts_root(edition))
 }
 
 /// Writes the YAML file of the edition that a save creates, and returns the operations that commit the edition when the
@@ -127,7 +189,7 @@ async fn write_yaml(writer: &mut Writer<'_>, editions: &[(Edition, String)]) -> 
     }
     let parts = editions.iter().flat_map(|(edition, yaml)| {
         let parts = yaml.as_bytes().chunks(MAX_YAML_PART_BYTES).enumerate();
-        parts.map(|(part, text)| (format!("{}{part:03}", keys.yaml_parts_root(edition.number)), Some(text)))
+        parts.map(|(part, text)| (yaml_part_key(keys, edition.number, part), Some(text)))
     });
     for batch in batches(parts, None) {
         writer.write(batch).await?;

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use etcd_client::{Compare, CompareOp, Txn};
+use etcd_client::{Compare, CompareOp, GetOptions, Txn};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::EtcdStore;
 use super::changes::KeyWatch;
-use super::pages::read_all;
+use super::pages::{get, read_all, response_revision};
 use super::session::Session;
 use super::watch::retry_delay;
 use super::writer::batches;
@@ -81,6 +81,30 @@ impl StateStore {
             }
         }
         Ok(state)
+    }
+
+    /// Deletes all entries of one [`StateKind`] but the last `count` in key order. Reads only the keys that it deletes.
+    ///
+    /// # Errors
+    ///
+    /// Connection errors.
+    pub(crate) async fn keep_last(&mut self, kind: StateKind, count: usize) -> Result<(), StoreError> {
+        let root = self.keys.state_root(kind);
+        let all = GetOptions::new().with_prefix();
+        let Some(counted) = get(&self.session, root.as_bytes(), &all.clone().with_count_only()).await? else {
+            return Ok(());
+        };
+        let excess = counted.count().saturating_sub_unsigned(count as u64);
+        if excess <= 0 {
+            return Ok(());
+        }
+        // At the same revision, because another command may be deleting the same keys.
+        let oldest = all.with_keys_only().with_limit(excess).with_revision(response_revision(&counted));
+        let oldest = get(&self.session, root.as_bytes(), &oldest).await?;
+        let oldest = oldest.iter().flat_map(|response| response.kvs());
+        let deletions =
+            oldest.filter_map(|entry| Some((self.keys.parse_state_key(kind, entry.key())?, None))).collect();
+        self.write(&deletions, None).await
     }
 
     async fn follow(mut self, kind: StateKind, states: mpsc::Sender<State>) {

@@ -1,0 +1,75 @@
+//! How much the commands read from etcd.
+
+use std::time::Duration;
+
+use maestro::simulation::site::{Etcd, eventually};
+use tokio::time::Instant;
+
+use crate::http::get;
+use crate::site::{SLOWER, Site, TIMEOUT, WITH_ETCD, store};
+
+/// Adds 500 samplers that maestro does not manage, so that the keys are far larger than the YAML file.
+const LARGE: (&str, &str) = (
+    "daemons:\n",
+    "daemons:\n  - { names: 'spare-[1-500]', hosts: 'spare-[1-500]', endpoints: [ { ports: 10001 } ] }\n",
+);
+
+/// Runs a command, and returns the number of bytes that etcd has sent meanwhile.
+fn bytes_read(site: &Site, etcd: &Etcd, line: &str) -> f64 {
+    let sent = || {
+        let metrics = get(&etcd.endpoint(), "/metrics", "").1;
+        let value = metrics.lines().find_map(|line| line.strip_prefix("etcd_network_client_grpc_sent_bytes_total "));
+        value.unwrap().parse::<f64>().unwrap()
+    };
+    let before = sent();
+    site.ctrl_ok(&format!("--cluster etcd.yaml --prefix cluster {line}"));
+    sent() - before
+}
+
+#[tokio::test]
+async fn drains_and_pauses_read_no_keys_and_a_rollback_reads_them_once() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    for replacements in [&[LARGE][..], &[LARGE, SLOWER]] {
+        site.write("cluster.yaml", replacements);
+        site.load();
+    }
+    let all_keys = bytes_read(&site, &etcd, "dump");
+    for line in ["drain spare-7", "undrain spare-7", "pause agg-1", "resume", "--ldms_config cluster.yaml drain agg-1"]
+    {
+        assert!(bytes_read(&site, &etcd, line) < all_keys / 5.0, "{line}");
+    }
+    for line in ["--ldms_config cluster.yaml --diff", "rollback --diff", "rollback"] {
+        assert!(bytes_read(&site, &etcd, line) < all_keys * 1.2, "{line}");
+    }
+}
+
+#[tokio::test]
+async fn drain_sees_what_another_program_has_saved_and_reads_no_keys_while_maestro_runs() {
+    let site = Site::start().await;
+    let etcd = site.start_etcd().await;
+    site.load();
+    site.save_unchecked(&etcd, &[LARGE]).await;
+    let all_keys = bytes_read(&site, &etcd, "drain spare-7");
+
+    let _maestro = site.configured_maestro(&WITH_ETCD).await;
+    let store = store(&etcd);
+    eventually("maestro has stored the YAML", TIMEOUT, async || store.current_yaml("cluster").await.unwrap()).await;
+    assert!(bytes_read(&site, &etcd, "drain spare-8") < all_keys / 2.0);
+}
+
+#[tokio::test]
+async fn drain_is_confirmed_without_waiting_for_a_cached_status() {
+    let (site, maestro) = Site::with_maestro().await;
+    let mut fastest = Duration::MAX;
+    // A busy machine can delay any single command.
+    for sampler in 1..=8 {
+        maestro.status().await.unwrap();
+        let begin = Instant::now();
+        site.ctrl_ok(&format!("--address {} drain sampler-{sampler}", maestro.address));
+        fastest = fastest.min(begin.elapsed());
+        let drains = maestro.status().await.unwrap().out_of_service;
+        assert_eq!(drains.iter().map(|drain| drain.daemons.len()).sum::<usize>(), sampler);
+    }
+    assert!(fastest < Duration::from_millis(700), "{fastest:?}");
+}
