@@ -9,7 +9,8 @@
 //! With `--virtual`, the daemons run in the same process in virtual time, and only maestro's own code is measured. This
 //! lets a small machine simulate the largest existing system (158,976 nodes).
 //!
-//! With `--starts 20 --against PROGRAM`, only startup is measured, alternating with the maestro of another release.
+//! With `--starts 20 --against PROGRAM`, only startup is measured, alternating with the maestro of another release and
+//! the `maestro_ctrl` beside it. `--changes` and `--drains` add further steps to each round.
 //!
 //! As a smoke test, the benchmark uses a small cluster.
 
@@ -69,6 +70,12 @@ struct Options {
     /// The programs of other releases, to be started in turns with this one
     #[arg(long, requires = "starts")]
     against: Vec<PathBuf>,
+    /// After each start, also measure the CPU at rest, and a change of interval with and without a handover
+    #[arg(long, requires = "starts")]
+    changes: bool,
+    /// After each start, also run this many drains of one sampler each at the same time
+    #[arg(long, requires = "starts")]
+    drains: Option<usize>,
     /// What maestro is started with besides, as in `-- --member-lease 30s`
     #[arg(last = true)]
     maestro: Vec<String>,

@@ -19,6 +19,13 @@ pub(crate) const START: [&str; 5] = [
     "  CPU of the samplers",
 ];
 
+/// The labels of the measurements of [`changes`].
+pub(crate) const CHANGES: [&str; 3] = [
+    "idle: maestro, percent of one core",
+    "another interval: last sampler",
+    "another interval during a hand-over: last sampler",
+];
+
 /// The aggregator that the benchmark kills.
 const VICTIM: &str = "agg-2";
 
@@ -73,7 +80,7 @@ struct CpuUsage {
 pub(crate) async fn measure(shape: &Shape, options: &Options) -> Vec<Measurement> {
     let mut figures = Measurements::default();
     let patience = *options.patience;
-    let mut world = World::start(shape, options.instances).await;
+    let mut world = World::start(shape, options.instances, Path::new(MAESTRO)).await;
 
     let start = start(&mut world, Path::new(MAESTRO), options).await;
     START.iter().enumerate().for_each(|(index, label)| figures.seconds(label, start.map(|took| took[index])));
@@ -92,17 +99,8 @@ pub(crate) async fn measure(shape: &Shape, options: &Options) -> Vec<Measurement
     figures.seconds("return: its work is home, and collected once", home_us.map(|us| seconds(returned_us, us)));
     meter.end(&world, options, &mut idle, &mut figures).await;
 
-    // Fail and recover again, so that the configuration changes during the handover.
-    let lost = producers_on(&world, VICTIM);
-    world.control("kill", VICTIM);
-    let _taken = poll_until(patience, async || failover_done_us(&world, &lost)).await;
-    world.control("start", VICTIM);
-    let hands_over = poll_until(patience, async || (!producers_on(&world, VICTIM).is_empty()).then_some(())).await;
-    let interval = shape.interval * 2;
-    let loaded_us = world.load(interval);
-    let sampled_us =
-        poll_until(patience, async || world.sampled_since_us(interval)).await.filter(|_| hands_over.is_some());
-    figures.seconds("another interval during a hand-over: last sampler", sampled_us.map(|us| seconds(loaded_us, us)));
+    figures.seconds(CHANGES[1], change_interval(&world, shape.interval * 3, options).await);
+    figures.seconds(CHANGES[2], change_interval_during_handover(&world, shape.interval * 2, options).await);
 
     let percent = |share: fn(CpuUsage) -> f64| idle.map(|idle| format!("{:.1} %", share(idle) * 100.0));
     figures.add("idle: maestro, of one core", percent(|idle| idle.maestro));
@@ -126,6 +124,30 @@ pub(crate) async fn start(world: &mut World, maestro: &Path, options: &Options) 
     let collected_us = producers().map(|producer| producer.ready_us).max()?;
     let [maestro, aggregators, samplers] = record.until(collected_us).map(|used| used.as_secs_f64());
     Some([seconds(started_us, placed_us), seconds(started_us, collected_us), maestro, aggregators, samplers])
+}
+
+/// Returns the measurements in [`CHANGES`] for a cluster that has just started, or `None` on timeout.
+pub(crate) async fn changes(world: &World, shape: &Shape, options: &Options) -> Option<[f64; CHANGES.len()]> {
+    let idle = poll_until(*options.patience, async || idle_usage(world, *options.idle).await).await?;
+    let calm = change_interval(world, shape.interval * 3, options).await?;
+    Some([idle.maestro * 100.0, calm, change_interval_during_handover(world, shape.interval * 2, options).await?])
+}
+
+/// Loads another interval, and returns the seconds from the end of the load until the last sampler has it.
+async fn change_interval(world: &World, interval: Duration, options: &Options) -> Option<f64> {
+    let loaded_us = world.load(interval);
+    let sampled_us = poll_until(*options.patience, async || world.sampled_since_us(interval)).await?;
+    Some(seconds(loaded_us, sampled_us))
+}
+
+/// Like [`change_interval`], while the producers of a failed aggregator are returning to it.
+async fn change_interval_during_handover(world: &World, interval: Duration, options: &Options) -> Option<f64> {
+    let lost = producers_on(world, VICTIM);
+    world.control("kill", VICTIM);
+    poll_until(*options.patience, async || failover_done_us(world, &lost)).await?;
+    world.control("start", VICTIM);
+    poll_until(*options.patience, async || (!producers_on(world, VICTIM).is_empty()).then_some(())).await?;
+    change_interval(world, interval, options).await
 }
 
 /// The seconds between two timestamps given in microseconds.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use maestro::report::catalog::daemons::AggregatorDown;
 use maestro::simulation::site::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
@@ -23,6 +23,8 @@ const SETS: usize = 2;
 /// A cluster of simulated daemons with its etcd and maestro processes.
 pub(crate) struct World {
     shape: Shape,
+    /// The `maestro_ctrl` of the release that is measured.
+    ctrl: PathBuf,
     maestros: Vec<Process>,
     simulations: Vec<Process>,
     etcd: Etcd,
@@ -68,10 +70,11 @@ pub(crate) struct Cpu {
 }
 
 impl World {
-    /// Starts etcd and the simulators and loads the configuration. Does not start maestro.
-    pub(crate) async fn start(shape: &Shape, instances: usize) -> World {
+    /// Starts etcd and the simulators and loads the configuration. Does not start the program `maestro`.
+    pub(crate) async fn start(shape: &Shape, instances: usize, maestro: &Path) -> World {
         let mut world = World {
             shape: shape.clone(),
+            ctrl: maestro.with_file_name("maestro_ctrl"),
             maestros: Vec::new(),
             simulations: Vec::new(),
             etcd: Etcd::start().await,
@@ -124,12 +127,27 @@ impl World {
     /// Loads the cluster with this `meminfo` interval. Returns the completion time.
     pub(crate) fn load(&self, meminfo: Duration) -> u64 {
         std::fs::write(self.path("cluster.yaml"), self.shape.yaml(&self.network, meminfo)).unwrap();
-        let mut load = self.command(Path::new(env!("CARGO_BIN_EXE_maestro_ctrl")));
+        let mut load = self.command(&self.ctrl);
         let loaded =
             load.args(["--cluster", "etcd.yaml", "--ldms_config", "cluster.yaml", "--prefix", "bench"]).output();
         let (loaded, loaded_us) = (loaded.unwrap(), now_us());
         assert!(loaded.status.success(), "{}", String::from_utf8_lossy(&loaded.stderr));
         loaded_us
+    }
+
+    /// Drains the first `count` samplers, with one command each and all at the same time. Returns how long that takes.
+    pub(crate) fn drain_at_once(&self, count: usize) -> Duration {
+        let begin = Instant::now();
+        let start = |number| {
+            let mut drain = self.command(&self.ctrl);
+            drain.args(["--cluster", "etcd.yaml", "--prefix", "bench", "drain", &format!("sampler-{number}")]);
+            drain.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
+        };
+        for drain in (1..=count).map(start).collect::<Vec<_>>() {
+            let drained = drain.wait_with_output().unwrap();
+            assert!(drained.status.success(), "{}", String::from_utf8_lossy(&drained.stderr));
+        }
+        begin.elapsed()
     }
 
     /// Kills or starts an aggregator of the first simulator. Returns the time at which the simulator did so.
