@@ -5,20 +5,29 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use anyhow::Context;
+use futures_util::future::join_all;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
 
-use super::{LdmsdProgram, LocalDaemon, ThisHost, local_daemons, supervise, withheld_variables};
+use super::restarts::{ClaimedDaemon, supervise_claimed};
+use super::{LdmsdProgram, LocalDaemon, ThisHost, local_daemons, withheld_variables};
 use crate::config::model::{Cluster, Daemon};
 use crate::report::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWithoutEndpoint, NothingToSupervise};
 use crate::report::catalog::host::AggregatorsNotStarted;
 use crate::report::{ClusterEvent, EventRecorder};
+use crate::util::ExponentialBackoff;
 
 /// The timeout for checking whether a process already listens on an aggregator's address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+const CLAIM_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(10) };
 
 /// Starts the aggregators of this host, restarts those that exit, and determines them again for each new cluster
 /// configuration. Their log and pid files are in `directory`, an absolute path.
@@ -35,10 +44,6 @@ pub(crate) async fn supervise_aggregators(
         Ok(machine) => machine,
         Err(error) => return recorder.raise(not_started(&error)),
     };
-    if let Err(error) = fs::create_dir_all(&directory) {
-        let error = anyhow::Error::from(error).context(format!("cannot create {} on {machine}", directory.display()));
-        return recorder.raise(not_started(&error));
-    }
     let program = LdmsdProgram::inspect(program).await;
     let cluster = Arc::clone(&clusters.borrow_and_update());
     let mut withheld = None;
@@ -48,17 +53,11 @@ pub(crate) async fn supervise_aggregators(
     }
     loop {
         recorder.withdraw(AggregatorsNotStarted::CODE);
-        // The sender is dropped, so no stop request ever arrives.
-        let supervision = supervise(desired.clone(), watch::channel(0).1, &recorder, || ());
+        let supervision = supervise_each(desired.clone(), &directory, &recorder);
         tokio::pin!(supervision);
         loop {
             tokio::select! {
-                outcome = &mut supervision, if !desired.is_empty() => {
-                    if let Err(error) = outcome {
-                        recorder.raise(not_started(&error));
-                    }
-                    desired.clear();
-                }
+                () = &mut supervision, if !desired.is_empty() => {}
                 changed = clusters.changed() => {
                     if changed.is_err() {
                         return;
@@ -73,6 +72,38 @@ pub(crate) async fn supervise_aggregators(
             }
         }
     }
+}
+
+/// Supervises each aggregator on its own, so that a locked pid file delays no other. Returns only if there is none.
+async fn supervise_each(aggregators: Vec<LocalDaemon>, directory: &Path, recorder: &EventRecorder) {
+    let unclaimed = &AtomicUsize::new(aggregators.len());
+    join_all(aggregators.into_iter().map(|aggregator| async move {
+        let claimed = claim_with_retries(&aggregator, directory, recorder).await;
+        if unclaimed.fetch_sub(1, Ordering::Relaxed) == 1 {
+            recorder.clear(AggregatorsNotStarted::CODE);
+        }
+        // The sender is dropped, so no stop request ever arrives.
+        let stop_requests = watch::channel(0).1;
+        supervise_claimed(vec![claimed], stop_requests, recorder, || ()).await;
+    }))
+    .await;
+}
+
+async fn claim_with_retries(aggregator: &LocalDaemon, directory: &Path, recorder: &EventRecorder) -> ClaimedDaemon {
+    let mut failures = 0;
+    loop {
+        match claim(aggregator.clone(), directory).await {
+            Ok(claimed) => return claimed,
+            Err(error) => recorder.raise(not_started(&error)),
+        }
+        failures += 1;
+        sleep(CLAIM_BACKOFF.delay(failures)).await;
+    }
+}
+
+async fn claim(aggregator: LocalDaemon, directory: &Path) -> anyhow::Result<ClaimedDaemon> {
+    fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+    spawn_blocking(|| aggregator.claim()).await?
 }
 
 /// Returns the aggregators to start on this host. `withheld` holds the last event about withheld environment variables,

@@ -83,6 +83,15 @@ impl LocalDaemon {
         Process::adopt(PidFile::read(&paths.pid)?, launch, &paths.log, conf.as_ref().is_none_or(is_unchanged))
     }
 
+    /// Locks the daemon's pid file. Blocks for up to a second.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written, or if another maestro instance supervises the daemon.
+    pub(super) fn claim(self) -> anyhow::Result<ClaimedDaemon> {
+        let pid_file = PidFile::lock(&self.paths.pid).with_context(|| format!("cannot supervise {}", self.name))?;
+        Ok(ClaimedDaemon { daemon: self, pid_file })
+    }
+
     fn new(
         daemon: &Daemon,
         mut launch: Launch,
@@ -104,6 +113,13 @@ impl LocalDaemon {
     }
 }
 
+/// A daemon that no other process supervises.
+#[derive(Debug)]
+pub(super) struct ClaimedDaemon {
+    daemon: LocalDaemon,
+    pid_file: PidFile,
+}
+
 /// Starts the daemons and restarts those that exit. `stop_requests` counts the operator's stop requests: the first
 /// stops the daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns.
 /// `started` is called after each daemon has been started once.
@@ -120,9 +136,21 @@ pub(crate) async fn supervise(
     recorder: &EventRecorder,
     started: impl FnOnce(),
 ) -> anyhow::Result<()> {
+    let claimed = daemons.into_iter().map(LocalDaemon::claim).collect::<anyhow::Result<_>>()?;
+    supervise_claimed(claimed, stop_requests, recorder, started).await;
+    Ok(())
+}
+
+/// Like [`supervise`], for daemons whose pid files are locked already.
+pub(super) async fn supervise_claimed(
+    claimed: Vec<ClaimedDaemon>,
+    stop_requests: watch::Receiver<u32>,
+    recorder: &EventRecorder,
+    started: impl FnOnce(),
+) {
+    let (daemons, pid_files): (Vec<_>, Vec<_>) = claimed.into_iter().map(|one| (one.daemon, one.pid_file)).unzip();
     let mut supervisors = Vec::new();
-    for daemon in &daemons {
-        let pid_file = PidFile::lock(&daemon.paths.pid).with_context(|| format!("cannot supervise {}", daemon.name))?;
+    for (daemon, pid_file) in daemons.iter().zip(pid_files) {
         supervisors.push(Supervisor {
             daemon,
             pid_file,
@@ -146,7 +174,6 @@ pub(crate) async fn supervise(
         _ = async { tokio::join!(stopping, running) } => {}
         () = rotate_logs(&daemons) => {}
     }
-    Ok(())
 }
 
 /// Waits until the operator has made `count` stop requests.

@@ -14,6 +14,7 @@ use maestro::report::catalog::events::supervision::{
     LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
     VariablesIgnored,
 };
+use maestro::report::catalog::host::AggregatorsNotStarted;
 use maestro::simulation::site::{Etcd, Process};
 use supervisor::{Machine, Supervisor, has_words, is_alive, kill_daemon};
 
@@ -421,4 +422,23 @@ async fn maestro_leaves_externally_started_aggregator_alone() {
     maestro.signal("TERM");
     assert_eq!(maestro.exit_code().await, Some(0));
     assert!(machine.starts("agg").is_empty());
+}
+
+#[tokio::test]
+async fn locked_pid_file_delays_only_its_own_aggregator() {
+    let machine = Machine::new();
+    machine.append(AGGREGATES);
+    machine.append("  - { daemons: sampler-1, peers: [ { daemons: far-1, updaters: [ { interval: 1s } ] } ] }\n");
+    fs::create_dir(machine.path("files")).unwrap();
+    let lock = fs::File::create(machine.path("files/agg.pid")).unwrap();
+    lock.lock().unwrap();
+    let mut maestro = machine.maestro_that_starts_aggregators();
+    maestro.until_event(&AggregatorsNotStarted::CODE, &["agg"]).await;
+    machine.until_up(&["sampler-1"]).await;
+    assert_eq!(machine.starts("agg"), []);
+
+    lock.unlock().unwrap();
+    machine.until_up(&["agg"]).await;
+    maestro.signal("TERM");
+    assert_eq!(maestro.exit_code().await, Some(0));
 }

@@ -136,7 +136,7 @@ conditions! {
                 "The {kind} that maestro has already read stay in effect, but some may be missing, and {commands} \
                  will fail. Repair the file, or remove it to end all {kind}."
             ))
-            .resolution(format!("the file of {kind} is readable again"))
+            .resolution(format!("maestro can read its stored {kind} again"))
             .object(kind)
     }
 
@@ -185,11 +185,11 @@ conditions! {
             .resolution(format!("maestro at {address} no longer listens only on a loopback address"))
     }
 
-    /// `--start-aggregators` cannot start any aggregator, for example because the directory for their files is not
-    /// writable or another maestro supervises them.
+    /// `--start-aggregators` cannot start an aggregator, for example because the directory for its files is not
+    /// writable or another maestro supervises it.
     AGGREGATORS_NOT_STARTED = AggregatorsNotStarted { error: String } => {
-        Condition::advisory("maestro cannot start the aggregators of its host")
-            .advice(format!("{}. Fix the cause, and restart maestro.", capitalize(error)))
+        Condition::advisory("maestro cannot start every aggregator of its host")
+            .advice(format!("{}. Fix the cause. maestro retries with backoff.", capitalize(error)))
             .resolution("maestro is starting the aggregators of its host again")
     }
 }
