@@ -13,6 +13,10 @@ fn explain_rejection(command: &str, answer: &Answer<'_>, effect: &str) -> String
     let meaning = answer.meaning();
     let quoted = if text.is_empty() { String::new() } else { format!(": \"{}\"", text.trim_end_matches('.')) };
     let action = match *code {
+        _ if answer.denies_user() => {
+            "An ldmsd accepts changes only from root and from its own user. Run maestro as one of these: run \
+             `systemctl edit maestro`, and add `User=root` under `[Service]`."
+        }
         _ if !command.starts_with("config ") => "maestro retries with backoff. Check the ldmsd log for the cause.",
         // ldmsd has the same code for a plugin that lacks a file, but then mentions the configuration.
         libc::ENOENT if !text.contains("configuring") => {

@@ -17,6 +17,11 @@ impl<'a> Answer<'a> {
         Some(Answer { code: code.parse().ok()?, text: rest.split_once(')')?.1.trim_start() })
     }
 
+    /// Returns whether ldmsd has refused the request because of its sender. A plugin can fail with the same code.
+    pub(crate) fn denies_user(&self) -> bool {
+        self.code == libc::EPERM && self.text.starts_with("Operation not permitted")
+    }
+
     /// Describes the result code (see [`crate::ldmsd::protocol::requests`]).
     pub(crate) fn meaning(&self) -> &'static str {
         match self.code {

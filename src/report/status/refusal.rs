@@ -9,6 +9,9 @@ use crate::report::compatibility::answer::Answer;
 use crate::report::{ClusterEvent, Condition};
 use crate::util::{Name, NameSet, printable, secrets, serde_hostlist};
 
+/// The subject of every command that a daemon rejects because of maestro's user, so that they are one condition.
+const ALL_CHANGES: &str = "all changes from maestro's user";
+
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Refusal {
     /// The object of the command, such as `plugin meminfo`.
@@ -41,9 +44,10 @@ impl Refusal {
     ) -> Refusal {
         // The reply may quote secrets from the command.
         let text = printable(&secrets::hide(text, secrets::is_secret)).into_owned();
-        let answer = match code {
-            Some(code) => Answer { code, text: &text }.publish(),
-            None => text,
+        let (subject, answer) = match code.map(|code| Answer { code, text: &text }) {
+            Some(answer) if answer.denies_user() => (ALL_CHANGES.to_owned(), answer.publish()),
+            Some(answer) => (subject, answer.publish()),
+            None => (subject, text),
         };
         let daemons = NameSet::from_iter([daemon.clone()]);
         Refusal {
@@ -67,7 +71,7 @@ impl Refusal {
                 Some(daemon) => answer.replace(daemon.as_str(), ""),
                 None => answer.clone(),
             };
-            let verb = command.split(' ').next().unwrap_or_default();
+            let verb = command.split(' ').next().filter(|_| subject != ALL_CHANGES).unwrap_or_default();
             let known = together.entry((subject, verb, answer)).or_insert_with(|| refusal.clone());
             known.since_ms = known.since_ms.min(*since_ms);
             known.daemons.extend(daemons.iter().cloned());
@@ -117,6 +121,21 @@ mod tests {
         let absent =
             Refusal::new(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (Some(2), "no b"), 5);
         assert!(absent.condition(false, 5).doing.contains("did not create the plugin instance"));
+    }
+
+    #[test]
+    fn commands_that_are_denied_to_the_user_are_one_refusal_that_names_the_remedy() {
+        let refusal = |name: &str, subject: &str, command: &str, text: &str| {
+            Refusal::new(&name.into(), subject.into(), command.into(), (Some(libc::EPERM), text), 5)
+        };
+        let together = Refusal::merge(&[
+            refusal("s-1", "plugin a", "load name=a", "Operation not permitted."),
+            refusal("agg", "producer s-1", "prdcr_add name=s-1", "Operation not permitted."),
+            refusal("s-2", "plugin b", "config name=b", "Plugin 'b' configuration error."),
+        ]);
+        let names_remedy = |one: &Refusal| one.condition(false, 5).doing.contains("User=root");
+        let summary: Vec<_> = together.iter().map(|one| (one.daemons.len(), names_remedy(one))).collect();
+        assert_eq!(summary, [(2, true), (1, false)]);
     }
 
     #[test]
