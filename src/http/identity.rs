@@ -35,7 +35,7 @@ pub struct Identity {
     pub etcd_members: Vec<String>,
     /// Without etcd, the path of the copy of the configuration in the state directory.
     pub copy: Option<String>,
-    /// The [`directory_id`] of the directory that holds `copy`, if that directory exists.
+    /// Identifies the directory that holds `copy`, if that directory exists.
     pub directory_id: Option<String>,
 }
 
@@ -48,16 +48,24 @@ impl Identity {
             ConfigSource::Etcd(store) => Identity { etcd_members: store.endpoints(), ..identity },
             ConfigSource::File { copy } => Identity {
                 copy: copy.as_ref().map(|copy| copy.display().to_string()),
-                directory_id: copy.as_deref().and_then(Path::parent).and_then(directory_id),
+                directory_id: copy
+                    .as_deref()
+                    .and_then(Path::parent)
+                    .and_then(|directory| directory_id(&identity.machine_id, directory)),
                 ..identity
             },
         }
     }
+
+    /// Returns whether `directory`, as this process sees it, is the state directory of the instance. The boot ID is not
+    /// compared, because a sandbox in a system container sees another one than the container's other processes.
+    pub(crate) fn has_state_directory(&self, directory: &Path) -> bool {
+        self.directory_id.is_none() || self.directory_id == directory_id(&self.machine_id, directory)
+    }
 }
 
-/// Returns a value that is equal in two processes only if they see the same directory, or `None` if the directory does
-/// not exist.
-pub fn directory_id(directory: &Path) -> Option<String> {
+/// Returns a value that identifies a directory of a machine, or `None` if the directory does not exist.
+fn directory_id(machine_id: &str, directory: &Path) -> Option<String> {
     let metadata = fs::metadata(directory).ok()?;
-    Some(format!("{}-{}-{}", machine_id(), metadata.dev(), metadata.ino()))
+    Some(format!("{machine_id}-{}-{}", metadata.dev(), metadata.ino()))
 }

@@ -23,7 +23,7 @@ pub use client::{QueryError, get_json};
 pub use control_loop::{ControlQuery, Overview};
 pub(crate) use host::parse_allowed_host;
 pub(crate) use host_names::resolve_addresses;
-pub use identity::{ConfigSource, Identity, directory_id};
+pub use identity::{ConfigSource, Identity};
 pub use metrics::Metrics;
 pub use server::HttpServer;
 

@@ -189,6 +189,20 @@ async fn unresponsive_address_does_not_fall_back_to_default_etcd() {
     assert!(finished.stderr.contains(&absent.endpoint()) && !finished.stderr.contains("etcd"), "{finished:?}");
 }
 
+/// As under the sandbox of `maestro.service` in a system container.
+#[tokio::test]
+async fn drain_works_if_maestro_sees_another_boot_id() {
+    let site = Site::without_daemons();
+    site.write_text("boot_id", "11111111-2222-3333-4444-555555555555\n");
+    let mut sandbox = site.command("unshare");
+    sandbox.args(["--map-root-user", "--mount", "sh"]);
+    let mut maestro =
+        site.maestro_with_setup(sandbox, "mount --bind boot_id /proc/sys/kernel/random/boot_id", &WITH_FILE);
+    maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
+    site.ctrl_ok(&format!("--address {} drain sampler-1", maestro.address));
+    assert_eq!(maestro.status().await.unwrap().out_of_service[0].daemons.folded(), "sampler-1");
+}
+
 #[tokio::test]
 async fn drain_is_not_written_if_maestro_uses_another_state_directory() {
     let site = Site::without_daemons();

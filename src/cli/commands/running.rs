@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 
 use super::finder::{Finder, Response, query_any};
 use crate::config_store::{EtcdStore, Tree, machine_id, read_copy};
-use crate::http::{Identity, QueryError, directory_id};
+use crate::http::{Identity, QueryError};
 use crate::report::status::Status;
 use crate::supervisor::ThisHost;
 use crate::util::address::is_loopback;
@@ -103,16 +103,12 @@ impl RunningMaestro {
         let Some(copy) = identity.copy.as_deref().map(Path::new) else {
             bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");
         };
-        let is_on_this_host = if self.is_earlier_release {
-            identity.instance == ThisHost::query()?.name
-        } else {
-            identity.machine_id == machine_id()
-        };
+        let is_on_this_host = identity.machine_id == machine_id() || identity.instance == ThisHost::query()?.name;
         if !is_on_this_host {
             bail!("the maestro at {address} does not use etcd. Run this command on its host, {}", identity.instance);
         }
         let directory = copy.parent().unwrap_or(copy);
-        let is_same_directory = identity.directory_id.is_none() || identity.directory_id == directory_id(directory);
+        let is_same_directory = identity.has_state_directory(directory);
         let path = copy.display();
         match read_copy(copy) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
