@@ -39,15 +39,16 @@ fn modules() -> BTreeMap<Module, String> {
 /// A shared sequence of this many words counts as a duplicated sentence.
 const PHRASE_WORDS: usize = 9;
 
-/// Checks string literals. The simulator is exempt because operators do not see its messages.
+/// Checks string literals. The simulator is exempt because operators do not see its messages. The compatibility module
+/// is exempt because its published strings must not change when a message is reworded.
 #[test]
 fn messages_are_not_duplicated_across_files() {
     let text = Regex::new(r#""((?:[^"\\]|\\.)*)""#).unwrap();
     let [comment, continuation, value, word] =
         [r"(?m)^\s*//.*$", r"\\\n\s*", r"\{[^}]*\}", r"[A-Za-z'_-]+"].map(|pattern| Regex::new(pattern).unwrap());
     let mut sentences: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (module, code) in modules().iter().filter(|(module, _)| module.first().is_none_or(|part| part != "simulation"))
-    {
+    let is_exempt = |module: &[String]| module.iter().any(|part| part == "simulation" || part == "compatibility");
+    for (module, code) in modules().iter().filter(|(module, _)| !is_exempt(module)) {
         let code = continuation.replace_all(code, "");
         for found in text.captures_iter(&comment.replace_all(&code, "")) {
             let filled = value.replace_all(&found[1], "_").to_lowercase();

@@ -243,7 +243,8 @@ mod tests {
         let all = all(&recent);
         assert_eq!(all.len(), 2);
         assert_eq!(all[1].daemons.len(), 5_000);
-        let text = "node-1 cannot be reached: cannot connect to [fd00::a1]:411: refused (also node-[2-5000])";
+        let text =
+            "node-1 cannot be reached: cannot connect to [fd00::a1]:411: refused (also node-[2-5000], 5000 in total)";
         assert_eq!(all[1].text, text);
     }
 

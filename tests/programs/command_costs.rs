@@ -1,9 +1,6 @@
 //! How much the commands read from etcd.
 
-use std::time::Duration;
-
 use maestro::simulation::site::{Etcd, eventually};
-use tokio::time::Instant;
 
 use crate::http::get;
 use crate::site::{SLOWER, Site, TIMEOUT, WITH_ETCD, store};
@@ -56,20 +53,4 @@ async fn drain_sees_what_another_program_has_saved_and_reads_no_keys_while_maest
     let store = store(&etcd);
     eventually("maestro has stored the YAML", TIMEOUT, async || store.current_yaml("cluster").await.unwrap()).await;
     assert!(bytes_read(&site, &etcd, "drain spare-8") < all_keys / 2.0);
-}
-
-#[tokio::test]
-async fn drain_is_confirmed_without_waiting_for_a_cached_status() {
-    let (site, maestro) = Site::with_maestro().await;
-    let mut fastest = Duration::MAX;
-    // A busy machine can delay any single command.
-    for sampler in 1..=8 {
-        maestro.status().await.unwrap();
-        let begin = Instant::now();
-        site.ctrl_ok(&format!("--address {} drain sampler-{sampler}", maestro.address));
-        fastest = fastest.min(begin.elapsed());
-        let drains = maestro.status().await.unwrap().out_of_service;
-        assert_eq!(drains.iter().map(|drain| drain.daemons.len()).sum::<usize>(), sampler);
-    }
-    assert!(fastest < Duration::from_millis(700), "{fastest:?}");
 }

@@ -61,7 +61,7 @@ async fn drained_node_raises_no_alert_with_or_without_etcd() {
         };
         maestro.until_healthy().await;
         site.sim_command("kill", &["sampler-3"]);
-        maestro.until("it is missed", |status| status.verdict(0) != Verdict::Ok).await;
+        maestro.until_condition("SAMPLER_DOWN").await;
         let named = ctrl(&maestro, "nodes --down --output name");
         assert_eq!(named.stdout, "sampler-3\n", "{named:?}");
         let drained = ctrl(&maestro, "drain sampler-3 --reason DIMM --for 7d --until-up");

@@ -41,7 +41,11 @@ pub(crate) fn assert_alerts<'c>(metrics: &str, expected: impl Iterator<Item = (&
     });
     let test = json!({
         "rule_files": [concat!(env!("CARGO_MANIFEST_DIR"), "/config/alerts.yaml")],
-        "tests": [{ "input_series": Vec::from_iter(series), "promql_expr_test": Vec::from_iter(checks) }],
+        "tests": [{
+            "interval": "1m",
+            "input_series": Vec::from_iter(series),
+            "promql_expr_test": Vec::from_iter(checks),
+        }],
     });
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, test.to_string()).unwrap();

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use maestro::http::Identity;
@@ -39,7 +40,7 @@ fn page_lists_every_route_and_parameter() {
     assert_eq!(column("Routes", 0), captures(r#"\.route\(\s*"([^"]+)""#, ROUTER));
     let queries = Vec::from_iter(captures(r"(?s)#\[derive\(Deserialize\)\]\nstruct \w+ \{(.*?)\}", ROUTER)).concat();
     let mut parameters = captures(r"(?m)^ +(\w+): ", &queries);
-    parameters.insert("own".to_owned());
+    parameters.extend(["own", "fresh"].map(str::to_owned));
     assert_eq!(column("Query parameters", 1), parameters);
 }
 
@@ -58,6 +59,17 @@ async fn each_route_returns_the_documented_type() {
     }
     let ranges = server.get("/nodes?alike=true").await.body;
     types.check("array of Node range", &serde_json::from_str(&ranges).unwrap(), "/nodes?alike=true");
+}
+
+#[tokio::test]
+async fn fresh_status_is_never_from_the_cache() {
+    let server = Server::start(false).await;
+    for _ in 0..3 {
+        server.get("/status").await;
+        let before = server.overviews.load(Ordering::Relaxed);
+        assert_eq!(server.get("/status?fresh").await.code, "200");
+        assert!(server.overviews.load(Ordering::Relaxed) > before);
+    }
 }
 
 #[tokio::test]
@@ -115,7 +127,7 @@ async fn check_commands(types: &mut Types) {
     fs::write(directory.join("etcd.yaml"), format!("members: [{{ host: {host}, port: {port} }}]")).unwrap();
     fs::copy(root().join("config/small.yaml"), directory.join("small.yaml")).unwrap();
     maestro_ctrl(&["--cluster", "etcd.yaml", "--ldms_config", "small.yaml"], directory).await;
-    // The JSON of `rollback --diff` is described in configuration_changes.md.
+    // The JSON of `rollback --diff` is described in preview_json.md.
     let mut listed = BTreeSet::from(["rollback".to_owned()]);
     for row in rows(PAGE, "JSON output of maestro_ctrl") {
         let line = row[0].trim_matches('`').replace("NAME", "node-1");

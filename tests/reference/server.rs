@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use maestro::config::parse::read_cluster;
@@ -18,6 +19,8 @@ use crate::samples;
 pub(crate) struct Server {
     pub(crate) address: String,
     pub(crate) metrics: Metrics,
+    /// How often the server has asked for a new status.
+    pub(crate) overviews: Arc<AtomicUsize>,
     _port: FreePort,
 }
 
@@ -49,11 +52,21 @@ impl Server {
             recorder,
             None,
         );
-        let server = Server { address: free.endpoint(), metrics: port.metrics(), _port: free };
+        let overviews = Arc::<AtomicUsize>::default();
+        let server = Server {
+            address: free.endpoint(),
+            metrics: port.metrics(),
+            overviews: Arc::clone(&overviews),
+            _port: free,
+        };
         tokio::spawn(async move {
             loop {
                 let placement = || ["agg-[1-2]", "top"].map(|group| (group.into(), samples::placement_input()));
-                port.next().await.respond(|| overview.clone(), || BTreeMap::from(placement()));
+                let counted = || {
+                    overviews.fetch_add(1, Ordering::Relaxed);
+                    overview.clone()
+                };
+                port.next().await.respond(counted, || BTreeMap::from(placement()));
             }
         });
         let connect = async || TcpStream::connect(&server.address).await.ok();
