@@ -44,7 +44,7 @@ events! {
     /// Looking up host names has taken more than 10 seconds, while maestro determines which daemons run on its host.
     HOST_LOOKUP_TIMEOUT = HostLookupTimeout { hosts: usize } => {
         ClusterEvent::warning(format!("the lookup of {} timed out", pluralize(*hosts, "host name")))
-            .advice("maestro assumes that unresolved names belong to other hosts. Check the name servers.")
+            .advice("If such a name belongs to this host, its daemons are not started or checked here. Check the name servers.")
     }
 
     /// A certificate or key file for etcd has become unreadable or invalid while maestro is running.

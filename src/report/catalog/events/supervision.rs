@@ -54,7 +54,8 @@ events! {
     /// `maestro_ctrl --local` has found the daemons of its host, and is about to start them.
     SUPERVISION_STARTED = SupervisionStarted { local: usize, all: usize, directory: PathBuf } => {
         let all = pluralize(*all, "daemon");
-        ClusterEvent::info(format!("supervising {local} of {all}, with files in {}", directory.display()))
+        let directory = directory.display();
+        ClusterEvent::info(format!("this host has {local} of the cluster's {all}; their logs are in {directory}"))
     }
 
     /// `maestro --start-aggregators` has found no aggregator to start in its first configuration.
