@@ -1,16 +1,10 @@
-# Prometheus alerting rules for maestro. Add them to prometheus.yml:
-#
-#   rule_files: [ alerts.yaml ]
-#   scrape_configs:
-#     - job_name: maestro                     # must start with "maestro"; use one job per LDMS cluster
-#       static_configs:
-#         - targets: [ "mgmt-1:4411" ]        # list every maestro instance; see `maestro --listen`
+# Prometheus alerting rules for maestro. Add this file to `rule_files`. "Monitoring" in the manual has the scrape job.
 #
 # `severity: page` needs immediate attention, even at night. `severity: ticket` can wait until working hours.
 # The label `code` names the condition. The last rules cover every condition for which no other rule is raising an alert.
 # Each description has two paragraphs: what the alert means, and what to do.
 # Each runbook_url points to the guide that the packages install. Browsers do not follow file: links from a web page, so
-# copy the URL, or publish /usr/share/doc/maestro on a web server and replace the start of each URL.
+# copy the URL, or publish /usr/share/doc/maestro/html on a web server and replace the start of each URL.
 #
 # The rules aggregate with `max`, because two instances report the same group while one of them is cut off from etcd.
 # They prefer maestro_missed_producers, which excludes drained samplers. If an instance does not export that metric, they
@@ -26,7 +20,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "All maestro instances of {{ $labels.job }} are down"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/alerts.md#maestrogone"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/alerts.html#maestrogone"
           description: >-
             Prometheus cannot scrape any maestro instance. Collection continues, but there is no failover while maestro
             is down.
@@ -40,7 +34,7 @@ groups:
         labels: { severity: page, code: NO_LEADER }
         annotations:
           summary: "No maestro instance of {{ $labels.job }} is the leader"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#no_leader"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#no_leader"
           description: >-
             Collection continues, but there is no failover without a leader. Usually, etcd is unreachable or too few of
             the `maestro_members` are running.
@@ -55,7 +49,7 @@ groups:
         labels: { severity: page, code: AGGREGATOR_DOWN }
         annotations:
           summary: "All aggregators of {{ $labels.group }} are down (producers not being collected: {{ $value }})"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#aggregator_down"
           description: >-
             The group has no aggregator left. The samples of all its producers are being lost.
 
@@ -73,7 +67,7 @@ groups:
         labels: { severity: page, code: PRODUCERS_NOT_COLLECTED }
         annotations:
           summary: "More than 10% of the producers of {{ $labels.group }} are not being collected (count: {{ $value }}, reason: {{ $labels.reason }})"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#producers_not_collected"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#producers_not_collected"
           description: >-
             More than 10% of the group's producers are losing samples for the same reason. Producers that are down,
             unreachable or drained are not counted.
@@ -94,7 +88,7 @@ groups:
         labels: { severity: page, code: SAMPLER_DOWN }
         annotations:
           summary: "More than 10% of the producers of {{ $labels.group }} are down or unreachable (count: {{ $value }})"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#sampler_down"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#sampler_down"
           description: >-
             More than 10% of the group's producers are down or unreachable. Drained samplers are not counted.
 
@@ -113,7 +107,7 @@ groups:
         labels: { severity: page, code: AGGREGATOR_DOWN }
         annotations:
           summary: "Only one aggregator of {{ $labels.group }} is left"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#aggregator_down"
           description: >-
             Only one of the group's aggregators is working, and at least one is down or cannot store data. If the last
             aggregator fails, the group's producers may no longer be collected. Draining alone does not raise this alert.
@@ -129,7 +123,7 @@ groups:
         labels: { severity: ticket, code: AGGREGATOR_DOWN }
         annotations:
           summary: "Aggregator {{ $labels.aggregator }} is down"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#aggregator_down"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#aggregator_down"
           description: >-
             The aggregator is down and has not been drained. If its group has other aggregators, they have taken over
             its producers.
@@ -144,7 +138,7 @@ groups:
         labels: { severity: ticket, code: CLUSTER_PAUSED }
         annotations:
           summary: "All daemons of {{ $labels.job }} have been paused for more than an hour"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#cluster_paused"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#cluster_paused"
           description: >-
             maestro is sending no commands. Collection continues, but there is no failover, and restarted daemons are not
             reconfigured.
@@ -158,7 +152,7 @@ groups:
         labels: { severity: ticket, code: INSTANCE_DOWN }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} is down"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#instance_down"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#instance_down"
           description: >-
             Fewer maestro instances are running than `etcd.yaml` lists. The remaining instances take over as long as
             they are a majority. Without a majority, there is no failover.
@@ -171,7 +165,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The newest configuration of {{ $labels.job }} has not been applied"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#config_held_back"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#config_held_back"
           description: >-
             The newest configuration has an error (`CONFIG_INVALID`), or removes more than `--max-removed` allows
             (`CONFIG_HELD_BACK`). The previous configuration remains active.
@@ -185,7 +179,7 @@ groups:
         labels: { severity: page, code: ETCD_FULL }
         annotations:
           summary: "The etcd database of {{ $labels.job }} is full"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#etcd_full"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#etcd_full"
           description: >-
             etcd is rejecting all writes, so no configuration can be loaded. Failover still works. However, maestro
             cannot save its state, and an instance that starts now cannot join the other instances.
@@ -200,7 +194,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The etcd database of {{ $labels.job }} is nearly full ({{ $value | humanize1024 }}B)"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/alerts.md#etcdfullsoon"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/alerts.html#etcdfullsoon"
           description: >-
             The etcd database has reached 80% of the default quota of 2 GiB. When it is full, etcd rejects all writes.
 
@@ -214,7 +208,7 @@ groups:
         labels: { severity: ticket, code: ETCD_UNREACHABLE }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} cannot reach etcd"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#etcd_unreachable"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#etcd_unreachable"
           description: >-
             Collection continues, but the instance receives no configuration changes. A single instance still performs
             failover. With `maestro_members`, an instance that cannot reach etcd is suspended
@@ -229,7 +223,7 @@ groups:
         labels: { severity: page, code: CONFIG_MISSING }
         annotations:
           summary: "maestro has no configuration for {{ $labels.job }}"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#config_missing"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#config_missing"
           description: >-
             The result is `CRITICAL`, because maestro is running without a configuration. It manages no daemon.
 
@@ -243,7 +237,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Samples of {{ $labels.job }} are being lost ({{ $labels.code }})"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#{{ $labels.code | toLower }}"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#{{ $labels.code | toLower }}"
           description: >-
             A condition is critical: data is not arriving, or is not being stored.
 
@@ -258,7 +252,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "A warning of {{ $labels.job }} has lasted for 30 minutes ({{ $labels.code }})"
-          runbook_url: "file:///usr/share/doc/maestro/src/guide/conditions.md#{{ $labels.code | toLower }}"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#{{ $labels.code | toLower }}"
           description: >-
             Some data is lost or at risk, or something needs attention. This includes the warnings that leave the result
             unaffected, such as a nearly full disk.

@@ -4,7 +4,7 @@
 #   config/package.sh [all|deb|rpm [RELEASE]]
 #
 # The default is `all`. RELEASE distinguishes packages of the same version (default: 1). The script installs any missing
-# build tools.
+# build tools. The maintainer of the deb is "$DEBFULLNAME <$DEBEMAIL>".
 #
 #   config/package.sh docs DIR
 #
@@ -13,8 +13,10 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Copies the documentation to $1. It keeps the layout of the repository, so that its relative links work.
+# The same pages as a book are in $1/html.
 put_docs() {
     find README.md LICENSE config src/guide -type f -exec install -D --mode=644 {} "$1/{}" \;
+    config/book.sh "$1/html"
 }
 
 case "${1:-all}" in
@@ -60,13 +62,24 @@ put 644 config/maestro-local.service usr/lib/systemd/system/maestro-local.servic
 put 644 config/sysusers.conf usr/lib/sysusers.d/maestro.conf
 put 644 config/alerts.yaml usr/share/maestro/alerts.yaml
 put 644 config/grafana.json usr/share/maestro/grafana.json
-put 644 config/mail.sh usr/share/maestro/mail.sh
-put 644 config/chat.sh usr/share/maestro/chat.sh
+put 644 config/ldmsd.service usr/share/maestro/ldmsd.service
+put 755 config/mail.sh usr/share/maestro/mail.sh
+put 755 config/chat.sh usr/share/maestro/chat.sh
 put 644 LICENSE usr/share/licenses/maestro/LICENSE
 put_docs $root/usr/share/doc/maestro
 for file in options etcd.yaml small.yaml orion.yaml advertise.yaml; do
     put 644 config/$file etc/maestro/$file
 done
+put 600 config/secrets etc/maestro/secrets
+
+# Writes the changelog that Debian requires, for the maintainer $1. The date is that of the last commit.
+write_debian_changelog() {
+    local version date
+    version=$(sed -n '0,/^version = "\(.*\)"/s//\1/p' Cargo.toml)
+    date=$(git log -1 --format=%cD 2>/dev/null || date --rfc-email)
+    printf 'maestro (%s) unstable; urgency=medium\n\n  * See src/guide/changelog.md.\n\n -- %s  %s\n' \
+        "$version-$release" "$1" "$date" >target/debian-changelog
+}
 
 # The distributions differ in where zsh looks for completions.
 put_zsh_completions() {
@@ -81,7 +94,10 @@ for kind in "${kinds[@]}"; do
     case $kind in
         deb)
             put_zsh_completions vendor-completions
-            cargo deb --no-build --deb-revision "$release" --output target/packages
+            maintainer="${DEBFULLNAME:-The developers of maestro}${DEBEMAIL:+ <$DEBEMAIL>}"
+            [ -n "${DEBEMAIL:-}" ] || echo "package.sh: the deb has no contact address. Set DEBEMAIL to yours" >&2
+            write_debian_changelog "$maintainer"
+            cargo deb --no-build --maintainer "$maintainer" --deb-revision "$release" --output target/packages
             ;;
         rpm)
             put_zsh_completions site-functions

@@ -133,15 +133,19 @@ check_start_aggregators() {
 
 check_removal() {
     echo "--- removal"
+    expect "mode of the secrets" "$(stat --format %a /etc/maestro/secrets)" 600
+    expect "mode of chat.sh" "$(stat --format %a /usr/share/maestro/chat.sh)" 755
     touch /usr/share/maestro/leftover
+    mkdir /var/lib/maestro/csv
+    touch /var/lib/maestro/csv/meminfo
     if [ "$kind" = deb ]; then apt purge --yes maestro; else rpm --erase maestro; fi 2>&1 | tee /trial/removal.log
     # RPM only warns about a failed scriptlet.
     if grep 'scriptlet failed' /trial/removal.log; then fail "a package script failed"; fi
     expect "processes after the removal" "$(pgrep --list-name 'maestro|ldmsd')" ""
     # These commands fail if the removal has deleted too much.
-    rm /usr/share/maestro/leftover /etc/maestro/maestro.yaml
-    rmdir /usr/share/maestro /etc/maestro
-    if [ "$kind" = rpm ]; then rm -r /var/lib/maestro /var/lib/maestro-local; fi
+    rm /usr/share/maestro/leftover /etc/maestro/maestro.yaml /var/lib/maestro/csv/meminfo
+    rmdir /usr/share/maestro /etc/maestro /var/lib/maestro/csv
+    if [ "$kind" = rpm ]; then rm -r /var/lib/maestro /var/lib/maestro-local; else rmdir /var/lib/maestro; fi
     expect "files after the removal" "$(find /etc /usr /var/lib -xdev -name '*maestro*')" ""
 }
 

@@ -24,6 +24,7 @@ step="finding or installing what is needed"
 . tests/prerequisites.sh
 need_all
 need_munge
+need_mdbook
 need chromium chromium
 need promtool prometheus
 need jq jq

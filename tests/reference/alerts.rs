@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::page::{assert_generated, read};
 
 /// Where the packages install the guide.
-const GUIDE_URL: &str = "file:///usr/share/doc/maestro/src/guide/";
+const GUIDE_URL: &str = "file:///usr/share/doc/maestro/html/src/guide/";
 
 const ANCHOR_OF_CODE: &str = "{{ $labels.code | toLower }}";
 
@@ -15,11 +15,11 @@ fn rules() -> Vec<Value> {
     file["groups"].as_array().unwrap().iter().flat_map(|group| group["rules"].as_array().unwrap()).cloned().collect()
 }
 
-/// Returns the page and the anchor of a rule's `runbook_url`.
+/// Returns the name of the page and the anchor of a rule's `runbook_url`.
 fn runbook(rule: &Value) -> (&str, &str) {
     let url = rule["annotations"]["runbook_url"].as_str();
-    let target = url.and_then(|url| url.strip_prefix(GUIDE_URL)?.split_once('#'));
-    target.unwrap_or_else(|| panic!("{} needs a runbook_url of the form {GUIDE_URL}PAGE#ANCHOR", rule["alert"]))
+    let target = url.and_then(|url| url.strip_prefix(GUIDE_URL)?.split_once(".html#"));
+    target.unwrap_or_else(|| panic!("{} needs a runbook_url of the form {GUIDE_URL}PAGE.html#ANCHOR", rule["alert"]))
 }
 
 /// An annotation with placeholders instead of templates: `GROUP` for `{{ $labels.group }}`, `N` for `{{ $value }}`.
@@ -35,10 +35,10 @@ fn every_alert_links_to_a_heading_of_the_installed_guide() {
     for rule in &rules() {
         let (page, anchor) = runbook(rule);
         // Every code has a heading, which `codes.rs` checks.
-        if (page, anchor) == ("conditions.md", ANCHOR_OF_CODE) {
+        if (page, anchor) == ("conditions", ANCHOR_OF_CODE) {
             continue;
         }
-        let text = read(page);
+        let text = read(&format!("{page}.md"));
         let mut headings = text.lines().filter_map(|line| line.strip_prefix("##"));
         let exists = headings.any(|heading| heading.trim_start_matches(['#', ' ']).to_lowercase() == anchor);
         assert!(exists, "{}: {page} has no heading for #{anchor}", rule["alert"]);
@@ -58,7 +58,7 @@ fn page_describes_every_alert() {
         overview += &format!("| [{name}](#{}) | `{severity}` | {delay} | {summary} |\n", name.to_lowercase());
         let see_also = match runbook(rule) {
             (_, ANCHOR_OF_CODE) => String::new(),
-            ("conditions.md", anchor) => format!(" See [`{}`](conditions.md#{anchor}).", anchor.to_uppercase()),
+            ("conditions", anchor) => format!(" See [`{}`](conditions.md#{anchor}).", anchor.to_uppercase()),
             _ => String::new(),
         };
         details += &format!(

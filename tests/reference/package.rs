@@ -1,20 +1,22 @@
 //! The documentation, the systemd unit and the dashboard that the packages install.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use pulldown_cmark::{Event, Options, Parser, Tag};
+use regex::Regex;
 
 use crate::page::root;
 
-fn markdown_files(directory: &Path) -> Vec<PathBuf> {
+fn files_with(extension: &str, directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            files.extend(markdown_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "md") {
+            files.extend(files_with(extension, &path));
+        } else if path.extension().is_some_and(|actual| actual == extension) {
             files.push(path);
         }
     }
@@ -26,7 +28,7 @@ fn installed_documentation_has_the_readme_and_no_broken_link() {
     let directory = tempfile::tempdir().unwrap();
     let docs = directory.path().canonicalize().unwrap();
     assert!(Command::new(root().join("config/package.sh")).arg("docs").arg(&docs).status().unwrap().success());
-    let pages = markdown_files(&docs);
+    let pages = files_with("md", &docs);
     assert!(pages.contains(&docs.join("README.md")), "{pages:?}");
     let mut broken = Vec::new();
     for page in pages {
@@ -39,6 +41,53 @@ fn installed_documentation_has_the_readme_and_no_broken_link() {
         }
     }
     assert!(broken.is_empty(), "these links lead to files that config/package.sh does not install: {broken:#?}");
+}
+
+#[test]
+fn book_has_every_page_a_search_index_and_the_targets_of_all_links_and_runbooks() {
+    let directory = tempfile::tempdir().unwrap();
+    let book = directory.path().canonicalize().unwrap();
+    assert!(Command::new(root().join("config/book.sh")).arg(&book).status().unwrap().success());
+    let read = |path: PathBuf| (path.clone(), fs::read_to_string(path).unwrap());
+    let pages: BTreeMap<PathBuf, String> = files_with("html", &book).into_iter().map(read).collect();
+    assert_eq!(files_with("html", &book.join("src")).len() + 1, files_with("md", &root().join("src/guide")).len());
+    let mut scripts = files_with("js", &book).into_iter().map(read);
+    assert!(scripts.any(|(_, text)| text.contains("conditions.html#aggregator_down")), "there is no search index");
+
+    let link = Regex::new(r#"<(?:a|img)\b[^>]* (?:href|src)="([^":]+)""#).unwrap();
+    let mut links: Vec<(&Path, &str)> = Vec::new();
+    for (page, html) in &pages {
+        links.extend(link.captures_iter(html).map(|found| (page.as_path(), found.get(1).unwrap().as_str())));
+    }
+    let runbook = Regex::new(r#"file:///usr/share/doc/maestro/html/([^"{]+)""#).unwrap();
+    let (rules, index) = (include_str!("../../config/alerts.yaml"), book.join("index.html"));
+    links.extend(runbook.captures_iter(rules).map(|found| (index.as_path(), found.get(1).unwrap().as_str())));
+    assert!(links.len() > 400, "only {} links were found", links.len());
+    links.retain(|(page, link)| {
+        let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+        let target = if file.is_empty() { page.to_path_buf() } else { page.with_file_name(file) };
+        let has_anchor = |html: &String| html.contains(&format!(" id=\"{anchor}\""));
+        !target.canonicalize().is_ok_and(|target| anchor.is_empty() || pages.get(&target).is_some_and(has_anchor))
+    });
+    assert!(links.is_empty(), "{links:#?}");
+}
+
+#[test]
+fn purge_deletes_the_state_and_keeps_collected_data() {
+    let directory = tempfile::tempdir().unwrap();
+    let lib = directory.path();
+    let state = ["maestro/orion.json", "maestro/files/a.checkpoint", "maestro-local/top.pid"];
+    let data = ["maestro/meminfo", "maestro/csv/site/meminfo", "maestro/csv/rows.json"];
+    for file in state.iter().chain(&data).chain(&["maestro-local/.maestro-local/a.json"]) {
+        fs::create_dir_all(lib.join(file).parent().unwrap()).unwrap();
+        fs::write(lib.join(file), "").unwrap();
+    }
+    let script = include_str!("../../config/package/postrm").replace("/var/lib", lib.to_str().unwrap());
+    let script = script.replace("deb-systemd-helper", "true").replace("systemctl", "true");
+    assert!(Command::new("sh").args(["-c", &script, "postrm", "purge"]).output().unwrap().status.success());
+    assert_eq!(data.map(|file| lib.join(file).exists()), [true; 3]);
+    assert_eq!(state.map(|file| lib.join(file).exists()), [false; 3]);
+    assert!(!lib.join("maestro-local").exists());
 }
 
 /// By default, systemd kills the caller, so the `--notify` program cannot start where the filter lacks `pidfd_open`.
