@@ -1,14 +1,6 @@
 //! The maestro manual.
 //!
-//! - **Concepts:** [`concepts`], [`failover`], [`balancing`]
-//! - **Tasks:** [`quick_start`], [`service`], [`configuration`], [`configuration_changes`], [`stores`],
-//!   [`migrate_from_files`], [`migrate_from_python`], [`coming_from_ldmsd_y`], [`deployment_recipes`],
-//!   [`monitoring`], [`routine_operations`], [`maintenance`], [`high_availability`], [`security`], [`sizing`],
-//!   [`troubleshooting`]
-//! - **Reference:** [`conditions`], [`events`], [`command_line`], [`yaml_keys`], [`etcd_yaml`], [`http_api`],
-//!   [`metrics`], [`alerts`], [`limits`], [`supported_versions`], [`known_issues`], [`compatibility`],
-//!   [`changelog`]
-//! - **For contributors:** [`architecture`], [`contributing`], [`ways_through_the_code`]
+//! `SUMMARY.md` lists the pages in reading order. [`architecture`] and [`ways_through_the_code`] introduce the code.
 
 /// Declares one module per Markdown page.
 ///
@@ -33,6 +25,7 @@ pages! {
     balancing,
     changelog,
     coming_from_ldmsd_y,
+    command_conventions,
     command_line,
     compatibility,
     concepts,
@@ -53,6 +46,8 @@ pages! {
     migrate_from_files,
     migrate_from_python,
     monitoring,
+    preview_json,
+    production,
     quick_start,
     routine_operations,
     security,

@@ -19,7 +19,7 @@ const DATA_DIR: &str = "/tmp/ldms/";
 
 /// Which program a page starts when it calls `ldmsd`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Ldmsd {
+pub(crate) enum Ldmsd {
     /// The simulator. Commands that read stored data are left out.
     Simulated,
     /// The program that `MAESTRO_TEST_LDMSD` names.
@@ -53,7 +53,7 @@ fn run_page(page: &str, before: &str, after: &str) {
 fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
     let blocks = blocks(&fs::read_to_string(root().join(format!("src/guide/{page}.md"))).unwrap());
     assert!(!blocks.is_empty(), "{page} has no commands");
-    let mut script = format!(". {}/tests/guide/machine.sh\n{before}\nset -v\n", root().display());
+    let mut script = format!("{before}\nset -v\n");
     let has_data = ldmsd == Ldmsd::Real;
     for line in blocks.iter().flat_map(|block| block.lines()).filter(|line| has_data || !line.contains(DATA_DIR)) {
         // `status` exits with 1 on a WARNING, which is acceptable here.
@@ -61,6 +61,12 @@ fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
         writeln!(script, "{line}{suffix}").unwrap();
     }
     writeln!(script, "{after}").unwrap();
+    run_script(ldmsd, page, &script);
+}
+
+/// Runs a script that can call the functions of `machine.sh`, and returns its output. `page` names it in a failure.
+pub(crate) fn run_script(ldmsd: Ldmsd, page: &str, script: &str) -> String {
+    let script = format!(". {}/tests/guide/machine.sh\n{script}", root().display());
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("page.sh"), script).unwrap();
     let mut machine = Command::new("timeout");
@@ -76,6 +82,7 @@ fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
     let output = machine.output().expect("util-linux has unshare");
     let log = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
     assert!(output.status.success(), "{page}: {}\n{log}", output.status);
+    log
 }
 
 fn run_quick_start(ldmsd: Ldmsd) {
@@ -127,7 +134,7 @@ fn migrate_from_files_with_real_daemons() {
 
 #[test]
 fn migrate_from_python() {
-    run_page("migrate_from_python", "loaded", "until_collected");
+    run_page("migrate_from_python", "at_work", "");
 }
 
 #[test]
@@ -152,7 +159,8 @@ fn security() {
 
 #[test]
 fn monitoring() {
-    run_page("monitoring", "at_work", "until_collected");
+    // The cluster is OK before the first sample of a node has arrived, but the node is not.
+    run_page("monitoring", "at_work; until maestro_ctrl status orion-3; do sleep 0.5; done", "until_collected");
 }
 
 #[test]

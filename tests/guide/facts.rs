@@ -12,9 +12,10 @@ fn page(name: &str) -> String {
 }
 
 #[test]
-fn quick_start_shows_the_small_example_unchanged() {
+fn quick_start_and_readme_show_the_small_example_unchanged() {
     let small = fs::read_to_string(root().join("config/small.yaml")).unwrap();
     assert!(page("quick_start").contains(&format!("```yaml\n{small}```")));
+    assert!(include_str!("../../README.md").contains(&format!("```yaml\n{small}```")));
 }
 
 #[test]

@@ -68,12 +68,12 @@ fn relative_links_and_anchors_resolve() {
 }
 
 #[test]
-fn every_page_is_listed_in_the_readme_and_in_rustdoc() {
-    let readme = links(&fs::read_to_string(root().join("README.md")).unwrap());
+fn every_page_is_listed_in_the_summary_and_in_rustdoc() {
+    let summary = links(&fs::read_to_string(root().join("src/guide/SUMMARY.md")).unwrap());
     let module = fs::read_to_string(root().join("src/guide/mod.rs")).unwrap();
-    for (path, _) in pages().iter().filter(|(path, _)| !path.ends_with("README.md")) {
+    for (path, _) in pages().iter().filter(|(path, _)| !path.ends_with("README.md") && !path.ends_with("SUMMARY.md")) {
         let name = path.file_stem().unwrap().to_str().unwrap();
-        assert!(readme.contains(&format!("src/guide/{name}.md")), "README.md does not link to {name}");
+        assert!(summary.contains(&format!("{name}.md")), "SUMMARY.md does not link to {name}");
         assert!(module.contains(&format!("\n    {name},\n")), "src/guide/mod.rs does not declare {name}");
     }
 }

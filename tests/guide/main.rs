@@ -5,6 +5,7 @@
 mod commands;
 mod facts;
 mod links;
+mod readme;
 
 use std::fs;
 use std::path::{Path, PathBuf};

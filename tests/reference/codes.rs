@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use maestro::report::Code;
 use maestro::report::catalog::{condition_codes, event_codes};
 
-use crate::page::read;
+use crate::page::{code_spans, read, rows};
 
 const ALL_PARTS: [&str; 5] = ["Severity", "Meaning", "Effect on data", "What maestro does", "What you should do"];
 /// An event that is never a warning requires no action.
@@ -58,6 +58,13 @@ fn assert_one_section_per_code(page: &str, codes: &BTreeSet<Code>) {
 #[test]
 fn condition_codes_match_their_sections() {
     assert_one_section_per_code("conditions.md", &condition_codes());
+}
+
+#[test]
+fn index_lists_the_conditions_in_the_order_of_their_sections() {
+    let index = rows("conditions.md", "Index");
+    let listed: Vec<&str> = index.iter().flat_map(|row| code_spans(&row[1])).collect();
+    assert_eq!(listed, sections("conditions.md").into_iter().map(|section| section.code).collect::<Vec<_>>());
 }
 
 #[test]

@@ -38,7 +38,8 @@ fn chapter(command: &Command, parent: Option<&Command>) -> Vec<String> {
         if section.title == sections::ENVIRONMENT {
             section.terms.retain(|term| inherited.iter().all(|other| !other.terms.contains(term)));
         }
-        if !section.terms.is_empty() {
+        let is_usual = section.title == sections::EXIT_STATUS && sections::has_usual_exit_statuses(command);
+        if !section.terms.is_empty() && !is_usual {
             let rows = section.terms.iter().map(|(term, text)| (format!("`{term}`"), sentence(text)));
             blocks.push(table(section.title, rows));
         }

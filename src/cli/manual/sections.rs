@@ -8,6 +8,7 @@ pub(super) struct Section {
     pub(super) terms: Vec<(String, String)>,
 }
 
+pub(super) const EXIT_STATUS: &str = "Exit status";
 pub(super) const ENVIRONMENT: &str = "Environment";
 
 type DefinitionList = &'static [(&'static str, &'static str)];
@@ -15,6 +16,13 @@ type DefinitionList = &'static [(&'static str, &'static str)];
 const FAILED: (&str, &str) = ("1", "The command failed. The reason is printed to standard error.");
 const USAGE: (&str, &str) = ("2", "The command line is invalid.");
 const USAGE_OR_CHANGES: (&str, &str) = ("2", "The command line is invalid, or `--diff --exit-code` found changes.");
+
+const USUAL_EXIT_STATUSES: DefinitionList = &[("0", "Success."), FAILED, USAGE];
+
+/// Returns whether a command has only the exit statuses that `command_line.md` states once for all commands.
+pub(super) fn has_usual_exit_statuses(command: &Command) -> bool {
+    exit_statuses(command.get_name()) == USUAL_EXIT_STATUSES
+}
 
 fn exit_statuses(command: &str) -> DefinitionList {
     match command {
@@ -49,7 +57,7 @@ fn exit_statuses(command: &str) -> DefinitionList {
             ("1", "The command failed, or the YAML is incomplete. The reason is printed to standard error."),
             USAGE,
         ],
-        _ => &[("0", "Success."), FAILED, USAGE],
+        _ => USUAL_EXIT_STATUSES,
     }
 }
 
@@ -86,7 +94,7 @@ const FILES: DefinitionList = &[
     ("/etc/maestro/maestro.yaml", "Cluster configuration that the services read by default. See maestro.yaml(5)."),
     ("/etc/maestro/etcd.yaml", "Connection settings for etcd, and the list of maestro instances."),
     ("/var/lib/maestro", "State directory of `maestro.service`. See `--state-dir` in maestro(8)."),
-    ("/usr/share/doc/maestro", "The full manual. Start with `README.md`."),
+    ("/usr/share/doc/maestro", "The full manual. Open `html/index.html`, or start with `README.md`."),
 ];
 
 /// Returns the non-empty sections of a program or subcommand.
@@ -95,7 +103,7 @@ pub(super) fn of(command: &Command) -> Vec<Section> {
     let owned = |terms: DefinitionList| {
         terms.iter().map(|&(term, text)| (term.to_owned(), text.to_owned())).collect::<Vec<_>>()
     };
-    let mut sections = vec![Section { title: "Exit status", terms: owned(exit_statuses(name)) }];
+    let mut sections = vec![Section { title: EXIT_STATUS, terms: owned(exit_statuses(name)) }];
     if name == "maestro" {
         sections.push(Section { title: "Signals", terms: owned(SIGNALS) });
     }

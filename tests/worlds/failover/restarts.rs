@@ -97,7 +97,7 @@ fn run_seed(seed: u64) -> Vec<String> {
 fn random_worlds_with_restarting_levels_converge() {
     not_in(
         &[Variant::Sets],
-        "a handover reconnects the downstream aggregators, which costs a sample (see known_issues.md)",
+        "a handover reconnects the downstream aggregators, which costs a sample (see failover.md)",
     );
     run_seeds(&SEEDS, run_seed);
 }
