@@ -92,8 +92,8 @@ impl Daemons {
 
     /// Returns the producers of an aggregator whose hosts have changed address and whose daemons are down.
     pub(super) fn moved_and_down(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
-        let Some(reconciler) = self.get(aggregator) else { return BTreeSet::new() };
         let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
+        let Some(reconciler) = self.get(aggregator) else { return BTreeSet::new() };
         let is_down = |name: &Name| group.producers.get(name).is_some_and(|producer| !self.is_up(&producer.daemon));
         reconciler.moved_producers().filter(|name| is_down(name)).cloned().collect()
     }
@@ -101,8 +101,8 @@ impl Daemons {
     /// Returns the producers of an aggregator that are waiting for their next attempt to connect, although their
     /// daemons are up. A daemon about which nothing is published counts as up.
     pub(super) fn disconnected_and_up(&self, site: &IndexedCluster, aggregator: &Name) -> Vec<Name> {
-        let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
         let Some(group) = site.group_of(aggregator) else { return Vec::new() };
+        let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
         let is_up = |name: &&Name| group.producers.get(*name).is_some_and(|producer| self.may_be_up(&producer.daemon));
         reconciler.disconnected_producers().filter(is_up).cloned().collect()
     }

@@ -136,9 +136,10 @@ impl Relations {
     pub(crate) fn services_of(&self, cluster: &Cluster, name: &Name) -> BTreeSet<MessagingService> {
         let Some(daemon) = cluster.daemons.get(name) else { return BTreeSet::new() };
         let subscriptions: Vec<&Subscription> = self.subscriptions(cluster, name).collect();
+        let of_plugins: Vec<&MessagingService> = self.plugins_of(cluster, name).flat_map(Plugin::services).collect();
         let is_needed = |service: MessagingService| {
             subscriptions.iter().any(|one| service.carries(one))
-                || self.plugins_of(cluster, name).any(|plugin| plugin.services().contains(&service))
+                || of_plugins.contains(&&service)
                 || (service == MessagingService::Messages && daemon.has_sampler_policy())
         };
         let is_enabled =

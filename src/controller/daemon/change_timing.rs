@@ -42,6 +42,7 @@ pub(super) struct DueChanges {
 }
 
 /// The time until metric sets can be deleted safely.
+#[derive(Default)]
 struct DeletionDelays {
     any: Duration,
     /// For the sets that this daemon stores.
@@ -59,11 +60,15 @@ impl Reconciler {
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> DueChanges {
-        let delays = DeletionDelays {
-            any: self.deletion_delay(site, schedule, 0, now),
-            while_storing: self.storing_stop_delay(site, schedule, now),
-        };
         self.retries.set_needed(&needed, now.mono);
+        let delays = if needed.iter().any(deletes_sets) {
+            DeletionDelays {
+                any: self.deletion_delay(site, schedule, 0, now),
+                while_storing: self.storing_stop_delay(site, schedule, now),
+            }
+        } else {
+            DeletionDelays::default()
+        };
         let reverts_drift = self.view.in_sync && self.conflicts.is_reverting(now.mono);
         let mut due = DueChanges { reverts_drift, ..DueChanges::default() };
         for change in needed {

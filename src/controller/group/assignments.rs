@@ -30,14 +30,11 @@ pub(super) fn build(
     placed_at: MonoTime,
     outcome: &mut PlanOutcome,
 ) -> Assignments {
-    let mut assignments = empty_assignments(state, context);
+    let mut assignments = common_assignments(state, context);
     add_owned(&mut assignments, state, context, placed_at, outcome);
     add_handovers(&mut assignments, state, context);
     if standbys::are_enabled(context) {
         add_standbys(&mut assignments, state);
-    }
-    for assignment in assignments.values_mut() {
-        assignment.started.extend(context.group.bridges().map(|bridge| bridge.name.clone()));
     }
     stop_disconnected(&mut assignments, context);
     stop_retired(&mut assignments, roster, context);
@@ -45,7 +42,7 @@ pub(super) fn build(
 }
 
 /// Returns assignments that contain only what is the same for the whole group.
-fn empty_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignments {
+fn common_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignments {
     let has_shares = context.group.producers.values().any(|producer| producer.share.is_some());
     // Standbys that are no longer wanted must be gone before the updaters may match all producers again.
     let has_leftover_standbys = || {
@@ -53,13 +50,14 @@ fn empty_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignment
             && context.up().flat_map(|(_, view)| view.producers.values()).any(|view| view.is_idle)
     };
     let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
-    let empty = || Assignment {
+    let common = Assignment {
+        started: context.group.bridges().map(|bridge| bridge.name.clone()).collect(),
         advertised: context.group.advertised().map(|producer| producer.name.clone()).collect(),
         has_all: context.group.aggregators.len() <= MAX_AGGREGATORS_WITH_ALL_PRODUCERS,
         names_producers,
         ..Assignment::default()
     };
-    context.group.aggregators.iter().map(|aggregator| (aggregator.clone(), empty())).collect()
+    context.group.aggregators.iter().map(|aggregator| (aggregator.clone(), common.clone())).collect()
 }
 
 /// Starts each producer on its owner, unless it has to wait.
