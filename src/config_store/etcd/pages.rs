@@ -12,9 +12,10 @@ pub(super) const MAX_ATTEMPTS: usize = 3;
 
 /// The maximum number of keys in the first page. At 100 bytes per key, this is about one megabyte.
 const FIRST_PAGE_KEYS: i64 = 10_000;
-/// The maximum number of further pages. etcd counts all remaining keys for each page, so a fixed page size would make
-/// the read time quadratic in the number of keys.
-const MAX_FURTHER_PAGES: i64 = 16;
+/// The number of pages for the other keys. etcd counts all remaining keys for each page, so few pages are faster.
+const FURTHER_PAGES: i64 = 5;
+/// Keeps the response time of a page well below the request timeout and the lease of the save lock.
+const MAX_PAGE_KEYS: i64 = 200_000;
 
 pub(super) struct Pages {
     start: Vec<u8>,
@@ -49,7 +50,7 @@ impl Pages {
         if self.revision == 0 {
             self.revision = response_revision(&response);
         }
-        self.page_size = self.page_size.max(response.count() / MAX_FURTHER_PAGES);
+        self.page_size = (response.count() / FURTHER_PAGES).clamp(self.page_size, MAX_PAGE_KEYS);
         self.is_done = !response.more();
         let entries = response.take_kvs();
         if let Some(last) = entries.last() {
