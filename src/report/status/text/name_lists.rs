@@ -5,6 +5,7 @@ use crate::util::words::compact_hostlist;
 
 /// A list of names gets at least this many characters, however narrow the terminal is.
 const MIN_WIDTH: usize = 16;
+const ELLIPSIS: &str = "...";
 
 /// Formats the name lists of one overview, and records whether any of them had to be truncated.
 #[derive(Default)]
@@ -20,6 +21,17 @@ impl NameLists {
             self.is_any_truncated = true;
         }
         list
+    }
+
+    /// Like [`NameLists::fit`], for a narrow column beside the count. The list is cut only between ranges.
+    pub(super) fn fit_ranges(&mut self, names: &NameSet, width: Option<usize>) -> String {
+        let list = compact_hostlist(names, None);
+        let Some(width) = width.filter(|width| list.chars().count() > *width) else { return list };
+        let mut ends = list.match_indices(',').map(|(comma, _)| comma + 1);
+        let Some(first) = ends.next() else { return list };
+        let end = ends.take_while(|end| end + ELLIPSIS.len() <= width).last().unwrap_or(first);
+        self.is_any_truncated = true;
+        format!("{}{ELLIPSIS}", &list[..end])
     }
 }
 

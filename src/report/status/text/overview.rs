@@ -75,7 +75,7 @@ fn aggregator_table(status: &Status, width: Option<usize>, lists: &mut NameLists
     title.push("COLLECTS FROM".to_owned());
     let mut rows = vec![title];
     for group in &status.groups {
-        let alone = if group.aggregators.len() == 1 { " (no spare aggregator)" } else { "" };
+        let alone = if group.aggregators.len() == 1 { " (single aggregator)" } else { "" };
         let stores = if group.stores.is_empty() {
             String::new()
         } else {
@@ -87,7 +87,7 @@ fn aggregator_table(status: &Status, width: Option<usize>, lists: &mut NameLists
         rows.extend(aggregators.into_iter().map(|aggregator| {
             let last = match &aggregator.state {
                 DaemonState::Down { reason } => reason.clone(),
-                _ => lists.fit(&aggregator.producers, room(width, used)),
+                _ => lists.fit_ranges(&aggregator.producers, room(width, used)),
             };
             aggregator_cells(status, aggregator, is_weighed).into_iter().chain([last]).collect()
         }));
@@ -268,6 +268,14 @@ mod tests {
             let widest = lines[1..].iter().map(|line| line.chars().count()).max();
             assert!(widest <= Some(width) && lines.len() < 80, "{text}");
         }
+    }
+
+    #[test]
+    fn narrow_table_keeps_whole_ranges() {
+        let mut status = large();
+        status.groups[0].aggregators[0].producers = names("compute", (1001..=1125).chain(2001..=2025));
+        let text = text(status, 80);
+        assert!(text.contains("  compute-[1001-1125,...\n"), "{text}");
     }
 
     #[test]
