@@ -100,13 +100,8 @@ fn describe_down(aggregator: &Name, reason: &str) -> String {
 
 fn describe_failover(moves: &[Moving]) -> String {
     let count = pluralize(moves.iter().map(|moving| moving.producers.len()).sum::<usize>(), "producer");
-    if let [only] = moves {
-        format!("maestro has moved {count} to {}.", only.to)
-    } else {
-        let shares: Vec<String> =
-            moves.iter().map(|moving| format!("{} to {}", moving.producers.len(), moving.to)).collect();
-        format!("maestro has moved {count} ({}).", shares.join(", "))
-    }
+    let to: NameSet = moves.iter().map(|moving| moving.to.clone()).collect();
+    format!("maestro has moved {count} to {}.", list(&to))
 }
 
 fn describe_paused_successors(paused: &NameSet) -> String {
