@@ -69,6 +69,8 @@ else
 fi
 if [ -n "${MAESTRO_TEST_YAML_PARSER:-}" ]; then
     check cargo test --locked --test files -- --ignored ldmsd_yaml_parser
+else
+    echo "run.sh: the files were not compared with those of LDMS's parser: MAESTRO_TEST_YAML_PARSER is not set"
 fi
 if unshare --user --time true 2>/dev/null; then
     check cargo test --locked --lib -- --ignored config_store::etcd::lease_clock

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::config::model::{Cluster, PluginConfig};
+use maestro::config_store::layout;
 use maestro::controller::{CheckpointEntries, DaemonEntry};
 use maestro::desired::DaemonRecord;
 use maestro::ldmsd::{Attribute, Verb};
@@ -398,16 +399,18 @@ fn lost_checkpoint_costs_only_redundant_commands() {
     world.assert_converges();
 }
 
+const OLD_YAML: &str = include_str!("../../fixtures/checkpoints/cluster.yaml");
+
 /// The checkpoints that earlier releases wrote to etcd for `checkpoints/cluster.yaml`, by commit.
-const OLD_CHECKPOINTS: [(&str, &str); 2] = [
+const OLD_CHECKPOINTS: [(&str, &str); 3] = [
     ("8abc112", include_str!("../../fixtures/checkpoints/8abc112.json")),
     ("d606c81", include_str!("../../fixtures/checkpoints/d606c81.json")),
+    ("87fe338c", include_str!("../../fixtures/checkpoints/87fe338c.json")),
 ];
 
 /// Returns a converged world without a running maestro, whose checkpoint was written by an earlier release.
-fn with_old_checkpoint(checkpoint: &str) -> World {
-    let mut world =
-        converged_without_maestro(LdmsVersion::Main, read(include_str!("../../fixtures/checkpoints/cluster.yaml")));
+fn with_old_checkpoint(cluster: Cluster, checkpoint: &str) -> World {
+    let mut world = converged_without_maestro(LdmsVersion::Main, cluster);
     let current = std::mem::take(&mut world.entries);
     for (key, value) in serde_json::from_str::<BTreeMap<String, serde_json::Value>>(checkpoint).unwrap() {
         match *key.split('/').collect::<Vec<&str>>() {
@@ -432,14 +435,14 @@ fn with_old_checkpoint(checkpoint: &str) -> World {
 #[test]
 fn first_run_after_an_upgrade_only_prunes_removed_objects() {
     for (release, checkpoint) in OLD_CHECKPOINTS {
-        let mut world = with_old_checkpoint(checkpoint);
+        let mut world = with_old_checkpoint(read(OLD_YAML), checkpoint);
         let mut sent = sent_after_restart(&mut world, |_| {});
         // Advertised producers are named after their host, which was different when the fixture was recorded.
         sent.retain(|line| !line.contains(" prdcr_subscribe "));
         assert_eq!(sent, lines(&[]), "{release}");
         world.assert_converges();
 
-        let mut world = with_old_checkpoint(checkpoint);
+        let mut world = with_old_checkpoint(read(OLD_YAML), checkpoint);
         let mut sent = sent_after_restart(&mut world, |cluster| {
             cluster.groups.get_mut(&name("top")).unwrap().stores.remove(&name("load"));
             cluster
@@ -456,4 +459,23 @@ fn first_run_after_an_upgrade_only_prunes_removed_objects() {
         assert_eq!(sent, of_samplers.chain(of_top).collect(), "{release}");
         world.assert_converges();
     }
+}
+
+#[test]
+fn first_load_after_an_upgrade_re_creates_nothing_for_an_omitted_auth() {
+    as_written("the keys are those that release 87fe338c stored for this file");
+    let keys = serde_json::from_str(include_str!("../../fixtures/checkpoints/87fe338c-keys.json")).unwrap();
+    let (stored, loaded) = (layout::read(&keys).unwrap(), read(OLD_YAML));
+    let auth = |cluster: &Cluster| cluster.daemons[&name("top")].endpoints[0].auth.clone();
+    assert_ne!(auth(&stored), auth(&loaded), "that release stored an omitted `auth` as `none`");
+
+    let mut world = with_old_checkpoint(stored, include_str!("../../fixtures/checkpoints/87fe338c.json"));
+    let sent = sent_after_restart(&mut world, |_| {});
+    // Advertised producers are named after their host, which was different when the fixture was recorded.
+    assert!(sent.iter().all(|line| line.contains(" prdcr_subscribe ")), "{sent:?}");
+    let begin_us = world.now_us();
+    world.configure(loaded);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(sent_since(&world, begin_us), lines(&[]));
+    world.assert_converges();
 }

@@ -1,11 +1,13 @@
 //! Property test: daemons start from their generated files, and maestro takes them over without an interruption.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use maestro::config::parse::read_cluster;
 use maestro::desired::startup::StartupFiles;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
 use proptest::prelude::*;
 use proptest::sample::select;
 
@@ -15,26 +17,42 @@ use crate::harness::clusters::read;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 
-/// Runs the file of each daemon. Returns the refused lines, each of which would end a real ldmsd.
-fn run_files(world: &mut World, version: LdmsVersion) -> Vec<String> {
-    let cluster = Arc::clone(&world.cluster);
-    let files = StartupFiles::of(&cluster).for_version(version.numbering());
+/// Returns the commands in the file of each daemon.
+fn commands_of_files(world: &World, version: LdmsVersion) -> BTreeMap<Name, Vec<Command>> {
+    let files = StartupFiles::of(&world.cluster).for_version(version.numbering());
+    let commands = |name: &Name| {
+        let file = files.file(name).unwrap();
+        let lines = file.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+        lines.map(|line| Command::from_words(line.split(' ')).unwrap()).collect()
+    };
+    world.cluster.daemons.keys().map(|name| (name.clone(), commands(name))).collect()
+}
+
+/// Runs the file of each daemon. Returns the refused commands, each of which would end a real ldmsd.
+fn run_files(world: &mut World, files: &BTreeMap<Name, Vec<Command>>) -> Vec<String> {
     let mut refused = Vec::new();
-    for (name, daemon) in cluster.daemons.iter() {
-        for line in files.file(name).unwrap().lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-            let command = Command::from_words(line.split(' ')).unwrap();
-            if world.network.request_from_other_client(&daemon.host, &command).unwrap().code != 0 {
-                refused.push(format!("{name}: {line}"));
+    for (name, daemon) in Arc::clone(&world.cluster).daemons.iter() {
+        for command in &files[name] {
+            if world.network.request_from_other_client(&daemon.host, command).unwrap().code != 0 {
+                refused.push(format!("{name}: {command}"));
             }
         }
     }
     refused
 }
 
-/// Returns whether a command repeats a setting that ldmsd does not report, and that maestro therefore cannot verify.
-fn repeats_unreported_setting(command: &Command) -> bool {
+/// Returns whether a command repeats a line of the `file` whose effect ldmsd does not report.
+fn repeats_unreported_setting(command: &Command, file: &[Command]) -> bool {
     use Verb::{AuthAdd, Config, Env, Listen, MsgEnable, PrdcrSubscribe, Start, StreamEnable};
+    // Where a file leaves an omitted `auth` to the daemon, maestro adds the domain `none` and names it.
+    if command.verb == AuthAdd && command.get(Attribute::Name) == Some("none") {
+        return true;
+    }
+    let words = |command: &Command| {
+        command.to_string().replace(" auth=none", "").split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>()
+    };
     matches!(command.verb, AuthAdd | Config | Env | Listen | MsgEnable | PrdcrSubscribe | Start | StreamEnable)
+        && file.iter().any(|line| words(line) == words(command))
 }
 
 /// Returns whether a command is for a temporary updater, with which maestro looks for sets that have not arrived.
@@ -53,8 +71,8 @@ fn prepares_failover(command: &Command) -> bool {
     }
 }
 
-fn sent_since(world: &World, since_us: u64, is_selected: impl Fn(&Command) -> bool) -> Vec<String> {
-    let sent = world.history.commands_since(since_us).filter(|sent| is_selected(&sent.command));
+fn sent_since(world: &World, since_us: u64, is_selected: impl Fn(&Name, &Command) -> bool) -> Vec<String> {
+    let sent = world.history.commands_since(since_us).filter(|sent| is_selected(&sent.daemon, &sent.command));
     sent.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect()
 }
 
@@ -71,7 +89,8 @@ proptest! {
         let yaml = if has_second_aggregator { variant.yaml() } else { variant.yaml_with_one_aggregator() };
         let mut world = World::new(1, version, read(&yaml));
         world.skip_convergence_check();
-        let refused = run_files(&mut world, version);
+        let files = commands_of_files(&world, version);
+        let refused = run_files(&mut world, &files);
         let has_warnings = !read_cluster("variant.yaml", &yaml).1.is_empty();
         prop_assume!(refused.is_empty() || !has_warnings);
         prop_assert_eq!(refused, [""; 0]);
@@ -80,15 +99,15 @@ proptest! {
         let begin_us = world.now_us();
         world.start_maestro();
         world.run_for(80 * SECOND_US);
-        let is_expected = |command: &Command| {
-            repeats_unreported_setting(command)
+        let is_expected = |daemon: &Name, command: &Command| {
+            repeats_unreported_setting(command, &files[daemon])
                 || is_temporary(command)
                 || (has_second_aggregator && prepares_failover(command))
         };
-        prop_assert_eq!(sent_since(&world, begin_us, |command| !is_expected(command)), [""; 0]);
+        prop_assert_eq!(sent_since(&world, begin_us, |daemon, command| !is_expected(daemon, command)), [""; 0]);
 
         let settled_us = world.now_us();
         world.run_for(80 * SECOND_US);
-        prop_assert_eq!(sent_since(&world, settled_us, |_| true), [""; 0]);
+        prop_assert_eq!(sent_since(&world, settled_us, |_, _| true), [""; 0]);
     }
 }
