@@ -218,7 +218,7 @@ groups:
             there is still a leader.
 
       - alert: MaestroNoConfiguration
-        expr: max by (job) (maestro_result) == 2 unless on (job) maestro_conditions{severity="critical"} > 0
+        expr: max by (job) (maestro_conditions{code="CONFIG_MISSING", severity="critical"}) > 0
         for: 5m
         labels: { severity: page, code: CONFIG_MISSING }
         annotations:
@@ -230,9 +230,12 @@ groups:
             Load the configuration with `maestro_ctrl --ldms_config FILE`.
 
       - alert: LdmsSamplesLost
+        # A pending alert can restart its timer forever, so it delays this one only for the longest `for` of a page.
         expr: >-
           max by (job, code) (maestro_conditions{severity="critical"}) > 0
-          unless on (job, code) ALERTS{alertname!="LdmsSamplesLost", severity="page"}
+          unless on (job, code) ALERTS{alertname!="LdmsSamplesLost", severity="page", alertstate="firing"}
+          unless on (job, code) (ALERTS{alertname!="LdmsSamplesLost", severity="page"}
+          unless on (job, code) maestro_conditions{severity="critical"} offset 5m > 0)
         for: 1m
         labels: { severity: page }
         annotations:

@@ -275,10 +275,10 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
         Err(event) => {
             let reason = event.line().trim_end_matches('.').to_owned();
             recorder.emit(*event);
-            let waiting = || Overview {
-                unready: None,
-                is_waiting: true,
-                ..runtime::unconfigured_overview(Some(&cluster), &job.host, &reason)
+            let waiting = || {
+                let mut overview = runtime::unconfigured_overview(Some(&cluster), &job.host, &reason);
+                overview.status.is_spare = true;
+                Overview { unready: None, ..overview }
             };
             let mut port = open();
             tokio::select! {

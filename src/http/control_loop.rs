@@ -57,8 +57,6 @@ pub struct Overview {
     /// Whether this instance is not ready only because its own start is still in progress. An instance that waits for
     /// etcd or for other instances has finished its start.
     pub is_starting: bool,
-    /// Whether this instance is waiting to take over from another one that manages the cluster.
-    pub is_waiting: bool,
     /// The other live maestro instances, each with its HTTP address, or `None` if it has none.
     pub others: Vec<(Name, Option<String>)>,
     /// The losses that the instances which are not running have recorded.

@@ -69,7 +69,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         let me = overview.me.clone();
         notifier.check_program(&me);
         // A maestro instance that is waiting to take over knows nothing about the cluster.
-        if overview.is_waiting || (notifier.state.is_none() && overview.unready.is_some()) {
+        if overview.status.is_spare || (notifier.state.is_none() && overview.unready.is_some()) {
             notifier.ready_since = None;
             notifier.state = None;
             continue;

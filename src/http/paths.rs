@@ -346,7 +346,7 @@ fn json_response(overview: &Overview, json: Bytes) -> Response {
     if let Ok(cluster) = HeaderValue::from_str(&overview.status.cluster) {
         response.headers_mut().insert(CLUSTER_HEADER, cluster);
     }
-    if overview.is_waiting {
+    if overview.status.is_spare {
         response.headers_mut().insert(WAITING_HEADER, HeaderValue::from_static("yes"));
     }
     response

@@ -166,7 +166,6 @@ mod tests {
                         unready,
                         gaps_of_absent: Gaps::default(),
                         is_starting: true,
-                        is_waiting: false,
                         others: Vec::new(),
                     }
                 };

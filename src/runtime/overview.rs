@@ -38,10 +38,10 @@ pub(super) fn build(
     let gaps = Gaps::of(events.iter().map(Arc::as_ref));
     let cluster = cluster.to_owned();
     let findings = source_conditions.other_conditions();
-    let status = Status { cluster, maestros, configuration, findings, gaps, ..status };
+    let is_spare = single.is_some_and(SingleMaestro::is_waiting);
+    let status = Status { cluster, maestros, is_spare, configuration, findings, gaps, ..status };
     // An instance that waits for another one to exit is working as intended.
-    let is_waiting = single.is_some_and(SingleMaestro::is_waiting);
-    let unready = if is_waiting { None } else { unready_reason(&status, &me) };
+    let unready = if is_spare { None } else { unready_reason(&status, &me) };
     let is_registering = peers.is_some_and(Peers::is_registering)
         || single.is_some_and(|single| single.claim.state() == ClaimState::Starting);
     let is_suspended = status.maestros.iter().any(|maestro| maestro.name == me && maestro.suspended.is_some());
@@ -50,7 +50,7 @@ pub(super) fn build(
     let is_absent = |instance: &Name| others.iter().all(|(other, _)| other != instance);
     let gaps_of_absent = Gaps::of(source_conditions.0.of_peers_since(GAP_WINDOW, is_absent).iter().map(Arc::as_ref));
     let cluster = controller.cluster().clone();
-    Overview { me, status, cluster, unready, is_starting, is_waiting, others, gaps_of_absent }
+    Overview { me, status, cluster, unready, is_starting, others, gaps_of_absent }
 }
 
 /// Returns the overview of an instance `me` that has no configuration yet. `reason` is shown to operators.
@@ -70,7 +70,6 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
         cluster: Arc::default(),
         unready: reason,
         is_starting: false,
-        is_waiting: false,
         others: Vec::new(),
         gaps_of_absent: Gaps::default(),
     }

@@ -3,7 +3,9 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
+use maestro::config::model::Cluster;
 use maestro::http::get_json;
+use maestro::report::Severity;
 use maestro::report::catalog::condition_codes;
 use maestro::report::catalog::configuration::ConfigMissing;
 use maestro::report::status::Status;
@@ -63,8 +65,32 @@ fn every_critical_condition_pages_and_every_lasting_warning_raises_a_ticket() {
 }
 
 #[test]
-fn critical_result_without_a_critical_condition_pages() {
-    assert_alerts("maestro_result 2", [(ConfigMissing::CODE.as_str(), Some("page"))].into_iter());
+fn critical_result_without_a_configuration_has_a_critical_condition() {
+    let status = Status::default().join(Vec::new(), &Cluster::default());
+    let conditions = Vec::from_iter(status.assessment.matters.iter().map(|one| (&one.code, one.tone)));
+    assert_eq!((&*status.words.verdict, status.assessment.tone), ("CRITICAL", Severity::Alarm));
+    assert_eq!(conditions, [(&ConfigMissing::CODE, Severity::Alarm)]);
+}
+
+#[tokio::test]
+async fn spare_instance_is_ok_in_every_view_and_raises_no_alert() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    for arguments in [&WITH_ETCD[..], &["--ldms_config", "cluster.yaml"]] {
+        let mut working = site.maestro(arguments);
+        working.until_healthy().await;
+        let spare = site.maestro(arguments);
+        spare.until_waiting().await;
+
+        assert_eq!(site.maestro_ctrl(&["status", "--address", &spare.address]).code, Some(0));
+        let status: Status = serde_json::from_str(&get(&spare.address, "/status", "").1).unwrap();
+        assert_eq!((&*status.words.verdict, status.assessment.tone), ("OK", Severity::Well), "{arguments:?}");
+        let metrics = get(&spare.address, "/metrics", "").1;
+        assert!(metrics.contains("\nmaestro_result 0.0\n"), "{metrics}");
+        let with_leader = metrics + r#"maestro_leader{instance="working"} 1"#;
+        assert_alerts(&with_leader, condition_codes().iter().map(|code| (code.as_str(), None)));
+    }
 }
 
 #[tokio::test]

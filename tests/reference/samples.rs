@@ -152,6 +152,7 @@ pub(crate) fn status() -> Status {
         cluster: "small".to_owned(),
         at_ms: 1,
         maestros: vec![maestro],
+        is_spare: false,
         configuration: Configuration {
             max_removed_percent: Some(25),
             since_ms: 1,

@@ -9,7 +9,7 @@ use maestro::config::parse::read_cluster;
 use maestro::http::{ConfigSource, HttpServer, Metrics, Overview};
 use maestro::report::EventRecorder;
 use maestro::report::catalog::events::daemons::SamplerReturned;
-use maestro::report::status::Gaps;
+use maestro::report::status::{Gaps, Status};
 use maestro::simulation::site::{FreePort, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -35,11 +35,10 @@ impl Server {
     pub(crate) async fn start(waiting: bool) -> Server {
         let overview = Overview {
             me: "mgmt-1".into(),
-            status: samples::status(),
+            status: Status { is_spare: waiting, ..samples::status() },
             cluster: Arc::new(read_cluster("small.yaml", include_str!("../../config/small.yaml")).0.unwrap()),
             unready: waiting.then(|| "not ready".to_owned()),
             is_starting: false,
-            is_waiting: waiting,
             others: Vec::new(),
             gaps_of_absent: Gaps::default(),
         };

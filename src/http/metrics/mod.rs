@@ -205,7 +205,6 @@ mod tests {
             cluster: Arc::default(),
             unready: None,
             is_starting: false,
-            is_waiting: false,
             others: Vec::new(),
             gaps_of_absent: Gaps::default(),
         }

@@ -29,6 +29,8 @@ pub enum CollectionObstacle {
         reason: String,
     },
     NotConnected,
+    /// The aggregator accepts no change from maestro's user, so it lacks the producers.
+    UserDenied,
     /// The producers are passive, and their daemons have not connected.
     AwaitsBridge,
     NotReady,
@@ -117,6 +119,9 @@ impl CollectionObstacle {
             CollectionObstacle::NotConnected => {
                 "The aggregator cannot connect, and keeps retrying. Check that the ldmsd on each node is running and \
                  reachable from the aggregator."
+            }
+            CollectionObstacle::UserDenied => {
+                "The aggregator accepts no changes from maestro's user. See COMMAND_REJECTED for the fix."
             }
             CollectionObstacle::NotReady => {
                 "The aggregator is connected, but has not finished looking up the metric sets. Check its ldmsd log."

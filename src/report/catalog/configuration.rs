@@ -32,7 +32,7 @@ impl fmt::Display for ConfigOrigin {
 conditions! {
     /// maestro is running, but has no cluster configuration.
     CONFIG_MISSING = ConfigMissing {} => {
-        Condition::new(Impact::Starting, "maestro is waiting for a configuration")
+        Condition::new(Impact::Unmanaged, "maestro is waiting for a configuration")
             .advice("Load one with `maestro_ctrl --ldms_config FILE`.")
     }
 

@@ -35,6 +35,11 @@ fn explain_rejection(command: &str, answer: &Answer<'_>, effect: &str) -> String
     format!("`{command}` failed with error {code} ({meaning}){quoted}.{effect} {action}")
 }
 
+/// Returns the words that follow the names of the daemons, such as `rejected plugin meminfo`.
+pub(crate) fn rejection_phrase(subject: &str, is_withheld: bool) -> String {
+    if is_withheld { format!("cannot take a command for {subject}") } else { format!("rejected {subject}") }
+}
+
 conditions! {
     /// Daemons reject a command for the same object with the same reply.
     COMMAND_REJECTED = CommandRejected {
@@ -56,7 +61,8 @@ conditions! {
             Some(answer) => explain_rejection(command, &answer, effect),
             None => format!("maestro withholds `{command}`: {}.{effect}", reply.trim_end_matches('.')),
         };
-        let phrase = MessageTemplate::new("daemon", &format!("rejected {subject}"), &format!("{{are}} no longer rejecting {subject}"));
+        let begun = rejection_phrase(subject, *is_withheld);
+        let phrase = MessageTemplate::new("daemon", &begun, &format!("{{are}} no longer rejecting {subject}"));
         Condition::per_daemon(impact, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)
             .advice(advice)
             .object(subject)

@@ -43,6 +43,8 @@ impl Severity {
 pub enum Impact {
     /// Data is being lost, and the loss will not stop by itself.
     Loss,
+    /// maestro manages no daemon, so it would neither notice nor end a loss.
+    Unmanaged,
     /// Data is being lost, but a restart or a failover often ends that within seconds.
     Interruption,
     /// Some data is lost or at risk, or a change is not in effect.
@@ -63,7 +65,7 @@ pub enum Impact {
 /// Returns the severity of a condition that has lasted for `age`, and whether it affects the overall result.
 pub(crate) fn severity(impact: Impact, age: Duration) -> (Severity, bool) {
     match impact {
-        Impact::Loss => (Severity::Alarm, true),
+        Impact::Loss | Impact::Unmanaged => (Severity::Alarm, true),
         Impact::Interruption if age >= GRACE_PERIOD => (Severity::Alarm, true),
         Impact::Interruption | Impact::Risk => (Severity::Warning, true),
         Impact::ServiceOutage => (Severity::Warning, age > TOLERATED_OUTAGE),

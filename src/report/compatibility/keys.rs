@@ -305,7 +305,7 @@ impl CollectionObstacle {
             CollectionObstacle::DaemonDown { reason } => {
                 return format!("Its daemon is down ({reason}). Collected again as soon as it is back.");
             }
-            CollectionObstacle::NotConnected | CollectionObstacle::AwaitsBridge => {
+            CollectionObstacle::NotConnected | CollectionObstacle::AwaitsBridge | CollectionObstacle::UserDenied => {
                 "The aggregator has no connection. It keeps trying."
             }
             CollectionObstacle::NotReady => "The aggregator has not prepared the metric sets yet. It keeps trying.",

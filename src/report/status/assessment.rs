@@ -28,7 +28,8 @@ impl Assessment {
         let status = &*status.with_exemptions_applied();
         let matters = conditions(status);
         let tone = match matters.iter().map(|condition| condition.tone).min() {
-            _ if status.groups.is_empty() => Severity::Unknown,
+            Some(Severity::Alarm) => Severity::Alarm,
+            _ if status.groups.is_empty() && !status.is_spare => Severity::Unknown,
             None | Some(Severity::Drained) => Severity::Well,
             Some(worst) => worst,
         };
@@ -39,6 +40,9 @@ impl Assessment {
 /// Summarizes the collection. `drained` is the word for drained samplers: the first line of the status keeps an older
 /// one for scripts.
 pub(super) fn sentence(status: &Status, drained: &str) -> String {
+    if status.is_spare {
+        return "This instance is a spare, and another instance manages the cluster".to_owned();
+    }
     if status.configuration.daemons == 0 {
         return "There is no configuration yet".to_owned();
     }
@@ -190,6 +194,22 @@ mod tests {
     }
 
     const ALL: &str = "All 8 producers are collected";
+
+    #[test]
+    fn producers_of_an_aggregator_that_denies_the_user_are_not_blamed_on_the_network() {
+        let mut status = healthy();
+        let denied = (Some(libc::EPERM), "Operation not permitted.");
+        status.refusals = vec![Refusal::new(&"agg-1".into(), "producer n1".into(), "prdcr_add".into(), denied, 0)];
+        for (owner, expected) in
+            [("agg-1", CollectionObstacle::UserDenied), ("agg-2", CollectionObstacle::NotConnected)]
+        {
+            let entry = missing(UncollectedReason::NotConnected, LONG_AGO_MS, &["n1"]);
+            status.groups[0].uncollected = vec![Uncollected { aggregator: Some(owner.into()), ..entry }];
+            let conditions = Assessment::of(&status).matters;
+            let found = conditions.iter().find_map(|condition| condition.details.get::<ProducersNotCollected>());
+            assert_eq!(found.unwrap().obstacle, expected);
+        }
+    }
 
     #[test]
     fn aggregator_that_is_down_is_a_warning_when_its_group_takes_over() {

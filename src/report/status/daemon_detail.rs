@@ -96,7 +96,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
     let mut conditions = Vec::new();
     for refusal in status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon)) {
         let condition = rejection(refusal, status);
-        let what = format!("{} rejected {}", truncated_hostlist(&refusal.daemons, Some(NAMES_WIDTH)), refusal.subject);
+        let what = format!("{} {}", truncated_hostlist(&refusal.daemons, Some(NAMES_WIDTH)), refusal.phrase());
         conditions.push(DaemonCondition { what, ..DaemonCondition::from(&condition) });
     }
     let findings = findings_for(daemon, status);

@@ -39,6 +39,10 @@ pub struct Status {
     /// When the status was taken, in milliseconds since the epoch.
     pub at_ms: u64,
     pub maestros: Vec<Maestro>,
+    /// Whether this instance is waiting to take over from another one that manages the cluster. A spare knows nothing
+    /// about the daemons, so it has no conditions.
+    #[serde(skip)]
+    pub is_spare: bool,
     /// The active configuration.
     pub configuration: Configuration,
     /// The groups of aggregators, those of the lowest level first.
@@ -248,13 +252,9 @@ impl Status {
     }
 
     fn verdict_of_conditions(&self, tolerated_percent: u8) -> Verdict {
-        if self.groups.is_empty() {
-            // Only a warning: either maestro started while etcd was unreachable and the daemons keep running, or the
-            // configuration has no aggregators.
-            let has_reason = self.configuration.trouble.is_some() || self.configuration.daemons > 0;
-            return if has_reason { Verdict::Warning } else { Verdict::Critical };
-        }
         match conditions::worst(self, tolerated_percent > 0 && self.is_complete_within(tolerated_percent)) {
+            // Either maestro started while etcd was unreachable, or the configuration has no aggregators.
+            None if self.groups.is_empty() && !self.is_spare => Verdict::Warning,
             None => Verdict::Ok,
             Some(Severity::Alarm) => Verdict::Critical,
             Some(_) => Verdict::Warning,

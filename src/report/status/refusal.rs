@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::report::catalog::daemon_settings::CommandRejected;
+use crate::report::catalog::daemon_settings::{CommandRejected, rejection_phrase};
 use crate::report::compatibility::answer::Answer;
 use crate::report::{ClusterEvent, Condition};
 use crate::util::{Name, NameSet, printable, secrets, serde_hostlist};
@@ -71,7 +71,7 @@ impl Refusal {
                 Some(daemon) => answer.replace(daemon.as_str(), ""),
                 None => answer.clone(),
             };
-            let verb = command.split(' ').next().filter(|_| subject != ALL_CHANGES).unwrap_or_default();
+            let verb = command.split(' ').next().filter(|_| !refusal.denies_user()).unwrap_or_default();
             let known = together.entry((subject, verb, answer)).or_insert_with(|| refusal.clone());
             known.since_ms = known.since_ms.min(*since_ms);
             known.daemons.extend(daemons.iter().cloned());
@@ -80,15 +80,23 @@ impl Refusal {
         together.into_values().collect()
     }
 
+    pub(super) fn denies_user(&self) -> bool {
+        self.subject == ALL_CHANGES
+    }
+
     /// Returns whether a plugin could not allocate its metric set, which is what ENOMEM means for `config`.
     pub(crate) fn lacks_set_memory(&self) -> bool {
         self.command.starts_with("config ")
             && Answer::read(&self.answer).is_some_and(|answer| answer.code == libc::ENOMEM)
     }
 
+    pub(super) fn phrase(&self) -> String {
+        rejection_phrase(&self.subject, self.is_withheld)
+    }
+
     /// Returns the event for the first rejection.
     pub(crate) fn first_event(&self) -> ClusterEvent {
-        let what = format!("{} rejected {}", self.daemons.folded(), self.subject);
+        let what = format!("{} {}", self.daemons.folded(), self.phrase());
         ClusterEvent { what, ..self.condition(false, self.since_ms).started() }
     }
 
@@ -139,9 +147,11 @@ mod tests {
     }
 
     #[test]
-    fn withheld_command_has_no_error_code() {
+    fn withheld_command_has_no_error_code_and_is_not_called_rejected() {
         let withheld =
             Refusal::new(&"s-1".into(), "plugin b".into(), "term name=b".into(), (None, "it would crash"), 5);
         assert_eq!(withheld.condition(false, 5).doing, "maestro withholds `term name=b`: it would crash.");
+        assert!(!withheld.condition(false, 5).what.contains("rejected"));
+        assert!(!withheld.first_event().what.contains("rejected"));
     }
 }

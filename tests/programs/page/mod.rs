@@ -40,7 +40,6 @@ fn overview_of(status: Status) -> Overview {
         cluster: Default::default(),
         unready: None,
         is_starting: false,
-        is_waiting: false,
         others: Vec::new(),
         gaps_of_absent: Gaps::default(),
     }

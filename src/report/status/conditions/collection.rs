@@ -37,7 +37,7 @@ pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
             starting.extend(entry.producers.iter().cloned());
         } else {
             let (tone, _) = severity(impact(entry, group, now_ms), age(entry.since_ms, now_ms));
-            by_obstacle.entry((obstacle(entry, group, now_ms), tone)).or_default().push(entry);
+            by_obstacle.entry((obstacle(entry, group, status), tone)).or_default().push(entry);
         }
     }
     let mut conditions = Vec::new();
@@ -73,12 +73,13 @@ fn is_reported_as_down(why: &UncollectedReason, group: &Group, status: &Status) 
     }
 }
 
-fn obstacle(entry: &Uncollected, group: &Group, now_ms: u64) -> CollectionObstacle {
+fn obstacle(entry: &Uncollected, group: &Group, status: &Status) -> CollectionObstacle {
     if !entry.cause.is_empty() {
         return read_obstacle(&entry.cause_key, &entry.cause);
     }
-    let is_recent = is_recent(entry.since_ms, now_ms);
+    let is_recent = is_recent(entry.since_ms, status.at_ms);
     match &entry.why {
+        UncollectedReason::NotConnected if owner_denies_user(entry, status) => CollectionObstacle::UserDenied,
         UncollectedReason::NotPlanned if is_recent => CollectionObstacle::Discovering,
         UncollectedReason::NotConnected | UncollectedReason::NoSets | UncollectedReason::NotReady if is_recent => {
             CollectionObstacle::Connecting
@@ -95,6 +96,12 @@ fn obstacle(entry: &Uncollected, group: &Group, now_ms: u64) -> CollectionObstac
         UncollectedReason::NoSets => CollectionObstacle::NoSets,
         UncollectedReason::Stale => CollectionObstacle::Stale,
     }
+}
+
+/// Returns whether the aggregator of these producers rejects every change from maestro's user.
+fn owner_denies_user(entry: &Uncollected, status: &Status) -> bool {
+    let Some(owner) = &entry.aggregator else { return false };
+    status.refusals.iter().any(|refusal| refusal.denies_user() && refusal.daemons.contains(owner))
 }
 
 fn impact(entry: &Uncollected, group: &Group, now_ms: u64) -> Impact {

@@ -20,6 +20,9 @@ use crate::report::{Condition, Severity};
 
 /// Returns all conditions, the most severe first.
 pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
+    if status.is_spare {
+        return Vec::new();
+    }
     let mut conditions = service::instances(status);
     conditions.extend(service::configuration(status));
     for group in &status.groups {
