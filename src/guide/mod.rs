@@ -49,6 +49,7 @@ pages! {
     preview_json,
     production,
     quick_start,
+    redundant_install,
     routine_operations,
     security,
     service,
