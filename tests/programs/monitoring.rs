@@ -94,6 +94,16 @@ async fn spare_instance_is_ok_in_every_view_and_raises_no_alert() {
 }
 
 #[tokio::test]
+async fn losing_the_only_store_is_critical_and_pages_even_after_a_forced_drain() {
+    let (site, mut maestro) = Site::with_maestro().await;
+    let address = maestro.address.clone();
+    assert_eq!(site.maestro_ctrl(&["--address", &address, "drain", "top", "--force"]).code, Some(0));
+    site.sim_command("kill", &["top"]);
+    maestro.until("the result is critical", |status: &Status| status.words.verdict == "CRITICAL").await;
+    assert_alerts(&get(&address, "/metrics", "").1, [("AGGREGATOR_DOWN", Some("page"))].into_iter());
+}
+
+#[tokio::test]
 async fn conditions_metric_counts_a_condition_until_it_clears() {
     let (site, maestro) = Site::with_maestro().await;
     let until_nonzero_series = async |wanted: &[&str]| {

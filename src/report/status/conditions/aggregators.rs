@@ -14,7 +14,8 @@ use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected,
 use crate::report::{Cases, Condition, Moving};
 use crate::util::{Name, NameSet};
 
-/// The aggregators of a group by their state. A drained aggregator counts as drained even if it is down.
+/// The aggregators of a group by their state. A drained aggregator counts as drained even if it is down, unless
+/// producers are left without any aggregator.
 #[derive(Default)]
 struct Members<'s> {
     up: Vec<&'s Aggregator>,
@@ -31,8 +32,10 @@ struct Members<'s> {
 impl<'s> Members<'s> {
     fn of(group: &'s Group) -> Members<'s> {
         let mut members = Members::default();
+        let is_stranded = group.count_uncollected(|entry| entry.why == UncollectedReason::NoAggregator) > 0;
         for aggregator in &group.aggregators {
-            match (&aggregator.drained, &aggregator.state) {
+            let drain = aggregator.drained.as_ref().filter(|_| !(is_stranded && aggregator.is_down()));
+            match (drain, &aggregator.state) {
                 (Some(drain), _) if drain.is_unable => members.unable_to_store.push(aggregator),
                 (Some(_), _) => members.drained.push(aggregator),
                 (None, DaemonState::Down { reason }) => {
@@ -125,11 +128,12 @@ fn leftovers_on_paused(group: &Group, status: &Status) -> Option<Condition> {
 }
 
 fn names_by_start_time(aggregators: &[&Aggregator]) -> Cases {
-    let case = |aggregator: &&Aggregator| {
-        let since_ms = aggregator.drained.as_ref().map_or(aggregator.since_ms, |drain| drain.terms.since_ms);
-        (since_ms.unwrap_or_default(), NameSet::from_iter([aggregator.name.clone()]))
-    };
-    aggregators.iter().map(case).collect()
+    let since_ms = |one: &Aggregator| one.drained.as_ref().map_or(one.since_ms, |drain| drain.terms.since_ms);
+    aggregators.iter().map(|aggregator| case(aggregator, since_ms(aggregator))).collect()
+}
+
+fn case(aggregator: &Aggregator, since_ms: Option<u64>) -> (u64, NameSet) {
+    (since_ms.unwrap_or_default(), NameSet::from_iter([aggregator.name.clone()]))
 }
 
 fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Condition {
@@ -143,7 +147,7 @@ fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Cond
     };
     Condition::from(AggregatorDown {
         group: group.name.clone(),
-        aggregators: names_by_start_time(&members.down),
+        aggregators: members.down.iter().map(|down| case(down, down.since_ms)).collect(),
         reasons: members.reasons.iter().copied().cloned().collect(),
         failover,
         is_last_store,
