@@ -147,17 +147,20 @@ groups:
             resume`.
 
       - alert: MaestroInstanceMissing
-        expr: max by (job) (maestro_instances) > min by (job) (maestro_instances_alive)
+        # Only Prometheus knows about a spare.
+        expr: >-
+          max by (job) (maestro_instances) > min by (job) (maestro_instances_alive)
+          or (min by (job) (up{job=~"maestro.*"}) < max by (job) (up{job=~"maestro.*"}))
         for: 10m
         labels: { severity: ticket, code: INSTANCE_DOWN }
         annotations:
           summary: "A maestro instance of {{ $labels.job }} is down"
           runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#instance_down"
           description: >-
-            Fewer maestro instances are running than `etcd.yaml` lists. The remaining instances take over as long as
-            they are a majority. Without a majority, there is no failover.
+            Fewer maestro instances are running than `etcd.yaml` lists, or Prometheus cannot scrape one, such as a spare.
+            With `maestro_members`, failover needs a majority of the instances.
 
-            Run `maestro_ctrl status` to see which instance is down, and start maestro on that host.
+            Find the instance in `maestro_ctrl status` or among Prometheus's targets, and start maestro on that host.
 
       - alert: MaestroConfigurationHeldBack
         expr: max by (job, code) (maestro_conditions{code=~"CONFIG_HELD_BACK|CONFIG_INVALID"}) > 0
