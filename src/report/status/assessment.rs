@@ -136,6 +136,7 @@ mod tests {
     use super::*;
     use crate::report::Code;
     use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
+    use crate::report::catalog::daemon_settings::CommandIneffective;
     use crate::report::catalog::daemons::{AggregatorDown, AggregatorDrained, Failover, SamplerDown};
     use crate::report::catalog::instances::NoLeader;
     use crate::report::status::{
@@ -200,14 +201,16 @@ mod tests {
         let mut status = healthy();
         let denied = (Some(libc::EPERM), "Operation not permitted.");
         status.refusals = vec![Refusal::new(&"agg-1".into(), "producer n1".into(), "prdcr_add".into(), denied, 0)];
-        for (owner, expected) in
-            [("agg-1", CollectionObstacle::UserDenied), ("agg-2", CollectionObstacle::NotConnected)]
-        {
+        for (owner, denies) in [("agg-1", true), ("agg-2", false)] {
             let entry = missing(UncollectedReason::NotConnected, LONG_AGO_MS, &["n1"]);
-            status.groups[0].uncollected = vec![Uncollected { aggregator: Some(owner.into()), ..entry }];
+            let cause = CollectionObstacle::AggregatorCannotConnect { uses_munge: true }.explain();
+            status.groups[0].uncollected = vec![Uncollected { aggregator: Some(owner.into()), cause, ..entry }];
+            let (subject, command) = ("start of producers".into(), "prdcr_start_regex".into());
+            status.findings = vec![CommandIneffective { daemons: names(&[owner]), subject, command }.into()];
             let conditions = Assessment::of(&status).matters;
             let found = conditions.iter().find_map(|condition| condition.details.get::<ProducersNotCollected>());
-            assert_eq!(found.unwrap().obstacle, expected);
+            assert_eq!(found.unwrap().obstacle == CollectionObstacle::UserDenied, denies);
+            assert_eq!(conditions.iter().all(|condition| condition.code != CommandIneffective::CODE), denies);
         }
     }
 

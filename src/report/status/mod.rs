@@ -234,6 +234,11 @@ impl Status {
         self.aggregators().find(|aggregator| aggregator.name == *name)
     }
 
+    /// Returns whether a daemon rejects every change from maestro's user.
+    fn denies_user(&self, daemon: &Name) -> bool {
+        self.refusals.iter().any(|refusal| refusal.denies_user() && refusal.daemons.contains(daemon))
+    }
+
     /// Returns whether the assignment of producers is known for every group.
     pub fn is_settled(&self) -> bool {
         let is_unknown = |entry: &Uncollected| entry.why == UncollectedReason::Unknown;

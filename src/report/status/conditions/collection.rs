@@ -74,12 +74,16 @@ fn is_reported_as_down(why: &UncollectedReason, group: &Group, status: &Status) 
 }
 
 fn obstacle(entry: &Uncollected, group: &Group, status: &Status) -> CollectionObstacle {
+    if entry.why == UncollectedReason::NotConnected
+        && entry.aggregator.as_ref().is_some_and(|owner| status.denies_user(owner))
+    {
+        return CollectionObstacle::UserDenied;
+    }
     if !entry.cause.is_empty() {
         return read_obstacle(&entry.cause_key, &entry.cause);
     }
     let is_recent = is_recent(entry.since_ms, status.at_ms);
     match &entry.why {
-        UncollectedReason::NotConnected if owner_denies_user(entry, status) => CollectionObstacle::UserDenied,
         UncollectedReason::NotPlanned if is_recent => CollectionObstacle::Discovering,
         UncollectedReason::NotConnected | UncollectedReason::NoSets | UncollectedReason::NotReady if is_recent => {
             CollectionObstacle::Connecting
@@ -96,12 +100,6 @@ fn obstacle(entry: &Uncollected, group: &Group, status: &Status) -> CollectionOb
         UncollectedReason::NoSets => CollectionObstacle::NoSets,
         UncollectedReason::Stale => CollectionObstacle::Stale,
     }
-}
-
-/// Returns whether the aggregator of these producers rejects every change from maestro's user.
-fn owner_denies_user(entry: &Uncollected, status: &Status) -> bool {
-    let Some(owner) = &entry.aggregator else { return false };
-    status.refusals.iter().any(|refusal| refusal.denies_user() && refusal.daemons.contains(owner))
 }
 
 fn impact(entry: &Uncollected, group: &Group, now_ms: u64) -> Impact {

@@ -15,6 +15,7 @@ pub(super) use summary::summarize;
 
 use super::{Aggregator, Refusal, Status, exempted};
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected, WaitingForSamples};
+use crate::report::catalog::daemon_settings::CommandIneffective;
 use crate::report::catalog::daemons::SamplerDown;
 use crate::report::{Condition, Severity};
 
@@ -32,10 +33,16 @@ pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
     conditions.extend(collection::samplers_down(status));
     conditions.extend(exempted::conditions(status));
     conditions.extend(status.refusals.iter().map(|refusal| rejection(refusal, status)));
-    conditions.extend(status.findings.iter().cloned());
+    conditions.extend(status.findings.iter().filter(|finding| !follows_from_denial(finding, status)).cloned());
     conditions.extend(status.groups.iter().filter_map(|group| aggregators::handovers(group, status)));
     conditions.sort_by_key(severity_sort_key);
     conditions
+}
+
+/// Returns whether a finding only repeats that daemons deny maestro's user. Such a daemon still accepts
+/// `prdcr_start_regex`, which then has no effect.
+fn follows_from_denial(finding: &Condition, status: &Status) -> bool {
+    finding.code == CommandIneffective::CODE && finding.names.iter().all(|daemon| status.denies_user(daemon))
 }
 
 /// Orders by severity, with harmless warnings after the other warnings, and critical conditions by their extent.
