@@ -81,7 +81,7 @@ impl Refusal {
     }
 
     pub(super) fn denies_user(&self) -> bool {
-        self.subject == ALL_CHANGES
+        Answer::read(&self.answer).is_some_and(|answer| answer.denies_user())
     }
 
     /// Returns whether a plugin could not allocate its metric set, which is what ENOMEM means for `config`.
