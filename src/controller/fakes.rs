@@ -203,6 +203,7 @@ pub(super) fn plan(state: &mut ClusterState, group: &str, second: u64) -> PlanOu
 
 pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> ReconcileOutcome {
     let context = ReconcileContext {
+        open_listeners: &mut Default::default(),
         site: &state.site,
         schedule: &state.schedule,
         plugin_stats: &state.plugin_stats,

@@ -125,14 +125,15 @@ impl GroupProducers {
         let mut producers = GroupProducers::default();
         for producer in group.producers.values().filter(|producer| !producer.is_advertised()) {
             let Some((daemon, endpoint)) = cluster.endpoint(&producer.daemon, &producer.endpoint) else { continue };
-            producers.auth_domains.entry(endpoint.auth.name.clone()).or_insert_with(|| endpoint.auth.clone());
+            if let Some(domain) = endpoint.auth.attribute() {
+                producers.auth_domains.entry(domain.clone()).or_insert_with(|| endpoint.auth.clone());
+            }
             let definition = ProducerDefinition {
                 producer: producer.clone(),
                 host: daemon.host_of(endpoint).to_owned(),
                 port: endpoint.port,
                 xprt: endpoint.xprt.clone(),
-                auth: endpoint.auth.name.clone(),
-                is_auth_omitted: endpoint.auth.is_omitted,
+                auth: endpoint.auth.attribute().cloned(),
             };
             producers.definitions.insert(producer.name.clone(), Arc::new(definition));
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::omitted_auth::advertiser_in_use;
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
@@ -68,8 +69,12 @@ impl Inventory {
     /// Returns the objects that a daemon still has. Advertisers and listeners cannot be deleted, so they count as
     /// removed once they are stopped.
     pub(crate) fn remaining_on(&self, observed: &Observation, numbering: Numbering) -> Inventory {
-        let advertises =
-            |name: &Name| observed.producers.get(name).is_some_and(|found| found.state != ProducerState::Stopped);
+        let advertises = |name: &Name| {
+            observed
+                .producers
+                .get(advertiser_in_use(name, observed))
+                .is_some_and(|found| found.state != ProducerState::Stopped)
+        };
         let mut left = self.clone();
         left.producers.retain(|name| observed.producers.contains_key(name));
         left.policies.retain(|name| observed.policies.contains_key(name));

@@ -2,12 +2,12 @@
 //! message services, authentication domains and listeners. They are sent once to each daemon process, before any
 //! producer connects ([`crate::ldmsd::operations::subscriptions`]), and again when the desired value changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::change::{AppliedEntry, Change, Step, Subject, with_keys};
 use super::config::{DaemonConfig, ListenWanted};
 use super::last_applied::LastApplied;
-use crate::config::model::{Endpoint, MessagingService};
+use crate::config::model::{AuthDomain, MessagingService};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
 /// EEXIST: the object already exists, which counts as success.
@@ -71,28 +71,55 @@ pub(super) fn changes(
         let subject = Subject::AuthDomain(domain.name.clone());
         send_once(subject, Some(Step::accepting(delete, GONE)), Step::accepting(add, EXISTS));
     }
-    for (index, ListenWanted { host, endpoint }) in config.listens.iter().enumerate() {
-        let command = Command::new(Verb::Listen)
-            .with(Attribute::Xprt, &endpoint.xprt)
-            .with(Attribute::Port, endpoint.port)
-            .with(Attribute::Auth, &endpoint.auth.name)
-            .with_some(Attribute::Host, host.as_ref());
-        let command = with_keys(command, endpoint);
-        let address = |endpoint: &Endpoint| format!("{}:{}", endpoint.xprt, endpoint.port);
-        let is_first = !config.listens[..index].iter().any(|other| address(&other.endpoint) == address(endpoint));
-        // The host distinguishes listeners on the same port of several networks. The first listener is identified by
-        // its port alone, as existing checkpoints record it.
-        let host = match host {
-            Some(host) if !is_first => format!(" of {host}"),
-            _ => String::new(),
-        };
-        let subject = Subject::Listener(address(endpoint) + &host);
+    for (subject, listen) in listeners(config) {
+        if was_sent_open(&subject, listen, last_applied) {
+            // The listener exists and cannot be changed. Its record must keep showing that it may be open.
+            continue;
+        }
+        let command = listen_command(listen, &listen.endpoint.auth);
         let has_failed = last_applied.knows(&subject) && !last_applied.contradicts(&failed_to_listen_entry(&subject));
         let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
         let withheld = if !has_failed && last_applied.contradicts(&entry) { LISTEN_NEEDS_RESTART } else { "" };
         let listen = Step::accepting(command, if has_failed { &[] } else { EXISTS });
         send_once(subject, None, Step { withheld, ..listen });
     }
+}
+
+/// Returns the daemon's listeners, each with the subject under which it is recorded.
+fn listeners(config: &DaemonConfig) -> impl Iterator<Item = (Subject, &ListenWanted)> {
+    let address = |listen: &ListenWanted| format!("{}:{}", listen.endpoint.xprt, listen.endpoint.port);
+    config.listens.iter().enumerate().map(move |(index, listen)| {
+        let is_first = !config.listens[..index].iter().any(|other| address(other) == address(listen));
+        // The host distinguishes listeners on the same port of several networks. The first listener is identified by
+        // its port alone, as existing checkpoints record it.
+        let host = match &listen.host {
+            Some(host) if !is_first => format!(" of {host}"),
+            _ => String::new(),
+        };
+        (Subject::Listener(address(listen) + &host), listen)
+    })
+}
+
+fn listen_command(ListenWanted { host, endpoint }: &ListenWanted, auth: &AuthDomain) -> Command {
+    let command = Command::new(Verb::Listen)
+        .with(Attribute::Xprt, &endpoint.xprt)
+        .with(Attribute::Port, endpoint.port)
+        .with_some(Attribute::Auth, auth.attribute())
+        .with_some(Attribute::Host, host.as_ref());
+    with_keys(command, endpoint)
+}
+
+/// Returns whether a listener without `auth` in the configuration was sent to the current process with `auth=none`.
+fn was_sent_open(subject: &Subject, listen: &ListenWanted, last_applied: &LastApplied) -> bool {
+    let open = listen_command(listen, &AuthDomain::none());
+    listen.endpoint.auth.is_omitted
+        && last_applied.remembers(&AppliedEntry::new(subject.to_string(), &open.to_string()))
+}
+
+/// Returns the ports that should have the daemon's default authentication, but may have none until it restarts.
+pub(crate) fn ports_sent_open(config: &DaemonConfig, last_applied: &LastApplied) -> BTreeSet<u16> {
+    let open = listeners(config).filter(|(subject, listen)| was_sent_open(subject, listen, last_applied));
+    open.map(|(_, listen)| listen.endpoint.port).collect()
 }
 
 fn enable_command(service: MessagingService) -> Command {

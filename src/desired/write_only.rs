@@ -27,6 +27,9 @@ pub(super) struct WriteOnlyAttributes {
     /// A digest of an updater's set expressions, if they contain variables. A daemon reports only the expanded text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) variable_sets: Option<u32>,
+    /// Whether a producer was added without `auth`. LDMS 4.4 does not report the domain.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_default_auth: bool,
 }
 
 /// Which of a producer's limits were set explicitly. For the others, a daemon can have defaults of its own.
@@ -62,7 +65,13 @@ impl WriteOnlyAttributes {
     pub(super) fn of_producer(wanted: &ProducerWanted) -> WriteOnlyAttributes {
         let producer = &wanted.producer;
         let perm = producer.perm.map(|Permission(bits)| bits);
-        WriteOnlyAttributes { perm, cache_ip: producer.cache_ip, limits: LimitFlags::of(producer), variable_sets: None }
+        WriteOnlyAttributes {
+            perm,
+            cache_ip: producer.cache_ip,
+            limits: LimitFlags::of(producer),
+            variable_sets: None,
+            has_default_auth: wanted.auth.is_none(),
+        }
     }
 
     pub(super) fn of_updater(updater: &Updater) -> WriteOnlyAttributes {
@@ -80,10 +89,15 @@ impl WriteOnlyAttributes {
         }
     }
 
-    /// Returns whether an object with these attributes must be re-created to get the `wanted` ones. A `cache_ip` that
-    /// the configuration omits is not worth interrupting a connection for.
+    /// Returns whether an object with these attributes must be re-created to get the `wanted` ones. A `cache_ip` or
+    /// an `auth` that the configuration omits is not worth interrupting a connection for.
     pub(super) fn contradicts(self, wanted: WriteOnlyAttributes) -> bool {
-        WriteOnlyAttributes { limits: wanted.limits, cache_ip: wanted.cache_ip.and(self.cache_ip), ..self } != wanted
+        WriteOnlyAttributes {
+            limits: wanted.limits,
+            cache_ip: wanted.cache_ip.and(self.cache_ip),
+            has_default_auth: wanted.has_default_auth,
+            ..self
+        } != wanted
     }
 }
 

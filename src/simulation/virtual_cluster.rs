@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::daemon::{
-    Action, Conditions, Daemon, LdmsVersion, Listing, MetricSet, Reply, directory_text, read_directory,
+    Action, AuthPlugin, Conditions, Daemon, LdmsVersion, Listing, MetricSet, Reply, directory_text, read_directory,
 };
 use crate::ldmsd::{Attribute, Command, Verb};
 use links::Link;
@@ -80,6 +80,11 @@ pub struct VirtualCluster {
     pub deaf: BTreeSet<String>,
     /// The message tags that remain subscribed, by collector and producer.
     tags: BTreeMap<(String, String), BTreeSet<String>>,
+    /// The authentication plugin with which each daemon is started (`ldmsd -a`). Only connections to these daemons are
+    /// checked for a matching plugin.
+    pub default_auth: BTreeMap<String, &'static str>,
+    /// The authentication plugin of each listener that names a domain, by daemon and port.
+    listener_auth: BTreeMap<(String, u16), String>,
     /// Ports that another process already uses.
     pub taken_ports: BTreeSet<u16>,
     /// All samples that were collected, in the order of their arrival.
@@ -117,6 +122,8 @@ impl VirtualCluster {
             deaf: BTreeSet::new(),
             resolved_hosts: BTreeMap::new(),
             tags: BTreeMap::new(),
+            default_auth: BTreeMap::new(),
+            listener_auth: BTreeMap::new(),
             taken_ports: BTreeSet::new(),
             samples: Vec::new(),
             fetched_us: BTreeMap::new(),
@@ -192,8 +199,23 @@ impl VirtualCluster {
             })
     }
 
-    /// Discards a daemon's resolved addresses, subscriptions and connection attempts.
+    /// Returns the authentication plugin that a daemon requires on a port.
+    pub fn auth_of_listener(&self, name: &str, port: u16) -> &str {
+        self.listener_auth.get(&(name.to_owned(), port)).map_or(self.default_auth_of(name), String::as_str)
+    }
+
+    fn default_auth_of(&self, name: &str) -> &str {
+        self.default_auth.get(name).copied().unwrap_or("none")
+    }
+
+    fn rejects_auth(&self, host: &str, port: u16, caller: &str, auth: Option<&AuthPlugin>) -> bool {
+        let offered = auth.map_or(self.default_auth_of(caller), |auth| &auth.plugin);
+        self.default_auth.contains_key(host) && offered != self.auth_of_listener(host, port)
+    }
+
+    /// Discards a daemon's listeners, resolved addresses, subscriptions and connection attempts.
     fn forget(&mut self, name: &str) {
+        self.listener_auth.retain(|(daemon, _), _| daemon != name);
         self.resolved_hosts.retain(|(collector, _), _| collector != name);
         self.tags.retain(|(collector, _), _| collector != name);
         self.cancel_connects(|caller, _| caller == name);
@@ -352,7 +374,10 @@ impl VirtualCluster {
         let Some(actions) = self.daemons.get_mut(name).map(Daemon::take_actions) else { return };
         for action in actions {
             match action {
-                Action::Connect { producer, host, .. } if self.is_connect_blocked(name, &producer, &host) => {
+                Action::Connect { producer, host, port, auth, .. }
+                    if self.is_connect_blocked(name, &producer, &host)
+                        || self.rejects_auth(&host, port, name, auth.as_ref()) =>
+                {
                     self.post(Packet::Refused { caller: name.to_owned(), producer });
                 }
                 Action::Connect { producer, host, advertise, .. } => {
@@ -405,6 +430,9 @@ impl VirtualCluster {
                     self.ended.push((name.to_owned(), reason));
                     self.kill(name);
                     return;
+                }
+                Action::Listen { port, auth: Some(auth), .. } => {
+                    self.listener_auth.insert((name.to_owned(), port), auth.plugin);
                 }
                 Action::Listen { .. } | Action::SamplingStarted { .. } | Action::SamplingStopped { .. } => {}
             }

@@ -99,6 +99,23 @@ impl Daemon {
         value.split_whitespace().find_map(|word| word.strip_prefix("plugin=")).or(Some(value))
     }
 
+    /// Returns whether the daemon may run with a default authentication. It is taken to have none if maestro connects
+    /// to it with an omitted `auth`.
+    pub(crate) fn may_have_default_auth(&self) -> bool {
+        match self.default_auth_plugin() {
+            Some(plugin) => plugin != "none",
+            None => self.control_endpoint().is_none_or(|endpoint| !endpoint.auth.is_omitted),
+        }
+    }
+
+    /// Returns whether the configuration shows that a port of the daemon requires no authentication.
+    pub(crate) fn is_open_on(&self, port: u16) -> bool {
+        let Some(Endpoint { auth, .. }) = self.endpoints.iter().find(|endpoint| endpoint.port == port) else {
+            return false;
+        };
+        if auth.is_omitted { !self.may_have_default_auth() } else { auth.plugin == "none" }
+    }
+
     pub fn host_of<'a>(&'a self, endpoint: &'a Endpoint) -> &'a str {
         endpoint.host.as_deref().unwrap_or(&self.host)
     }
@@ -177,8 +194,8 @@ record! {
         /// endpoint, this key takes effect only in a generated configuration file.
         /// Type: size. Default: Unlimited. Requires LDMS 4.5.
         rx_rate: Option<String> as Bytes = "rx_rate", "listen rx_rate=";
-        /// Authentication that the endpoint requires. If you omit it, maestro uses `none`, and a generated configuration
-        /// file leaves the choice to ldmsd (`ldmsd -a`, or `default_auth`).
+        /// Authentication that the endpoint requires. If you omit it, each ldmsd uses its default (`ldmsd -a`, or
+        /// `default_auth`), and maestro itself connects without authentication.
         /// Type: authentication. Default: See description.
         auth: AuthDomain = "auth", "auth_add", "listen auth=", "prdcr_add auth=";
     }
@@ -192,8 +209,7 @@ pub struct AuthDomain {
     pub plugin: String,
     /// The plugin's options, such as `conf`, the path of the secret file.
     pub options: BTreeMap<String, String>,
-    /// The configuration names no domain. maestro then uses `none`, but a generated file must not say so: that would
-    /// turn off the authentication with which the ldmsd is started.
+    /// The configuration names no domain. The ldmsds then use their default, and maestro itself connects with `none`.
     pub is_omitted: bool,
 }
 
@@ -202,8 +218,18 @@ impl AuthDomain {
         AuthDomain { name: name.into(), plugin: plugin.to_owned(), options, is_omitted: false }
     }
 
+    /// Returns the domain of `auth: none`.
+    pub(crate) fn none() -> AuthDomain {
+        AuthDomain::new("none", "none", BTreeMap::new())
+    }
+
     pub fn omitted() -> AuthDomain {
-        AuthDomain { is_omitted: true, ..AuthDomain::new("none", "none", BTreeMap::new()) }
+        AuthDomain { is_omitted: true, ..AuthDomain::none() }
+    }
+
+    /// Returns the value of `auth=` in a command. Without that attribute, an ldmsd uses its default authentication.
+    pub(crate) fn attribute(&self) -> Option<&Name> {
+        (!self.is_omitted).then_some(&self.name)
     }
 
     /// Returns the domain of a daemon's default authentication.
@@ -211,7 +237,7 @@ impl AuthDomain {
         AuthDomain::new(plugin, plugin, options).in_effect().clone()
     }
 
-    /// Returns the domain as a running maestro uses it, for which `auth: none` equals an omitted `auth`.
+    /// Returns the domain of maestro's own connection, for which `auth: none` equals an omitted `auth`.
     pub(crate) fn in_effect(&self) -> &AuthDomain {
         static OMITTED: LazyLock<AuthDomain> = LazyLock::new(AuthDomain::omitted);
         let is_none = self.name.as_str() == "none" && self.plugin == "none" && self.options.is_empty();

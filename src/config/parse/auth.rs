@@ -21,11 +21,11 @@ impl As<Plain> for AuthDomain {
 
     fn write(&self, form: Form) -> Option<YamlValue> {
         let AuthDomain { name, plugin, options, is_omitted } = self;
-        if form == Form::Command {
-            return Some(scalar(name));
-        }
         if *is_omitted {
             return None;
+        }
+        if form == Form::Command {
+            return Some(scalar(name));
         }
         if form.is_yaml() && options.is_empty() && name.as_str() == plugin {
             return Some(scalar(plugin));

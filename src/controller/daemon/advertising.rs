@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::slow_reconnects::if_slow;
 use crate::controller::view::{DaemonView, ProducerView};
-use crate::desired::IndexedCluster;
+use crate::desired::{IndexedCluster, advertiser_in_use};
 use crate::ldmsd::observation::{Observation, ProducerState};
 use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::{MonoTime, Name};
@@ -99,14 +99,15 @@ impl AdvertiserHealth {
         observed: &Observation,
     ) -> Vec<Name> {
         let mut restarts = Vec::new();
+        let view_of = |advertiser: &Name| view.producers.get(advertiser_in_use(advertiser, observed));
         for (advertiser, since) in self.disconnected(site, daemon) {
-            if view.producers.get(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since)) {
+            if view_of(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since)) {
                 restarts.push(advertiser.clone());
             }
         }
         for (advertiser, since) in std::mem::take(&mut self.awaiting_poll) {
-            let Some(report) = view.producers.get(&advertiser) else { continue };
-            let state = observed.producers.get(&advertiser).map(|observed| observed.state);
+            let Some(report) = view_of(&advertiser) else { continue };
+            let state = observed.producers.get(advertiser_in_use(&advertiser, observed)).map(|observed| observed.state);
             if report.seen_at <= Some(since) {
                 self.awaiting_poll.insert(advertiser, since);
             } else if state == Some(ProducerState::Disconnected) {
@@ -116,7 +117,7 @@ impl AdvertiserHealth {
         // A closed connection is remembered until its advertiser has stopped.
         let closed_by = std::mem::take(&mut self.closed_by);
         for (advertiser, aggregator) in advertisers_of(site, daemon) {
-            if closed_by.contains(aggregator) && view.producers.get(advertiser).is_some_and(|view| view.is_started) {
+            if closed_by.contains(aggregator) && view_of(advertiser).is_some_and(|view| view.is_started) {
                 restarts.push(advertiser.clone());
                 self.closed_by.insert(aggregator.clone());
             }

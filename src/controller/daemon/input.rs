@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::controller::data_health::PluginStats;
+use crate::controller::open_listeners::OpenListeners;
 use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
@@ -23,6 +24,7 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) site: &'a IndexedCluster,
     pub(in crate::controller) schedule: &'a UpdateSchedule,
     pub(in crate::controller) plugin_stats: &'a PluginStats,
+    pub(in crate::controller) open_listeners: &'a mut OpenListeners,
     /// Whether a planner needs the weights of the daemon's metric sets.
     pub(in crate::controller) is_weighed: bool,
     /// Whether the operator has paused the daemon, so that it gets no commands.

@@ -13,7 +13,7 @@ use super::{Activity, ReconcileOutcome, Reconciler};
 use crate::agent::{ApplyRequest, Scope};
 use crate::controller::update_schedule::{MAX_WAIT_AFTER_TICK, since_last_tick, until_next_tick};
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::desired::{Assignment, IndexedCluster};
+use crate::desired::{Assignment, IndexedCluster, advertiser_in_use};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::timing::FETCH_TIME;
@@ -62,9 +62,10 @@ impl Reconciler {
         let is_at_rest = awaited.is_empty();
         outcome.checkpoint = Some(if is_at_rest { Activity::AtRest } else { Activity::Busy });
         awaited.extend(self.unready_producers().cloned());
-        awaited.extend(self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser.clone()));
+        let disconnected = self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser);
+        let advertisers = disconnected.chain(self.advertisers.awaiting_poll());
+        awaited.extend(advertisers.map(|advertiser| advertiser_in_use(advertiser, &self.observed).clone()));
 
-        awaited.extend(self.advertisers.awaiting_poll().cloned());
         let returning: Vec<Name> =
             self.returns.connecting(now.mono).take(ALWAYS_BY_NAME_PRODUCERS + 1).cloned().collect();
         let is_restarting = is_restarting || (1..=ALWAYS_BY_NAME_PRODUCERS).contains(&returning.len());

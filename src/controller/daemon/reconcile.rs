@@ -52,7 +52,9 @@ impl Reconciler {
         self.recover_abandoned_sets(site, schedule, &assignment);
         self.boost_returned_sets(site, schedule, &assignment, &mut outcome, now);
 
-        let (config, withheld) = self.desired_state(site, schedule, &assignment, plugin_stats, &mut outcome, now);
+        let (mut config, withheld) = self.desired_state(site, schedule, &assignment, plugin_stats, &mut outcome, now);
+        self.match_listeners(site, context.open_listeners, &mut config, &mut outcome, now);
+        self.review_record(&config, &mut outcome);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
         let needed = if is_paused { Vec::new() } else { self.needed_changes(&config, plugin_stats, now) };
         let due = self.select_due(needed, &config, site, schedule, &mut outcome, now);
@@ -168,7 +170,7 @@ impl Reconciler {
     /// Publishes that the daemon has had all changes that can be sent now, and the weights of its sets
     /// if they are needed.
     fn mark_configured(&mut self, site: &IndexedCluster, is_weighed: bool, outcome: &mut ReconcileOutcome) {
-        outcome.source_changed = !self.view.source.is_configured;
+        outcome.source_changed |= !self.view.source.is_configured;
         self.view.source.is_configured = true;
         if is_weighed {
             let sets = Some(self.weigh_sets(site));

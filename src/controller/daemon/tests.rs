@@ -74,6 +74,7 @@ fn order_in_flight_blocks_further_orders_until_it_is_done() {
 fn paused_daemon_gets_no_changes_and_is_not_in_sync() {
     let mut state = with_missing_producer();
     let context = ReconcileContext {
+        open_listeners: &mut Default::default(),
         site: &state.site,
         schedule: &state.schedule,
         plugin_stats: &state.plugin_stats,

@@ -142,6 +142,7 @@ impl Controller {
             crash_loops,
             store_failover,
             connection_repair,
+            open_listeners,
             deletion_guard,
             arrival_monitor,
             gap_tracker,
@@ -164,6 +165,7 @@ impl Controller {
         crash_loops.retain(state);
         store_failover.retain(state);
         connection_repair.retain(state);
+        open_listeners.retain(state);
         deletion_guard.retain(state);
         arrival_monitor.retain(state);
         gap_tracker.retain(state);

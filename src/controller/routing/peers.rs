@@ -54,6 +54,7 @@ impl Controller {
             self.on_source_returned(daemon, now);
             self.probe_for_dead_connections(daemon, now);
         }
+        self.review_listeners(daemon, now);
         self.plan_dependent_groups(daemon, now);
     }
 

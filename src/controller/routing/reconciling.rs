@@ -26,6 +26,7 @@ impl Controller {
             site: &self.state.site,
             schedule: &self.state.schedule,
             plugin_stats: &self.state.plugin_stats,
+            open_listeners: &mut self.open_listeners,
             is_weighed: set_weights::is_weighed(&self.state, daemon),
             is_paused: self.state.drains.is_paused(daemon),
             disconnected_aggregators: advertisements::aggregators_not_connected_to(&self.state, daemon),
@@ -52,6 +53,7 @@ impl Controller {
         self.apply_reconciliation(daemon, outcome, now);
         self.apply_boosts(boosts, now);
         self.update_report(daemon, now);
+        self.queue_peers_of_open_listeners(now);
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {

@@ -13,7 +13,6 @@
 //! - Without maestro, nothing starts a waiting advertised producer. Each daemon therefore advertises itself to only
 //!   one aggregator of a group, and the aggregator's listener starts the producer.
 
-mod default_auth;
 mod options;
 mod placement;
 mod settings;
@@ -235,7 +234,7 @@ impl StartupFiles {
         let mut listens = Vec::new();
         for endpoint in daemon.endpoints.iter().filter(|endpoint| endpoint.maestro_comm) {
             let endpoint = daemon.listener_for(endpoint);
-            config.auth_domains.insert(endpoint.auth.name.clone(), endpoint.auth.clone());
+            config.add_auth_domain(&endpoint.auth);
             listens.push(ListenWanted::at(daemon, endpoint));
         }
         listens.append(&mut config.listens);
@@ -243,7 +242,6 @@ impl StartupFiles {
         listens
             .retain(|listen| taken.insert((listen.endpoint.xprt.clone(), listen.endpoint.port, listen.host.clone())));
         config.listens = listens;
-        default_auth::mark_omitted(&mut config);
         config
     }
 }
@@ -270,5 +268,5 @@ fn check_words<'w>(
 fn commands(make: impl FnOnce(&mut Vec<Change>)) -> impl Iterator<Item = Command> {
     let mut changes = Vec::new();
     make(&mut changes);
-    changes.into_iter().flat_map(|change| change.steps).map(|step| default_auth::without_marks(step.command))
+    changes.into_iter().flat_map(|change| change.steps).map(|step| step.command)
 }

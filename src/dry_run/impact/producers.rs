@@ -77,6 +77,10 @@ fn changed_producers(mut was: DaemonConfig, mut is: DaemonConfig) -> (Objects, O
         if is.producer.cache_ip.is_none() && was.producer.cache_ip.is_some() {
             Arc::make_mut(&mut was.definition).producer.cache_ip = None;
         }
+        // A connected producer is not re-created to add or to remove `auth=none`.
+        if was.auth != is.auth && [&was.auth, &is.auth].into_iter().flatten().all(|domain| *domain == "none") {
+            Arc::make_mut(&mut was.definition).auth.clone_from(&is.auth);
+        }
         is.definition != was.definition
     });
     is.producers.retain(|name, _| was.producers.contains_key(name));

@@ -44,13 +44,7 @@ fn run_files(world: &mut World, files: &BTreeMap<Name, Vec<Command>>) -> Vec<Str
 /// Returns whether a command repeats a line of the `file` whose effect ldmsd does not report.
 fn repeats_unreported_setting(command: &Command, file: &[Command]) -> bool {
     use Verb::{AuthAdd, Config, Env, Listen, MsgEnable, PrdcrSubscribe, Start, StreamEnable};
-    // Where a file leaves an omitted `auth` to the daemon, maestro adds the domain `none` and names it.
-    if command.verb == AuthAdd && command.get(Attribute::Name) == Some("none") {
-        return true;
-    }
-    let words = |command: &Command| {
-        command.to_string().replace(" auth=none", "").split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>()
-    };
+    let words = |command: &Command| command.to_string().split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>();
     matches!(command.verb, AuthAdd | Config | Env | Listen | MsgEnable | PrdcrSubscribe | Start | StreamEnable)
         && file.iter().any(|line| words(line) == words(command))
 }
