@@ -11,8 +11,8 @@ use tracing::Level;
 use super::log::print_message;
 use crate::config::model::Cluster;
 use crate::config::parse;
-use crate::config::parse::etcd_file;
 use crate::config::parse::etcd_file::Member;
+use crate::config::parse::{ClusterFile, Purpose, etcd_file};
 use crate::config_store::{EtcdOptions, EtcdStore, LocalCopies, Login, TlsFiles};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::configuration::{
@@ -30,53 +30,22 @@ const DEFAULT_ETCD: &str = "127.0.0.1:2379";
 /// # Errors
 /// The file cannot be read or is invalid. The message lists each error with its line and column.
 pub fn read_cluster(path: &Path) -> anyhow::Result<Cluster> {
-    read_cluster_and_yaml(path).map(|(cluster, _)| cluster)
+    let file = read_cluster_file(path, Purpose::Run)?;
+    print_warnings(path, &file);
+    Ok(file.cluster)
 }
 
-/// Like [`read_cluster`], but also returns the text of the file.
+/// Reads a cluster YAML file.
 ///
 /// # Errors
 /// See [`read_cluster`].
-pub(crate) fn read_cluster_and_yaml(path: &Path) -> anyhow::Result<(Cluster, String)> {
-    let yaml = read(path, SizeLimit::CONFIGURATION)?;
-    let (cluster, diagnostics) = parse::read_cluster(&path.display().to_string(), &yaml);
-    let Some(cluster) = cluster else { bail!("{}", parse::report(&diagnostics)) };
-    print_warnings(path, diagnostics);
-    Ok((cluster, yaml))
+pub(crate) fn read_cluster_file(path: &Path, purpose: Purpose<'_>) -> anyhow::Result<ClusterFile> {
+    let file = ClusterFile::parse(&path.display().to_string(), read_bytes(path, SizeLimit::CONFIGURATION)?, purpose);
+    file.map_err(|diagnostics| anyhow!("{}", parse::report(&diagnostics)))
 }
 
-/// Like [`read_cluster`], with the further warnings that `check` finds. Also returns the number of warnings.
-///
-/// # Errors
-/// See [`read_cluster`].
-pub(crate) fn read_cluster_checked(
-    path: &Path,
-    check: impl FnOnce(&Cluster) -> Vec<parse::ExtraWarning>,
-) -> anyhow::Result<(Cluster, usize)> {
-    let yaml = read(path, SizeLimit::CONFIGURATION)?;
-    let (cluster, diagnostics) = parse::read_cluster_checked(&path.display().to_string(), &yaml, check);
-    let Some(cluster) = cluster else { bail!("{}", parse::report(&diagnostics)) };
-    let warnings = diagnostics.len();
-    print_warnings(path, diagnostics);
-    Ok((cluster, warnings))
-}
-
-/// Reads a cluster YAML file from which ldmsd configuration files are generated.
-///
-/// # Errors
-/// See [`read_cluster`].
-pub(crate) fn read_cluster_for_files(path: &Path, shows_warnings: bool) -> anyhow::Result<Cluster> {
-    let yaml = read(path, SizeLimit::CONFIGURATION)?;
-    let (cluster, diagnostics) = parse::read_cluster_for_files(&path.display().to_string(), &yaml);
-    let Some(cluster) = cluster else { bail!("{}", parse::report(&diagnostics)) };
-    if shows_warnings {
-        print_warnings(path, diagnostics);
-    }
-    Ok(cluster)
-}
-
-fn print_warnings(path: &Path, warnings: Vec<parse::Diagnostic>) {
-    for warning in warnings {
+pub(crate) fn print_warnings(path: &Path, file: &ClusterFile) {
+    for warning in &file.warnings {
         print_message(Level::WARN, warning);
     }
     warn_if_secrets_exposed(path);
@@ -117,7 +86,7 @@ pub(crate) fn warn_if_secrets_exposed(path: &Path) {
     // A pipe cannot be read twice, and opening a named one again would block.
     if path.is_file()
         && restrict_access_command(path).is_some()
-        && input::read_text(path, SizeLimit::CONFIGURATION).is_ok_and(|yaml| secrets::appear_in(&yaml))
+        && read(path, SizeLimit::CONFIGURATION).is_ok_and(|yaml| secrets::appear_in(&yaml))
     {
         warn_if_exposed(path, "passwords");
     }
@@ -173,8 +142,11 @@ pub(crate) fn directory_or_home(directory: Option<&Path>) -> anyhow::Result<Path
 }
 
 fn read(path: &Path, limit: SizeLimit) -> anyhow::Result<String> {
-    let bytes = input::read_file(path, limit).with_context(|| format!("cannot read {}", path.display()))?;
-    parse::decode(&path.display().to_string(), bytes).map_err(|error| anyhow!("{error}"))
+    parse::decode(&path.display().to_string(), read_bytes(path, limit)?).map_err(|error| anyhow!("{error}"))
+}
+
+fn read_bytes(path: &Path, limit: SizeLimit) -> anyhow::Result<Vec<u8>> {
+    input::read_file(path, limit).with_context(|| format!("cannot read {}", path.display()))
 }
 
 /// Reloads etcd.yaml on each SIGHUP. The new settings apply to all later connections of `store`. An invalid file

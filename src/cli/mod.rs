@@ -34,8 +34,7 @@ pub(crate) use state_directory::state_directory;
 
 pub use daemon_main::run_daemon;
 pub(crate) use files::{
-    directory_or_home, read_cluster_and_yaml, read_cluster_checked, read_cluster_for_files, reload_etcd_file_on_hangup,
-    warn_if_secrets_exposed,
+    directory_or_home, print_warnings, read_cluster_file, reload_etcd_file_on_hangup, warn_if_secrets_exposed,
 };
 pub use files::{etcd_file, read_cluster};
 

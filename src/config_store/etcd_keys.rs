@@ -207,6 +207,12 @@ impl ClusterKeys {
         self.internal_key("yaml/")
     }
 
+    /// This key states that this release reads the current YAML file as the configuration that the keys hold. It sorts
+    /// after the files, so that a save of any release deletes it.
+    pub(super) fn yaml_verified_key(&self) -> String {
+        format!("{}verified/{}", self.yaml_files_root(), env!("CARGO_PKG_VERSION"))
+    }
+
     /// Returns the etcd key prefix of the parts of the YAML file of one saved configuration version.
     pub(super) fn yaml_parts_root(&self, edition: u32) -> String {
         format!("{}{edition:08}/", self.yaml_files_root())

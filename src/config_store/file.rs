@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FileEvent {
     /// The file has changed, and these are its full contents.
-    Changed(String),
+    Changed(Vec<u8>),
     /// The file cannot be read, for this reason. Reported once, while polling continues.
     Unreadable(String),
 }
@@ -53,9 +53,9 @@ fn watch_file_every(period: Duration, path: PathBuf) -> mpsc::Receiver<FileEvent
 
 pub async fn read_file(path: &Path) -> FileEvent {
     let file = path.to_owned();
-    let text = spawn_blocking(move || input::read_text(&file, SizeLimit::CONFIGURATION)).await;
-    match text.map_err(io::Error::other).flatten() {
-        Ok(text) => FileEvent::Changed(text),
+    let bytes = spawn_blocking(move || input::read_file(&file, SizeLimit::CONFIGURATION)).await;
+    match bytes.map_err(io::Error::other).flatten() {
+        Ok(bytes) => FileEvent::Changed(bytes),
         Err(error) => FileEvent::Unreadable(format!("cannot read {}: {error}", path.display())),
     }
 }
@@ -92,12 +92,12 @@ mod tests {
         let mut state = Debouncer::default();
         let event = |letter| match letter {
             '-' => FileEvent::Unreadable("no such file".to_owned()),
-            letter => FileEvent::Changed(String::from(letter)),
+            letter => FileEvent::Changed(String::from(letter).into()),
         };
         let letter = |reported| match reported {
             None => '.',
             Some(FileEvent::Unreadable(_)) => '-',
-            Some(FileEvent::Changed(text)) => text.chars().next().unwrap(),
+            Some(FileEvent::Changed(bytes)) => char::from(bytes[0]),
         };
         polls.chars().map(|poll| letter(state.on_poll(event(poll)))).collect()
     }
@@ -122,8 +122,8 @@ mod tests {
         let mut events = watch_file_every(Duration::from_millis(5), path.clone());
         assert!(matches!(events.recv().await, Some(FileEvent::Unreadable(reason)) if reason.contains("cluster.yaml")));
         std::fs::write(&path, "daemons:\n").unwrap();
-        assert_eq!(events.recv().await, Some(FileEvent::Changed("daemons:\n".to_owned())));
+        assert_eq!(events.recv().await, Some(FileEvent::Changed("daemons:\n".into())));
         std::fs::write(&path, "daemons: []\n").unwrap();
-        assert_eq!(events.recv().await, Some(FileEvent::Changed("daemons: []\n".to_owned())));
+        assert_eq!(events.recv().await, Some(FileEvent::Changed("daemons: []\n".into())));
     }
 }

@@ -29,6 +29,21 @@ const ENDPOINTS_EXTENSION: &str = "etcd";
 /// The subdirectory for clusters that have the same name but are in another etcd cluster. It can be nested.
 const ANOTHER_ETCD_DIRECTORY: &str = "another-etcd";
 
+/// A fact about the files of a cluster, recorded as an empty file. Releases up to 0.4.0 record none.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Flag {
+    /// The copy of the configuration comes from a YAML file without errors.
+    Checked,
+}
+
+impl Flag {
+    fn extension(self) -> &'static str {
+        match self {
+            Flag::Checked => "checked",
+        }
+    }
+}
+
 /// A directory with a file for each cluster. Only its owner can read the files, since a configuration may hold secrets.
 #[derive(Debug, Clone)]
 pub(crate) struct LocalCopies {
@@ -141,6 +156,17 @@ impl LocalCopies {
             self.replace(&recorded, &serde_json::to_vec(&etcd)?)?;
         }
         self.replace(&self.path_of(cluster), &to_json(tree))
+    }
+
+    pub(crate) fn has_flag(&self, cluster: &str, flag: Flag) -> bool {
+        self.path(cluster, flag.extension()).exists()
+    }
+
+    pub(crate) fn set_flag(&self, cluster: &str, flag: Flag) {
+        if !self.has_flag(cluster, flag) {
+            // If the directory is not writable, the next write of a copy reports the error.
+            let _ = self.replace(&self.path(cluster, flag.extension()), &[]);
+        }
     }
 
     pub(crate) fn has_checkpoint(&self, cluster: &str) -> bool {

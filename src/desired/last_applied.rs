@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::change::{AppliedEntry, Change, Entry, Step, Subject};
 use super::inventory::Inventory;
 use super::write_only::AppliedAttributes;
+use crate::config::model::AuthDomain;
 use crate::ldmsd::Verb;
 use crate::util::{Name, Shared};
 
@@ -265,6 +266,9 @@ impl From<Sent> for String {
 pub struct DaemonRecord {
     /// The address at which the daemon was reached, `host:port`. A different address means a different daemon.
     pub address: String,
+    /// The authentication with which the daemon was reached. `None` if it has a secret option, and up to maestro 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Shared<AuthDomain>>,
     /// The IP addresses to which the host name resolved at that time.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<IpAddr>,

@@ -11,7 +11,7 @@ use super::lines::{Line, LineReader, is_ldmsd_command, split_into_commands};
 use super::remark::Remarks;
 use super::script::{self, Invocation, Script};
 use super::{ConfigurationFile, IncludeResolver, Location, processes};
-use crate::config::parse::{self, DiagnosticLevel};
+use crate::config::parse::{ClusterFile, DiagnosticLevel, Purpose};
 use crate::desired::startup::StartupFiles;
 use crate::util::Name;
 
@@ -189,14 +189,14 @@ fn invocation_source(
 /// Generates the configuration file for one daemon of a YAML file, as for `ldmsd -y`.
 fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<ConfigurationFile, String> {
     let name = Name::from(name.ok_or("`-y` requires `-n NAME` to select a daemon")?);
-    let (cluster, diagnostics) = parse::read_cluster_for_files(&yaml.path, &yaml.text);
-    let Some(cluster) = cluster.map(Arc::new) else {
-        let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
-        let first = error.map_or_else(String::new, |error| {
-            format!("; the first is on line {}: {}", error.position.line, error.message)
-        });
-        return Err(format!("{} has errors, which `maestro_ctrl --check` lists{first}", yaml.path));
-    };
-    let text = StartupFiles::of(&cluster).file(&name).map_err(|error| error.to_string())?;
+    let file =
+        ClusterFile::parse(&yaml.path, yaml.text.clone().into(), Purpose::GenerateFiles).map_err(|diagnostics| {
+            let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == DiagnosticLevel::Error);
+            let first = error.map_or_else(String::new, |error| {
+                format!("; the first is on line {}: {}", error.position.line, error.message)
+            });
+            format!("{} has errors, which `maestro_ctrl --check` lists{first}", yaml.path)
+        })?;
+    let text = StartupFiles::of(&Arc::new(file.cluster)).file(&name).map_err(|error| error.to_string())?;
     Ok(ConfigurationFile { path: yaml.path.clone(), text })
 }

@@ -10,13 +10,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::task::Task;
-use crate::config::model::{Cluster, Daemon, Endpoint};
+use crate::config::model::{AuthDomain, Cluster, Daemon, Endpoint};
 use crate::controller::CheckpointEntries;
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::{Client, ConnectOptions};
 use crate::report::EventRecorder;
 use crate::report::catalog::configuration::AddressChangePending;
-use crate::util::Name;
+use crate::util::{Name, Shared};
 
 /// How long a daemon may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -29,8 +29,9 @@ const MAX_CONCURRENT_PROBES: usize = 250;
 #[derive(Debug, Default)]
 pub(super) struct AddressChanges {
     recorder: EventRecorder,
-    /// The `host:port` of each daemon according to the checkpoint. Used only for the first configuration.
-    checkpointed_addresses: BTreeMap<Name, String>,
+    /// The `host:port` and the authentication of each daemon according to the checkpoint. Used only for the first
+    /// configuration.
+    checkpointed_addresses: BTreeMap<Name, (String, Option<Shared<AuthDomain>>)>,
     configured: Arc<Cluster>,
     /// The previous endpoints of the daemons that do not respond at their configured ones yet.
     previous: BTreeMap<Name, Endpoint>,
@@ -46,8 +47,11 @@ impl AddressChanges {
     }
 
     pub(super) fn load_checkpoint(&mut self, entries: &CheckpointEntries) {
-        self.checkpointed_addresses =
-            entries.daemons.iter().map(|(name, record)| (name.clone(), record.address.clone())).collect();
+        self.checkpointed_addresses = entries
+            .daemons
+            .iter()
+            .map(|(name, record)| (name.clone(), (record.address.clone(), record.auth.clone())))
+            .collect();
     }
 
     /// Sets a new configuration. Returns it if it applies immediately, or `None` if [`AddressChanges::next`] will
@@ -60,8 +64,10 @@ impl AddressChanges {
         let known = |(name, daemon): (&Name, &Daemon)| {
             let control = daemon.control_endpoint()?;
             let from_checkpoint = || {
-                let (host, port) = checkpointed_addresses.get(name)?.rsplit_once(':')?;
-                Some(Endpoint { host: Some(host.to_owned()), port: port.parse().ok()?, ..control.clone() })
+                let (address, auth) = checkpointed_addresses.get(name)?;
+                let (host, port) = address.rsplit_once(':')?;
+                let auth = auth.as_deref().unwrap_or(&control.auth).clone();
+                Some(Endpoint { host: Some(host.to_owned()), port: port.parse().ok()?, auth, ..control.clone() })
             };
             let as_configured = || control_endpoint_with_host(before.daemons.get(name)?);
             let known = previous.get(name).cloned().or_else(from_checkpoint).or_else(as_configured)?;

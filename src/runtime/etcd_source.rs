@@ -20,10 +20,10 @@ use crate::config_store::{
     EtcdStore, LocalCopies, Lost, Snapshot, StateKind, StoreError, WatchEvent, layout, read_exemptions,
 };
 use crate::controller::CheckpointEntries;
-use crate::report::ClusterEvent;
 use crate::report::catalog::configuration::{ConfigOrigin, StoredConfigInvalid, StoredConfigUnreadable};
 use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
 use crate::report::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored, DrainsUnreadable};
+use crate::report::{ClusterEvent, Condition};
 use crate::util::Name;
 
 /// The delay between two attempts to reach etcd.
@@ -154,14 +154,13 @@ impl EtcdSource {
         let cluster = Arc::new(copies.read_cluster(&prefix)?);
         self.prefix = Some(prefix.clone());
         self.running_copy = Some(Arc::clone(&cluster));
-        let reason = format!("{error:#}");
         let trouble = if is_outage(error) {
             ConfigEvent::EtcdUnreachable(EtcdUnreachable {
-                reason,
+                reason: format!("{error:#}"),
                 fallback: Fallback::LocalCopy { prefix: prefix.clone() },
             })
         } else {
-            ConfigEvent::unreadable(StoredConfigUnreadable { prefix: prefix.clone(), reason })
+            ConfigEvent::unreadable(unusable(&prefix, error))
         };
         let first = [ConfigEvent::Changed { cluster, revision: None }, trouble];
         let (sender, configurations) = mpsc::channel(first.len());
@@ -192,8 +191,7 @@ impl EtcdSource {
                 (Err(error), _) if is_outage(&error) => delay = RETRY_DELAY,
                 (Err(error), Some(prefix)) if self.running_copy.is_some() => {
                     delay = UNREADABLE_RETRY_DELAY;
-                    let unreadable = StoredConfigUnreadable { prefix: prefix.clone(), reason: format!("{error:#}") };
-                    source_conditions.unreadable(unreadable.into());
+                    source_conditions.unreadable(unusable(prefix, &error));
                 }
                 (Err(error), _) => return Err(error),
             }
@@ -201,10 +199,18 @@ impl EtcdSource {
     }
 }
 
-/// Stores the YAML of a configuration that another program has saved. Without it, commands read all keys.
-async fn add_missing_yaml(store: EtcdStore, prefix: String, revision: i64, cluster: Arc<Cluster>) {
-    if let Err(error) = store.add_missing_yaml(&prefix, revision, cluster).await {
-        debug!("cannot store the YAML of the configuration: {error}");
+/// Returns the condition for an error of [`EtcdSource::follow`] other than an outage.
+fn unusable(prefix: &str, error: &anyhow::Error) -> Condition {
+    match error.downcast_ref::<LayoutError>() {
+        Some(error) => StoredConfigInvalid { prefix: prefix.to_owned(), error: error.to_string() }.into(),
+        None => StoredConfigUnreadable { prefix: prefix.to_owned(), reason: format!("{error:#}") }.into(),
+    }
+}
+
+/// Lets commands read the YAML file of a configuration instead of all keys.
+async fn verify_yaml(store: EtcdStore, prefix: String, revision: i64, cluster: Arc<Cluster>) {
+    if let Err(error) = store.verify_yaml(&prefix, revision, cluster).await {
+        debug!("cannot verify the YAML of the configuration: {error}");
     }
 }
 
@@ -273,12 +279,7 @@ impl ConfigFollower {
     }
 
     async fn on_configuration(&mut self, snapshot: Snapshot, cluster: Arc<Cluster>) -> Option<ConfigEvent> {
-        tokio::spawn(add_missing_yaml(
-            self.store.clone(),
-            self.prefix.clone(),
-            snapshot.revision,
-            Arc::clone(&cluster),
-        ));
+        tokio::spawn(verify_yaml(self.store.clone(), self.prefix.clone(), snapshot.revision, Arc::clone(&cluster)));
         if let Some(removal) = self.guard.excessive_removal(&cluster) {
             let allowed = self.confirmed_removal_percent(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {

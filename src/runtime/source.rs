@@ -49,31 +49,29 @@ impl ConfigEvent {
     }
 }
 
-/// Reads the name and the configuration of the cluster `prefix` from etcd. Without a prefix, reads the only cluster.
+/// Reads the cluster `prefix` for a command, from its stored YAML file if possible. The keys of a large cluster are
+/// thousands of times larger.
 ///
 /// # Errors
-/// etcd is unreachable, has no such cluster, or has several and none was named. The message includes the fix.
-pub(crate) async fn read_from_etcd(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Cluster)> {
-    let (prefix, snapshot) = load(store, prefix).await?;
-    let cluster = layout::read(&snapshot.tree).with_context(|| ConfigOrigin::Etcd { prefix: prefix.clone() })?;
-    Ok((prefix, cluster))
-}
-
-/// Like [`read_from_etcd`], but from the stored YAML file if that is current. The keys of a large cluster are thousands
-/// of times larger.
-///
-/// # Errors
-/// Those of [`read_from_etcd`].
-pub(crate) async fn read_preferring_yaml(store: &EtcdStore, prefix: &str) -> anyhow::Result<Cluster> {
+/// etcd is unreachable, or has no such cluster. The message includes the fix.
+pub(crate) async fn read_from_etcd(store: &EtcdStore, prefix: &str) -> anyhow::Result<Cluster> {
     let yaml = match store.current_yaml(prefix).await {
         Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
         yaml => yaml.ok().flatten(),
     };
-    // This release may reject a file that an earlier one has loaded.
-    match yaml.and_then(|yaml| parse::read_active_cluster(prefix, &yaml).0) {
+    match yaml.and_then(|yaml| parse::read_cluster(prefix, &yaml).0) {
         Some(cluster) => Ok(cluster),
-        None => Ok(read_from_etcd(store, Some(prefix.to_owned())).await?.1),
+        None => read_from_keys(store, prefix).await,
     }
+}
+
+/// Like [`read_from_etcd`], for a command that is about the keys themselves.
+///
+/// # Errors
+/// Those of [`read_from_etcd`].
+pub(crate) async fn read_from_keys(store: &EtcdStore, prefix: &str) -> anyhow::Result<Cluster> {
+    let (prefix, snapshot) = load(store, Some(prefix.to_owned())).await?;
+    layout::read(&snapshot.tree).context(ConfigOrigin::Etcd { prefix })
 }
 
 /// The error for a cluster that does not exist in etcd.

@@ -36,6 +36,7 @@ async fn drains_and_pauses_read_no_keys_and_a_rollback_reads_them_once() {
     {
         assert!(bytes_read(&site, &etcd, line) < all_keys / 5.0, "{line}");
     }
+    assert!(bytes_read(&site, &etcd, "--daemon_name sampler-1") < all_keys / 5.0);
     for line in ["--ldms_config cluster.yaml --diff", "rollback --diff", "rollback"] {
         assert!(bytes_read(&site, &etcd, line) < all_keys * 1.2, "{line}");
     }
@@ -53,4 +54,24 @@ async fn drain_sees_what_another_program_has_saved_and_reads_no_keys_while_maest
     let store = store(&etcd);
     eventually("maestro has stored the YAML", TIMEOUT, async || store.current_yaml("cluster").await.unwrap()).await;
     assert!(bytes_read(&site, &etcd, "drain spare-8") < all_keys / 2.0);
+}
+
+#[tokio::test]
+async fn yaml_of_another_release_is_used_only_if_it_means_the_same_as_the_keys() {
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.write("cluster.yaml", &[LARGE]);
+    site.load();
+    let all_keys = bytes_read(&site, &etcd, "dump");
+    let mut client = etcd.client().await;
+    let with_prefix = etcd_client::GetOptions::new().with_prefix();
+    let stored = client.get("/maestro/cluster/yaml/", Some(with_prefix)).await.unwrap().take_kvs();
+    let [yaml, release] = &stored[..] else { panic!("{stored:?}") };
+    client.delete(release.key(), None).await.unwrap();
+    for (text, is_used) in [(site.yaml(&[LARGE, SLOWER]), false), (site.yaml(&[LARGE]), true)] {
+        client.put(yaml.key(), text, None).await.unwrap();
+        assert!(bytes_read(&site, &etcd, "--daemon_name sampler-1") > all_keys / 2.0);
+        site.load();
+        assert_eq!(bytes_read(&site, &etcd, "--daemon_name sampler-1") < all_keys / 5.0, is_used);
+    }
 }

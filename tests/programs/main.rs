@@ -31,6 +31,7 @@ mod monitoring;
 mod notifying;
 mod page;
 mod real_plugins;
+mod refused_files;
 mod reloading;
 mod restarting;
 mod secrets;

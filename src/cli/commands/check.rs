@@ -9,7 +9,7 @@ use super::Selection;
 use crate::cli;
 use crate::cli::output::outln;
 use crate::config::model::{Cluster, Daemon, Relations};
-use crate::config::parse::ExtraWarning;
+use crate::config::parse::{ExtraWarning, Purpose};
 use crate::config::yaml::places::ClusterPart;
 use crate::desired::startup::{StartupError, StartupFiles};
 use crate::ldmsd::Verb;
@@ -23,12 +23,14 @@ use crate::util::{Name, NameSet};
 /// - The file has a warning, and `is_strict` is set.
 pub fn check(selection: &Selection, is_strict: bool) -> anyhow::Result<()> {
     let path = selection.yaml()?;
-    let (cluster, warnings) =
-        cli::read_cluster_checked(path, |cluster| [startup_warnings(cluster), pairing_warnings(cluster)].concat())?;
+    let purpose = Purpose::Check(|cluster| [startup_warnings(cluster), pairing_warnings(cluster)].concat());
+    let file = cli::read_cluster_file(path, purpose)?;
+    cli::print_warnings(path, &file);
+    let warnings = file.warnings.len();
     if is_strict && warnings > 0 {
         bail!("{} has {}, which --strict does not allow", path.display(), pluralize(warnings, "warning"));
     }
-    outln!("{} is valid: {}", path.display(), describe_size(&cluster));
+    outln!("{} is valid: {}", path.display(), describe_size(&file.cluster));
     Ok(())
 }
 

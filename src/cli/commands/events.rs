@@ -15,7 +15,7 @@ use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::http::QueryError;
 use crate::report::{Code, EventFilter, Gap, LoggedEvent, in_ms, now_ms, select, utc};
-use crate::runtime::{read_event_log, read_from_etcd};
+use crate::runtime::{cluster_name, read_event_log, read_from_etcd};
 use crate::util::printable::printable_lines;
 use crate::util::words::{compact_hostlist, pluralize};
 use crate::util::{Name, NameSet, hostlist};
@@ -148,7 +148,10 @@ async fn read_saved_events(maestro: &Finder, arguments: &EventsArguments) -> any
     let prefix = maestro.prefix.clone();
     let filter = match arguments.names.as_slice() {
         [] => None,
-        names => Some(EventFilter::of(&read_from_etcd(&store, prefix.clone()).await?.1, names)?),
+        names => {
+            let cluster = read_from_etcd(&store, &cluster_name(&store, prefix.clone()).await?).await?;
+            Some(EventFilter::of(&cluster, names)?)
+        }
     };
     let events = read_event_log(&store, prefix).await?;
     Ok(select(events, arguments.since, filter.as_ref()))

@@ -15,6 +15,7 @@ use super::{Selection, printing};
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::config::model::{Cluster, find_daemons};
+use crate::config::parse::Purpose;
 use crate::desired::startup::{MARK, Omission, StartupFiles};
 use crate::ldmsd::Numbering;
 use crate::supervisor::{LdmsdProgram, replace_private_file};
@@ -106,7 +107,13 @@ pub async fn generate(
 
 async fn prepare(selection: &Selection, options: FileOptions) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
     let cluster = match &selection.ldms_config {
-        Some(path) => cli::read_cluster_for_files(path, options.shows_warnings)?,
+        Some(path) => {
+            let file = cli::read_cluster_file(path, Purpose::GenerateFiles)?;
+            if options.shows_warnings {
+                cli::print_warnings(path, &file);
+            }
+            file.cluster
+        }
         None => read_cluster(selection).await?,
     };
     let version = match options.version {

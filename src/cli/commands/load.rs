@@ -8,6 +8,7 @@ use super::target::{self, EtcdTarget};
 use crate::cli;
 use crate::cli::output::{errln, outln};
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
+use crate::config::parse::{ClusterFile, Purpose};
 use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};
 use crate::report::now_ms;
 use crate::util::words::pluralize;
@@ -23,7 +24,9 @@ use crate::util::words::pluralize;
 /// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration.
 pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Result<()> {
     let ldms_config = selection.yaml()?;
-    let (cluster, yaml) = cli::read_cluster_and_yaml(ldms_config)?;
+    let file = cli::read_cluster_file(ldms_config, Purpose::Run)?;
+    cli::print_warnings(ldms_config, &file);
+    let ClusterFile { cluster, text: yaml, .. } = file;
     let tree = layout::write(&cluster);
     let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
     let objection = |before: &Cluster| {

@@ -11,7 +11,7 @@ use crate::config_store::{LocalCopies, layout};
 use crate::report::catalog::configuration::StoredConfigUnreadable;
 use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
 use crate::report::{Condition, EventRecorder};
-use crate::runtime::{is_outage, needs_load, read_file_or_copy, state_file_stem};
+use crate::runtime::{FileFollower, is_outage, needs_load, state_file_stem};
 
 /// The subdirectory of `--local_path` that holds the copies.
 const COPIES_DIRECTORY: &str = ".maestro-local";
@@ -35,13 +35,10 @@ impl LocalConfiguration {
         if let Some(path) = &selection.ldms_config {
             let copies = LocalCopies::of_files(directory);
             let name = state_file_stem(path);
-            let (cluster, trouble) = match cli::read_cluster(path) {
-                Ok(cluster) => (cluster, None),
-                Err(error) => match read_file_or_copy(path, Some(&copies)).await {
-                    Ok(start) if start.trouble.is_some() => (start.cluster, start.trouble),
-                    _ => return Err(error),
-                },
-            };
+            cli::warn_if_secrets_exposed(path);
+            // This command has no reload with which a removal could be confirmed, so it holds none back.
+            let (follower, trouble) = FileFollower::start(path, Some(copies.clone()), 100).await?;
+            let cluster = Cluster::clone(follower.active());
             return Ok(LocalConfiguration { cluster, trouble, copies, name });
         }
         let finder = selection.finder();

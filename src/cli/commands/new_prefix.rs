@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 use crate::cli::output::errln;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, StoreError};
-use crate::runtime::{WITHOUT_ETCD, read_preferring_yaml};
+use crate::runtime::{WITHOUT_ETCD, read_from_etcd};
 use crate::util::printable::shell_quoted;
 
 /// The start of each error that stops a command before it changes anything.
@@ -83,5 +83,5 @@ async fn find_duplicate(store: &EtcdStore, name: &str, cluster: &Cluster) -> Res
 
 /// Returns whether the cluster under `prefix` has mostly the same daemons, or `None` if it cannot be read.
 async fn has_same_daemons(store: &EtcdStore, prefix: &str, cluster: &Cluster) -> Option<bool> {
-    Some(read_preferring_yaml(store, prefix).await.ok()?.is_mostly_the_same_as(cluster))
+    Some(read_from_etcd(store, prefix).await.ok()?.is_mostly_the_same_as(cluster))
 }

@@ -15,7 +15,7 @@ use crate::cli;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
 use crate::http::QueryError;
-use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, read_preferring_yaml, state_file_stem};
+use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};
 use crate::util::printable::shell_quoted;
 
 pub(super) enum Target {
@@ -118,7 +118,7 @@ pub(super) async fn for_rollback_or_delete(selection: &Selection) -> anyhow::Res
     let target = EtcdTarget::new(store, prefix, finder);
     let checks = async {
         if let Some(yaml) = &selection.ldms_config {
-            check_yaml_describes(yaml, &target.prefix, &read_preferring_yaml(&target.store, &target.prefix).await?)?;
+            check_yaml_describes(yaml, &target.prefix, &target.read().await?)?;
         }
         target.check_maestro(selection).await
     };
@@ -140,7 +140,7 @@ pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<Exemp
                 (ExemptionTarget { name: file.name, cluster, store, maestro: file.maestro }, is_yaml_of_maestro)
             }
             Target::Etcd(etcd) => {
-                let cluster = read_preferring_yaml(&etcd.store, &etcd.prefix).await?;
+                let cluster = etcd.read().await?;
                 let store = ExemptionStore::Etcd { store: etcd.store, prefix: etcd.prefix.clone() };
                 (ExemptionTarget { name: etcd.prefix, cluster, store, maestro: etcd.maestro }, false)
             }
@@ -292,7 +292,7 @@ impl EtcdTarget {
     }
 
     pub(super) async fn read(&self) -> anyhow::Result<Cluster> {
-        Ok(read_from_etcd(&self.store, Some(self.prefix.clone())).await?.1)
+        read_from_etcd(&self.store, &self.prefix).await
     }
 
     /// Checks that the maestro that the settings select runs this cluster.

@@ -5,6 +5,8 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use super::Subscription;
+use serde::{Deserialize, Serialize};
+
 use crate::config::yaml::kinds::{Bytes, External, Flag, Transport};
 use crate::config::yaml::record::record;
 use crate::util::{Name, RelativeWeight};
@@ -202,14 +204,16 @@ record! {
 }
 
 /// An authentication domain: a named configuration of an authentication plugin.
-#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AuthDomain {
     pub name: Name,
     /// `none`, `naive`, `ovis` or `munge`.
     pub plugin: String,
     /// The plugin's options, such as `conf`, the path of the secret file.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, String>,
     /// The configuration names no domain. The ldmsds then use their default, and maestro itself connects with `none`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_omitted: bool,
 }
 

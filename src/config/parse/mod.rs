@@ -13,6 +13,7 @@ pub mod etcd_file;
 mod advertise;
 mod aggregators;
 mod auth;
+mod cluster_file;
 pub(crate) mod daemon_options;
 mod daemons;
 #[cfg(test)]
@@ -36,15 +37,15 @@ use std::path::Path;
 use crate::config::yaml::diagnostic::Report;
 pub use crate::config::yaml::diagnostic::{Diagnostic, DiagnosticLevel, Position};
 use crate::config::yaml::fields::{Fields, items_of, list_of};
-use crate::config::yaml::tree::{self, Entry, Node, PRIVATE_PREFIX, Value};
+use crate::config::yaml::tree::{Entry, Node, PRIVATE_PREFIX, Value};
 use advertise::Advertisement;
+pub(crate) use cluster_file::{ClusterFile, ExtraWarning, Purpose};
 use daemons::Daemons;
 pub use encoding::decode;
 use plugins::PluginTable;
 pub use write::write;
 
 use crate::config::model::Cluster;
-use crate::config::yaml::places::ClusterPart;
 
 /// Reads an LDMS YAML. Returns the cluster unless a diagnostic is an error.
 ///
@@ -52,22 +53,6 @@ use crate::config::yaml::places::ClusterPart;
 /// decompositions.
 pub fn read_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
     read_cluster_with(file_name, text, &|path| path.exists())
-}
-
-/// Like [`read_cluster`], for a file that an earlier maestro release accepted. Anything that such a release allowed is
-/// at most a warning.
-pub(crate) fn read_active_cluster(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
-    let mut report = Report::new(file_name, text);
-    report.is_already_active = true;
-    read_with_report(report, text)
-}
-
-/// Like [`read_cluster`], for generating ldmsd configuration files. The daemons run without maestro, so nothing is
-/// reported that only concerns maestro's own connections to them.
-pub(crate) fn read_cluster_for_files(file_name: &str, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
-    let mut report = Report::new(file_name, text);
-    report.is_for_files = true;
-    read_with_report(report, text)
 }
 
 /// Like [`read_cluster`], with `file_exists` as the check for secret files.
@@ -78,37 +63,7 @@ pub fn read_cluster_with(
 ) -> (Option<Cluster>, Vec<Diagnostic>) {
     let mut report = Report::new(file_name, text);
     report.file_exists = file_exists;
-    read_with_report(report, text)
-}
-
-/// A warning about a part of a valid cluster, from a check that needs more than the configuration.
-#[derive(Debug, Clone)]
-pub(crate) struct ExtraWarning {
-    pub(crate) part: ClusterPart,
-    pub(crate) message: String,
-    pub(crate) help: String,
-}
-
-/// Like [`read_cluster`], and adds the warnings that `check` finds in a valid cluster.
-pub(crate) fn read_cluster_checked(
-    file_name: &str,
-    text: &str,
-    check: impl FnOnce(&Cluster) -> Vec<ExtraWarning>,
-) -> (Option<Cluster>, Vec<Diagnostic>) {
-    let report = Report::new(file_name, text);
-    let cluster = read_valid_cluster(text, &report);
-    for ExtraWarning { part, message, help } in cluster.as_ref().map(check).unwrap_or_default() {
-        report.warn_at(&part, message, help);
-    }
-    (cluster, report.into_diagnostics())
-}
-
-fn read_with_report(report: Report, text: &str) -> (Option<Cluster>, Vec<Diagnostic>) {
-    (read_valid_cluster(text, &report), report.into_diagnostics())
-}
-
-fn read_valid_cluster(text: &str, report: &Report) -> Option<Cluster> {
-    tree::parse(text, report).and_then(|root| read_document(&root, report)).filter(|_| !report.has_errors())
+    cluster_file::parse(text, report, Purpose::Run)
 }
 
 fn read_document(root: &Node, report: &Report) -> Option<Cluster> {

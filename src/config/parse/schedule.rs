@@ -13,7 +13,7 @@ pub(super) fn check(interval: Option<&Interval>, offset: Option<&Interval>, fiel
         (Some(us @ ..MIN_INTERVAL_US), _) => {
             let position = fields.value_position("interval");
             if !fields.report.has_diagnostic_at(position) {
-                fields.report.error_unless_active(
+                fields.report.new_error(
                     position,
                     format!("`interval` is {us} us, which is below the minimum of {MIN_INTERVAL_US} us"),
                     "write a duration such as `1s`",

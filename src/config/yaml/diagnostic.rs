@@ -45,6 +45,8 @@ pub struct Diagnostic {
     pub excerpt_column: usize,
     /// The suggested fix.
     pub help: Option<String>,
+    /// Whether this is an error that earlier releases accepted.
+    pub is_new_error: bool,
 }
 
 impl fmt::Display for Diagnostic {
@@ -103,8 +105,6 @@ pub(crate) struct Report {
     /// Whether the document comes from etcd, with one key per line. Its values were validated when they were loaded,
     /// and are accepted unchanged.
     pub(crate) is_from_etcd: bool,
-    /// Whether an earlier release accepted the document. Anything that such a release allowed is not an error.
-    pub(crate) is_already_active: bool,
     /// Whether the document is read only to generate ldmsd configuration files, so that maestro connects to no daemon.
     pub(crate) is_for_files: bool,
     /// The position in the file of each [`ClusterPart`], for warnings that are found after parsing.
@@ -127,7 +127,6 @@ impl Report {
             safe_prefix: None,
             file_exists: &|path| path.exists(),
             is_from_etcd: false,
-            is_already_active: false,
             is_for_files: false,
             positions: RefCell::default(),
         }
@@ -135,7 +134,7 @@ impl Report {
 
     /// Returns a report for a document that is stored in etcd.
     pub(crate) fn for_etcd() -> Report {
-        Report { is_from_etcd: true, is_already_active: true, ..Report::new("", "") }
+        Report { is_from_etcd: true, ..Report::new("", "") }
     }
 
     /// Charges `count` times `bytes_of_each` to the memory budget for hostlist expansion. Reports an error and returns
@@ -166,11 +165,25 @@ impl Report {
         self.add(DiagnosticLevel::Error, position, message.into(), help.into());
     }
 
-    /// Reports a nonsensical value that earlier releases accepted. This is only a warning if an earlier maestro release
-    /// has already accepted the document.
-    pub(crate) fn error_unless_active(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {
-        let severity = if self.is_already_active { DiagnosticLevel::Warning } else { DiagnosticLevel::Error };
-        self.add(severity, position, message.into(), help.into());
+    /// Reports a nonsensical value that earlier releases accepted. Such a value in etcd is accepted unchanged.
+    pub(crate) fn new_error(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {
+        if self.is_from_etcd {
+            return;
+        }
+        let index = self.diagnostics.borrow().len();
+        self.error(position, message, help);
+        if let Some(error) = self.diagnostics.borrow_mut().get_mut(index) {
+            // Beyond the limit, other errors are no longer recorded.
+            error.is_new_error = self.errors.get() <= MAX_DIAGNOSTICS;
+        }
+    }
+
+    /// Turns the errors of [`Report::new_error`] into warnings.
+    pub(crate) fn tolerate_new_errors(&mut self) {
+        for error in self.diagnostics.get_mut().iter_mut().filter(|diagnostic| diagnostic.is_new_error) {
+            error.severity = DiagnosticLevel::Warning;
+            *self.errors.get_mut() -= 1;
+        }
     }
 
     pub(crate) fn has_diagnostic_at(&self, position: Position) -> bool {
@@ -274,6 +287,7 @@ impl Report {
             excerpt,
             excerpt_column,
             help: Some(help).filter(|help| !help.is_empty()),
+            is_new_error: false,
         });
     }
 

@@ -241,7 +241,7 @@ impl<'d> Fields<'d> {
             Some(' ') => format!("missing colon after `{key}`"),
             _ => return false,
         };
-        self.report.error_unless_active(entry.key_position, message, format!("write `{key}: …`"));
+        self.report.new_error(entry.key_position, message, format!("write `{key}: …`"));
         true
     }
 
@@ -356,7 +356,7 @@ impl<'d> Field<'d> {
             let help = format!("did you mean `{intended}`? A number without a unit is in microseconds");
             match interval.us() {
                 Some(..MIN_INTERVAL_US) if self.key == "interval" => {
-                    self.report.error_unless_active(self.node.position, message, help);
+                    self.report.new_error(self.node.position, message, help);
                 }
                 _ => self.report.warning(self.node.position, message, help),
             }

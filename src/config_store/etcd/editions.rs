@@ -1,16 +1,18 @@
 //! Stores the editions (saved versions) of a cluster configuration in etcd.
 //!
 //! ```text
-//! /maestro/PREFIX/editions/NUMBER     the metadata of an edition
-//! /maestro/PREFIX/yaml/NUMBER/PART    its YAML file, in parts
+//! /maestro/PREFIX/editions/NUMBER         the metadata of an edition
+//! /maestro/PREFIX/yaml/NUMBER/PART        its YAML file, in parts
+//! /maestro/PREFIX/yaml/verified/RELEASE   the number of the current edition, unless older than `last_updated`
 //! ```
 //!
 //! The metadata is written in the transaction that completes the save. Every configuration that readers have seen
 //! therefore has an edition, and an unfinished save has none. The newest edition is the current one if its key has the
 //! same revision as `last_updated`.
 //!
-//! A configuration that another program has saved has no edition until the next save. A running maestro stores its YAML
-//! file in advance, so that commands need not read the keys. That file is valid if it is newer than `last_updated`.
+//! Commands read the YAML file instead of the keys if it is *verified*: their release reads the same cluster from both.
+//! A load verifies its own file, and a running maestro those of other releases. A configuration that another program
+//! has saved has no edition until the next save, so maestro stores its YAML file in advance.
 
 use std::sync::Arc;
 
@@ -19,7 +21,6 @@ use tokio::task::spawn_blocking;
 
 use super::EtcdStore;
 use super::pages::{entries_by_operation, get};
-use super::read::read_save_revisions;
 use super::session::Session;
 use super::writer::{Writer, batches, delete_range};
 use crate::config::model::{Cluster, changes};
@@ -80,56 +81,73 @@ impl EtcdStore {
         Ok(Some(text).filter(|text| !text.is_empty()))
     }
 
-    /// Returns the YAML file of the configuration that readers see, or `None` if etcd does not have it.
+    /// Returns the YAML file of the configuration that readers see, if it is verified for this release.
     ///
     /// # Errors
     ///
     /// Those of [`EtcdStore::yaml`].
     pub async fn current_yaml(&self, prefix: &str) -> Result<Option<String>, StoreError> {
-        let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
-        match read(session, keys).await?.into_iter().next().filter(|newest| newest.is_present) {
-            Some(present) if present.yaml_bytes > 0 => self.yaml(prefix, present.number).await,
-            Some(foreign) => foreign_yaml(session, keys, foreign.number).await,
+        match verified_edition(&self.session(), &ClusterKeys::new(prefix)?).await? {
+            Some(number) => self.yaml(prefix, number).await,
             None => Ok(None),
         }
     }
 
-    /// Stores a YAML file for the `cluster` that was saved at `revision`, unless etcd has one or the configuration has
-    /// changed since. A file of more than one part is not stored, because a reader could not tell that it is complete.
+    /// Verifies the YAML file of the `cluster` that was saved at `revision`, unless the configuration has changed since.
+    /// If another program has saved it, stores a file for it first, provided that the file fits into one part.
     ///
     /// # Errors
     ///
-    /// [`StoreError::InvalidPrefix`], and connection errors.
-    pub(crate) async fn add_missing_yaml(
+    /// Those of [`EtcdStore::yaml`].
+    pub(crate) async fn verify_yaml(
         &self,
         prefix: &str,
         revision: i64,
         cluster: Arc<Cluster>,
     ) -> Result<(), StoreError> {
         let (session, keys) = (&self.session(), &ClusterKeys::new(prefix)?);
-        let newest = read(session, keys).await?.into_iter().next();
-        let Some(foreign) = newest.filter(|newest| newest.is_present && newest.yaml_bytes == 0) else { return Ok(()) };
-        if foreign_yaml(session, keys, foreign.number).await?.is_some() {
+        if verified_edition(session, keys).await?.is_some() {
             return Ok(());
         }
-        let yaml = spawn_blocking(move || parse::write(&cluster)).await.unwrap_or_default();
-        if (1..MAX_YAML_PART_BYTES).contains(&yaml.len()) {
-            let is_current = Compare::mod_revision(keys.last_updated_key(), CompareOp::Equal, revision);
-            let no_save_runs = Compare::version(keys.save_lock_key(), CompareOp::Equal, 0);
-            let put = TxnOp::put(yaml_part_key(keys, foreign.number, 0), yaml, None);
-            session.transact(&Txn::new().when([is_current, no_save_runs]).and_then([put])).await?;
+        let Some(current) = read(session, keys).await?.into_iter().next() else { return Ok(()) };
+        let is_foreign = current.yaml_bytes == 0;
+        let stored = if is_foreign { None } else { Some(self.yaml(prefix, current.number).await?.unwrap_or_default()) };
+        let verify = move || {
+            let yaml = stored.unwrap_or_else(|| parse::write(&cluster));
+            (parse::read_cluster("", &yaml).0.as_ref() == Some(&cluster)).then_some(yaml)
+        };
+        let Ok(Some(yaml)) = spawn_blocking(verify).await else { return Ok(()) };
+        let mut operations = vec![put_verified(keys, current.number)];
+        if is_foreign {
+            if yaml.len() >= MAX_YAML_PART_BYTES {
+                return Ok(());
+            }
+            // An unfinished save may have left further parts under this number.
+            let end = prefix_end(&keys.yaml_parts_root(current.number));
+            operations.push(delete_range(yaml_part_key(keys, current.number, 1), end));
+            operations.push(TxnOp::put(yaml_part_key(keys, current.number, 0), yaml, None));
         }
+        let is_current = Compare::mod_revision(keys.last_updated_key(), CompareOp::Equal, revision);
+        let no_save_runs = Compare::version(keys.save_lock_key(), CompareOp::Equal, 0);
+        session.transact(&Txn::new().when([is_current, no_save_runs]).and_then(operations)).await?;
         Ok(())
     }
 }
 
-/// Reads the YAML file that [`EtcdStore::add_missing_yaml`] has stored for the current configuration.
-async fn foreign_yaml(session: &Session, keys: &ClusterKeys, number: u32) -> Result<Option<String>, StoreError> {
-    let response = get(session, yaml_part_key(keys, number, 0).as_bytes(), &GetOptions::new()).await?;
-    let saved = read_save_revisions(session, keys).await?.last_save.unwrap_or(i64::MAX);
-    let part = response.as_ref().and_then(|response| response.kvs().first());
-    let whole = part.filter(|part| part.mod_revision() > saved && part.value().len() < MAX_YAML_PART_BYTES);
-    Ok(whole.and_then(|part| part.value_str().ok()).map(str::to_owned))
+/// Returns the number of the current edition, if its YAML file is verified for this release.
+async fn verified_edition(session: &Session, keys: &ClusterKeys) -> Result<Option<u32>, StoreError> {
+    let both = [keys.last_updated_key(), keys.yaml_verified_key()].map(|key| TxnOp::get(key, None));
+    let response = session.transact(&Txn::new().and_then(both)).await?;
+    Ok(match &entries_by_operation(&response).flatten().collect::<Vec<_>>()[..] {
+        [saved, verified] if verified.mod_revision() >= saved.mod_revision() => {
+            verified.value_str().ok().and_then(|number| number.parse().ok())
+        }
+        _ => None,
+    })
+}
+
+fn put_verified(keys: &ClusterKeys, edition: u32) -> TxnOp {
+    TxnOp::put(keys.yaml_verified_key(), edition.to_string(), None)
 }
 
 fn yaml_part_key(keys: &ClusterKeys, edition: u32, part: usize) -> String {
@@ -174,7 +192,8 @@ pub(super) async fn prepare(
     let too_old =
         [(keys.edition_key(0), keys.edition_key(oldest)), (keys.yaml_parts_root(0), keys.yaml_parts_root(oldest))];
     let too_old = too_old.map(|(start, end)| delete_range(start, end));
-    let operations = created.iter().map(|edition| put(keys, edition)).chain(too_old).collect();
+    let operations =
+        created.iter().map(|edition| put(keys, edition)).chain(too_old).chain([put_verified(keys, number)]).collect();
     Ok((operations, created.into_iter().next_back()))
 }
 

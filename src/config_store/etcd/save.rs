@@ -97,6 +97,11 @@ impl EtcdStore {
             staged => staged.map(|staged| staged.report),
         };
         lock.release(session).await;
+        if let (Ok(SaveReport { edition: None, revision, .. }), Some(draft)) = (&outcome, options.draft)
+            && let Err(error) = self.verify_yaml(prefix, *revision, Arc::new(draft.cluster.clone())).await
+        {
+            tracing::debug!(%error, "cannot verify the YAML of the unchanged configuration");
+        }
         outcome
     }
 }

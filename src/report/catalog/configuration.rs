@@ -80,8 +80,10 @@ conditions! {
     /// A new configuration removes more than `--max-removed` allows, and has not been confirmed.
     CONFIG_HELD_BACK = ConfigHeldBack { origin: ConfigOrigin, removal: Removal, pid: u32 } => {
         let confirm = match origin {
-            ConfigOrigin::File(_) => format!("send SIGHUP to maestro (process {pid})"),
-            ConfigOrigin::Etcd { .. } => "load the file again with `maestro_ctrl --max-removed 100`".to_owned(),
+            ConfigOrigin::File(_) => format!("run `kill -HUP {pid}` on maestro's host"),
+            ConfigOrigin::Etcd { prefix } => {
+                format!("run `maestro_ctrl --ldms_config FILE --prefix {} --max-removed 100`", shell_quoted(prefix))
+            }
         };
         Condition::warning(format!("a change to {origin} is held back because it would remove {removal}"))
             .advice(format!("{PREVIOUS_STAYS} To apply the change, {confirm}. Otherwise, revert the change."))
