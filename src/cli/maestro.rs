@@ -333,6 +333,7 @@ async fn serve_from_etcd(
         event_log: EventLogWriter::of(job.recorder.clone(), me.as_ref().map(Name::as_str)),
         running_copy: None,
     };
+    etcd.recall_revision();
     let first = tokio::select! {
         () = &mut *stop => return Ok(()),
         first = etcd.follow() => first,

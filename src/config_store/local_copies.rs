@@ -26,6 +26,9 @@ const DAMAGED_CHECKPOINT_EXTENSION: &str = "damaged";
 /// The extension of the files that list the etcd endpoints of a cluster. Earlier releases did not write these files.
 const ENDPOINTS_EXTENSION: &str = "etcd";
 
+/// The extension of the files with the last revision of etcd that maestro has seen.
+const REVISION_EXTENSION: &str = "revision";
+
 /// The subdirectory for clusters that have the same name but are in another etcd cluster. It can be nested.
 const ANOTHER_ETCD_DIRECTORY: &str = "another-etcd";
 
@@ -34,12 +37,15 @@ const ANOTHER_ETCD_DIRECTORY: &str = "another-etcd";
 pub(crate) enum Flag {
     /// The copy of the configuration comes from a YAML file without errors.
     Checked,
+    /// The copies of the drains and pauses come from an etcd that had their [markers](super::ExemptionKeys).
+    Marked,
 }
 
 impl Flag {
     fn extension(self) -> &'static str {
         match self {
             Flag::Checked => "checked",
+            Flag::Marked => "marked",
         }
     }
 }
@@ -167,6 +173,14 @@ impl LocalCopies {
             // If the directory is not writable, the next write of a copy reports the error.
             let _ = self.replace(&self.path(cluster, flag.extension()), &[]);
         }
+    }
+
+    pub(crate) fn read_revision(&self, cluster: &str) -> Option<i64> {
+        fs::read_to_string(self.path(cluster, REVISION_EXTENSION)).ok()?.parse().ok()
+    }
+
+    pub(crate) fn write_revision(&self, cluster: &str, revision: i64) -> io::Result<()> {
+        self.replace(&self.path(cluster, REVISION_EXTENSION), revision.to_string().as_bytes())
     }
 
     pub(crate) fn has_checkpoint(&self, cluster: &str) -> bool {

@@ -21,9 +21,9 @@ use std::sync::Arc;
 pub use edition::{Edition, EditionDraft, Origin};
 pub use error::StoreError;
 pub use etcd::{
-    Absence, Cause, EtcdOptions, EtcdStore, FencingToken, Instance, LeaseInstant, LiveKey, LiveMember, Login, Lost,
-    Membership, Presence, Progress, Publication, SaveOptions, SaveReport, Space, State, StateChanges, StateStore,
-    TlsFiles, Topic, WatchEvent,
+    Absence, Cause, EtcdOptions, EtcdStore, ExemptionKeys, FencingToken, Instance, LeaseInstant, LiveKey, LiveMember,
+    Login, Lost, Membership, Presence, Progress, Publication, SaveOptions, SaveReport, Space, State, StateChanges,
+    StateStore, TlsFiles, Topic, WatchEvent,
 };
 pub(crate) use etcd::{machine_id, process_id};
 pub(crate) use exemption_file::{ExemptionFile, UnreadableFile};

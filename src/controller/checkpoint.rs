@@ -250,10 +250,6 @@ impl Checkpoint {
         removed
     }
 
-    pub(super) fn end_drain(&mut self, daemon: &Name) {
-        self.pending_writes.push(CheckpointWrite::EndDrain(daemon.clone()));
-    }
-
     /// Updates the record of a daemon. While the daemon is [`Activity::Busy`], a higher command counter alone is not
     /// written.
     pub(super) fn record_daemon(&mut self, site: &IndexedCluster, daemons: &Daemons, name: &Name, activity: Activity) {

@@ -8,7 +8,7 @@ use super::checkpoint::{CheckpointEntries, CheckpointWrite};
 use super::daemons::Shard;
 use super::data_health::Decompositions;
 use crate::agent::{Message, Report, Target};
-use crate::config::model::{Cluster, Exemptions};
+use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::report::{ClusterEvent, Condition, ConditionId};
 use crate::util::{Name, NameSet, Shared};
 
@@ -51,6 +51,8 @@ pub enum Action {
     Forget(Name),
     /// Update the checkpoint. The write may be delayed.
     WriteCheckpoint(CheckpointWrite),
+    /// Remove the `--until-up` drain of a sampler that has started, unless an operator has replaced it meanwhile.
+    EndDrain { daemon: Name, drain: Exemption },
     /// Report a one-time event to operators.
     Emit(ClusterEvent),
     /// Replace all current conditions, by ID. New conditions are reported to operators.

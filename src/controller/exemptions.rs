@@ -22,22 +22,22 @@ pub(super) fn effective_shard(state: &ClusterState, assigned: &Shard) -> Shard {
     Shard { daemons: assigned.daemons.clone(), is_suspended: assigned.is_suspended || is_paused }
 }
 
-/// Returns whether a sampler that has just come up ends its `--until-up` drain.
+/// Returns the `--until-up` drain that a sampler ends by coming up.
 ///
 /// A sampler that was up when it was drained must have restarted since the drain began. A new connection alone does not
 /// count.
-pub(super) fn ends_drain(
+pub(super) fn ended_drain(
     state: &ClusterState,
     daemon: &Name,
     has_restarted: bool,
     down_since: Option<WallTime>,
-) -> bool {
-    let Some(drain) = state.drains.commanded_drain(daemon) else { return false };
+) -> Option<Exemption> {
+    let drain = state.drains.commanded_drain(daemon)?;
     let was_down_when_drained = match (down_since, drain.since_ms) {
         (Some(down_since), Some(drained_ms)) => down_since.as_millis() <= drained_ms,
         _ => false,
     };
-    drain.until_up && (has_restarted || was_down_when_drained)
+    if drain.until_up && (has_restarted || was_down_when_drained) { Some(drain.clone()) } else { None }
 }
 
 /// Returns the drained samplers, grouped by identical terms ([`Exemption`]) of their drain.

@@ -2,15 +2,19 @@
 //! state directory.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use super::checkpoint_writer::ActiveConfigRecorder;
 use super::config_copy::ConfigCopy;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, LocalCopies, Snapshot, StateKind, StoreError, Tree, digest, layout};
+
+const REVISION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The record in etcd that identifies the last active configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,16 +39,41 @@ pub(super) async fn previous_configuration(
 ) -> Result<Option<Arc<Cluster>>, StoreError> {
     let state = store.state(cluster)?.read(StateKind::Configuration).await?;
     let recorded = state.entries.values().find_map(|text| serde_json::from_str::<ActiveConfig>(text).ok());
-    if recorded.as_ref().is_some_and(|recorded| recorded.revision == revision) {
+    // After etcd has gone back, its record is not that of the previous run.
+    let Some(recorded) = recorded.filter(|_| !has_gone_back(store)) else {
+        return Ok(running_copy.or_else(|| copies?.read_cluster(cluster).map(Arc::new)));
+    };
+    if recorded.revision == revision {
         return Ok(None);
     }
-    let (Some(recorded), None) = (recorded, &running_copy) else { return Ok(running_copy) };
+    if running_copy.is_some() {
+        return Ok(running_copy);
+    }
     let is_recorded = |tree: &Tree| digest(tree) == recorded.digest;
     let tree = match copies.and_then(|copies| copies.read(cluster)).filter(is_recorded) {
         Some(copy) => Some(copy),
         None => store.load_at_revision(cluster, recorded.revision).await.unwrap_or_default().filter(is_recorded),
     };
     Ok(tree.and_then(|tree| layout::read(&tree).ok()).map(Arc::new))
+}
+
+pub(super) fn has_gone_back(store: &EtcdStore) -> bool {
+    store.timeline().position().rewinds > 0
+}
+
+/// Keeps the revision of etcd in the state directory, so that the next run notices if etcd has gone back.
+pub(super) async fn record_revisions(store: EtcdStore, copies: LocalCopies, cluster: String) {
+    let mut recorded = 0;
+    loop {
+        sleep(REVISION_INTERVAL).await;
+        let revision = store.timeline().position().revision;
+        if revision != recorded {
+            let (copies, cluster) = (copies.clone(), cluster.clone());
+            if let Ok(Ok(())) = spawn_blocking(move || copies.write_revision(&cluster, revision)).await {
+                recorded = revision;
+            }
+        }
+    }
 }
 
 /// Spawns a task that records each configuration sent to the returned channel.

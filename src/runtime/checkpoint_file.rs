@@ -1,23 +1,21 @@
 //! Keeps the checkpoint of a cluster without etcd in the state directory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use super::CheckpointWriter;
 use super::checkpoint_writer::{BATCH_DELAY, WriteQueue, parse_entries};
 use super::event_log_writer::take_notification_entry;
-use super::{CheckpointWriter, ExemptionStore, Update};
-use crate::config::model::ExemptionMap;
 use crate::config_store::{LocalCopies, StateKey, StateKind, layout};
 use crate::controller::CheckpointEntries;
 use crate::desired::DaemonRecord;
 use crate::report::EventRecorder;
 use crate::report::catalog::events::configuration::CheckpointDamaged;
 use crate::report::catalog::host::CheckpointWriteFailed;
-use crate::util::Name;
 
 /// The additional batching delay per entry in the file. Each write replaces the whole file, at about 400 bytes per
 /// daemon, so this limits writes to 2 MB/s.
@@ -61,15 +59,6 @@ fn report_damage(copies: &LocalCopies, cluster: &str, recorder: &EventRecorder) 
     recorder.emit(CheckpointDamaged { directory: copies.directory().to_owned(), backup });
 }
 
-/// Ends the `--until-up` drains of samplers that are up again. Returns whether the change was saved.
-async fn end_drains(store: &ExemptionStore, samplers: &BTreeSet<Name>) -> bool {
-    let decide = |stored: &ExemptionMap| {
-        let ended = samplers.iter().filter(|name| stored.get(*name).is_some_and(|drain| drain.until_up));
-        Ok(Update { changes: ended.map(|name| (name.clone(), None)).collect(), ..Update::default() })
-    };
-    samplers.is_empty() || store.update(StateKind::Drained, decide).await.is_ok()
-}
-
 async fn write_behind(
     copies: LocalCopies,
     cluster: String,
@@ -80,8 +69,6 @@ async fn write_behind(
     let mut entries = Arc::new(written);
     let mut is_closing = false;
     let mut is_written = true;
-    let exemptions = ExemptionStore::Files { copies: copies.clone(), cluster: cluster.clone() };
-    let mut ended = BTreeSet::new();
     while !is_closing {
         let batch_delay = BATCH_DELAY + BATCH_DELAY_PER_ENTRY * u32::try_from(entries.len()).unwrap_or(u32::MAX);
         tokio::select! {
@@ -93,13 +80,10 @@ async fn write_behind(
         }
         let current = Arc::make_mut(&mut entries);
         let notification_entry = take_notification_entry(&recorder);
-        if is_written && ended.is_empty() && notification_entry.is_none() && queue.is_empty() && !is_closing {
+        if is_written && notification_entry.is_none() && queue.is_empty() && !is_closing {
             continue;
         }
-        let mut taken = queue.take();
-        let drains = taken.extract_if(.., |key, _| key.kind == StateKind::Drained);
-        ended.extend(drains.map(|(key, _)| Name::from(key.name)));
-        for (key, text) in taken.into_iter().chain(notification_entry) {
+        for (key, text) in queue.take().into_iter().chain(notification_entry) {
             match text {
                 Some(text) => drop(current.insert(key, text)),
                 None => drop(current.remove(&key)),
@@ -108,13 +92,10 @@ async fn write_behind(
         let to = copies.clone();
         let name = cluster.clone();
         let entries = Arc::clone(&entries);
-        if end_drains(&exemptions, &ended).await {
-            ended.clear();
-        }
         let writing = spawn_blocking(move || to.write_checkpoint(&name, &entries));
         let Ok(outcome) = writing.await else { return };
         is_written = outcome.is_ok();
-        if !is_written || !ended.is_empty() {
+        if !is_written {
             // Retry even if no further entry is added.
             queue.added.notify_one();
         }

@@ -13,16 +13,14 @@ use super::exemption_watcher::ExemptionWatcher;
 use super::large_removals::RemovalGuard;
 use super::source::{NoCluster, SourceConditions, load};
 use super::space::report_full_etcd;
-use super::{CheckpointWriter, ConfigEvent, EventLogWriter, ExemptionStore, Source, active_config};
-use crate::config::model::{Cluster, Exemptions};
+use super::{CheckpointWriter, ConfigEvent, EventLogWriter, Source, active_config};
+use crate::config::model::Cluster;
 use crate::config_store::layout::LayoutError;
-use crate::config_store::{
-    EtcdStore, LocalCopies, Lost, Snapshot, StateKind, StoreError, WatchEvent, layout, read_exemptions,
-};
+use crate::config_store::{EtcdStore, LocalCopies, Lost, Snapshot, StoreError, WatchEvent, layout};
 use crate::controller::CheckpointEntries;
 use crate::report::catalog::configuration::{ConfigOrigin, StoredConfigInvalid, StoredConfigUnreadable};
 use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
-use crate::report::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored, DrainsUnreadable};
+use crate::report::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored};
 use crate::report::{ClusterEvent, Condition};
 use crate::util::Name;
 
@@ -50,6 +48,13 @@ pub(crate) struct EtcdSource {
 }
 
 impl EtcdSource {
+    /// Reads which revision of etcd the previous run has seen. Must precede the first request.
+    pub(crate) fn recall_revision(&self) {
+        let Some(copies) = &self.copies else { return };
+        let prefix = self.prefix.clone().or_else(|| copies.only_cluster());
+        self.store.timeline().recall(prefix.and_then(|prefix| copies.read_revision(&prefix)).unwrap_or_default());
+    }
+
     /// Reads the configuration and starts watching it.
     ///
     /// # Errors
@@ -68,15 +73,8 @@ impl EtcdSource {
                     (CheckpointEntries::default(), CheckpointWriter::none())
                 }
             };
-        let exemption_store = ExemptionStore::Etcd { store: self.store.clone(), prefix: prefix.clone() };
-        let exemptions = match read_all_exemptions(&self.store, &prefix).await {
-            Ok(exemptions) => exemptions,
-            Err(error @ StoreError::Unreachable { .. }) => return Err(error.into()),
-            Err(error) => {
-                ClusterEvent::from(DrainsUnreadable { error: error.to_string() }).log();
-                Exemptions::default()
-            }
-        };
+        let recorder = &self.event_log.recorder;
+        let exemptions = ExemptionWatcher::of_etcd(&self.store, &prefix, self.copies.clone(), recorder.clone()).await?;
         let copies = self.copies.as_ref();
         let running_copy = self.running_copy.clone();
         let last_active = active_config::previous_configuration(
@@ -95,7 +93,6 @@ impl EtcdSource {
         let previous = running_copy.clone().or_else(|| last_active.clone());
         let guard = RemovalGuard::new(origin, self.max_removed, last_active.unwrap_or_else(|| Arc::clone(&current)));
         let record = checkpoint_writer.active_config_recorder();
-        let recorder = &self.event_log.recorder;
         let copy = ConfigCopy::new(self.copies.clone(), prefix.clone(), self.host.clone(), recorder.clone(), true);
         let snapshots = active_config::spawn_recorder(copy, record);
         let mut follower = ConfigFollower {
@@ -108,9 +105,11 @@ impl EtcdSource {
         };
         let mut watch = self.store.watch(&prefix, Some(snapshot.clone()))?;
         tokio::spawn(report_full_etcd(self.store.clone(), recorder.clone()));
+        if let Some(copies) = self.copies.clone() {
+            tokio::spawn(active_config::record_revisions(self.store.clone(), copies, prefix.clone()));
+        }
         let (events, configurations) = mpsc::channel(1);
-        let exemptions = ExemptionWatcher::of_etcd(exemption_store, exemptions, self.copies.clone(), recorder.clone());
-        let configurations = exemptions.attach(previous, configurations);
+        let (configurations, drain_ends) = exemptions.attach(previous, configurations);
         tokio::spawn(async move {
             let revision = snapshot.revision;
             let held_back = follower
@@ -139,7 +138,7 @@ impl EtcdSource {
                 }
             }
         });
-        Ok(Source { cluster: prefix, configurations, checkpoint_writer })
+        Ok(Source { cluster: prefix, configurations, drain_ends, checkpoint_writer })
     }
 
     /// Returns a source that serves the local copy, if an `error` of [`EtcdSource::follow`] can clear without a
@@ -166,8 +165,8 @@ impl EtcdSource {
         let (sender, configurations) = mpsc::channel(first.len());
         first.into_iter().try_for_each(|event| sender.try_send(event).ok())?;
         let exemptions = ExemptionWatcher::of_files(copies, prefix.clone(), self.event_log.recorder.clone());
-        let configurations = exemptions.attach(None, configurations);
-        Some(Source { cluster: prefix, configurations, checkpoint_writer: CheckpointWriter::none() })
+        let (configurations, drain_ends) = exemptions.attach(None, configurations);
+        Some(Source { cluster: prefix, configurations, drain_ends, checkpoint_writer: CheckpointWriter::none() })
     }
 
     /// Retries [`EtcdSource::follow`] until it succeeds. While maestro runs from the local copy, errors are reported to
@@ -212,13 +211,6 @@ async fn verify_yaml(store: EtcdStore, prefix: String, revision: i64, cluster: A
     if let Err(error) = store.verify_yaml(&prefix, revision, cluster).await {
         debug!("cannot verify the YAML of the configuration: {error}");
     }
-}
-
-async fn read_all_exemptions(store: &EtcdStore, prefix: &str) -> Result<Exemptions, StoreError> {
-    let mut state = store.state(prefix)?;
-    let drained = read_exemptions(&state.read(StateKind::Drained).await?);
-    let paused = read_exemptions(&state.read(StateKind::Paused).await?);
-    Ok(Exemptions { drained, paused })
 }
 
 /// Returns whether an error of [`EtcdSource::follow`] means that etcd is unreachable.
@@ -283,6 +275,11 @@ impl ConfigFollower {
         if let Some(removal) = self.guard.excessive_removal(&cluster) {
             let allowed = self.confirmed_removal_percent(snapshot.revision).await;
             if allowed.is_none_or(|percent| removal.exceeds(percent)) {
+                if active_config::has_gone_back(&self.store) {
+                    // The record in a restored etcd would tell the next run that the held configuration is active.
+                    let tree = Arc::new(layout::write(self.guard.active()));
+                    let _ = self.snapshots.send(Snapshot { tree, revision: 0 });
+                }
                 return self.guard.hold_back(cluster, removal);
             }
         }

@@ -10,7 +10,7 @@ use tracing::debug;
 
 use crate::config::model::ExemptionMap;
 use crate::config_store::{
-    EtcdStore, ExemptionChanges, ExemptionFile, LocalCopies, StateKey, StateKind, StateStore, StoreError,
+    EtcdStore, ExemptionChanges, ExemptionFile, FencingToken, LocalCopies, StateKey, StateKind, StateStore, StoreError,
     read_exemptions, write_exemptions,
 };
 use crate::util::ExponentialBackoff;
@@ -56,6 +56,8 @@ pub struct Update {
     pub command: Option<HistoryEntry>,
     /// Whether the decision depends on the drains or pauses of daemons that are not in `changes`.
     pub depends_on_others: bool,
+    /// The registration of the maestro instance, if the write requires it.
+    pub token: Option<FencingToken>,
 }
 
 impl ExemptionStore {
@@ -132,12 +134,15 @@ async fn update_etcd(
     let mut conflicts = 0;
     while Instant::now() < deadline {
         let stored = state.read(kind).await?;
-        let Update { changes, command, depends_on_others } = decide(&read_exemptions(&stored))?;
+        let Update { changes, command, depends_on_others, token } = decide(&read_exemptions(&stored))?;
         let mut changes = write_exemptions(kind, &changes);
         if let Some(command) = &command {
             changes.insert(history_key.clone(), Some(serde_json::to_string(command)?));
         }
-        if state.write_if_unchanged(&changes, stored.revision, depends_on_others.then_some(kind)).await? {
+        if state
+            .write_if_unchanged(&changes, stored.revision, depends_on_others.then_some(kind), token.as_ref())
+            .await?
+        {
             if command.is_some()
                 && let Err(error) = state.keep_last(StateKind::Commands, HISTORY_LENGTH).await
             {

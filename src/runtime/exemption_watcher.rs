@@ -1,7 +1,7 @@
 //! Adds the stored drains and pauses to the configuration events of a source.
 //!
 //! One task handles both, because their order matters: a drain must follow a renamed daemon before the controller sees
-//! the new name. The task also removes expired entries from the store.
+//! the new name. The task also removes expired entries and ended `--until-up` drains from the store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,13 +12,16 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::debug;
 
+use super::drain_ends::DrainEnds;
 use super::task::{Task, result_of};
 use super::{ConfigEvent, ExemptionStore, Update};
 use crate::config::model::{Cluster, EVERY_DAEMON, ExemptionMap, Exemptions};
-use crate::config_store::{ExemptionChanges, ExemptionFile, LocalCopies, StateKind, UnreadableFile, read_exemptions};
-use crate::report::catalog::events::configuration::{DrainAddressChanged, DrainOrphaned};
+use crate::config_store::{
+    EtcdStore, ExemptionChanges, ExemptionFile, ExemptionKeys, Flag, LocalCopies, StateKind, StoreError, UnreadableFile,
+};
+use crate::report::catalog::events::configuration::{DrainAddressChanged, DrainOrphaned, DrainsUnreadable};
 use crate::report::catalog::host::{ExemptionKind, StateFileUnreadable};
-use crate::report::{ConditionId, EventRecorder, now_ms};
+use crate::report::{ClusterEvent, ConditionId, EventRecorder, now_ms};
 use crate::util::{Name, NameSet};
 
 const EXEMPTION_KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
@@ -26,8 +29,8 @@ const EXEMPTION_KINDS: [StateKind; 2] = [StateKind::Drained, StateKind::Paused];
 /// How often the drain and pause files in the state directory are read. A command waits for the next read.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The least time between two attempts to write expiries and renames to the store.
-const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
+/// The delay after a failed attempt to write expiries and renames to the store.
+const CLEANUP_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The distant expiry of a drain or pause is awaited in steps of this length, which timers can always represent.
 const LONGEST_SLEEP: Duration = Duration::from_hours(24);
@@ -39,6 +42,8 @@ type StoreReading = (StateKind, Result<ExemptionMap, UnreadableFile>);
 
 pub(super) struct ExemptionWatcher {
     store: ExemptionStore,
+    /// Delivers the stored drains or pauses whenever they may have changed.
+    readings: mpsc::Receiver<StoreReading>,
     recorder: EventRecorder,
     /// With etcd, the directory that keeps a copy of the drains and pauses, for a start while etcd is down.
     mirror: Option<LocalCopies>,
@@ -47,30 +52,71 @@ pub(super) struct ExemptionWatcher {
     cluster: Option<Arc<Cluster>>,
     /// The daemon renames that the stored drains and pauses do not reflect yet.
     renames: Renames,
+    ends: DrainEnds,
     /// The drains and pauses that were last sent to the controller.
     sent: Option<Exemptions>,
 }
 
 impl ExemptionWatcher {
-    /// Starts from drains and pauses that were just read from etcd.
-    pub(super) fn of_etcd(
-        store: ExemptionStore,
-        stored: Exemptions,
+    /// Starts from the drains and pauses in etcd or, if etcd has lost them, from their copy in `mirror`.
+    ///
+    /// # Errors
+    /// etcd is unreachable.
+    pub(super) async fn of_etcd(
+        store: &EtcdStore,
+        prefix: &str,
         mirror: Option<LocalCopies>,
         recorder: EventRecorder,
-    ) -> ExemptionWatcher {
-        ExemptionWatcher { store, recorder, mirror, stored, cluster: None, renames: Renames::new(), sent: None }
+    ) -> Result<ExemptionWatcher, StoreError> {
+        let (sender, readings) = mpsc::channel(1);
+        let mut watcher = ExemptionWatcher::new(
+            ExemptionStore::Etcd { store: store.clone(), prefix: prefix.to_owned() },
+            readings,
+            recorder,
+        );
+        let marked = mirror.as_ref().filter(|copies| copies.has_flag(prefix, Flag::Marked));
+        let mut is_marked = true;
+        for kind in EXEMPTION_KINDS {
+            let known = marked.and_then(|copies| ExemptionFile::of(copies, prefix, kind).read().ok());
+            let mut keys = ExemptionKeys::new(store, prefix, kind, known)?;
+            match keys.read().await {
+                Ok(entries) => watcher.record((kind, Ok(entries))),
+                Err(error @ StoreError::Unreachable { .. }) => return Err(error),
+                Err(error) => ClusterEvent::from(DrainsUnreadable { error: error.to_string() }).log(),
+            }
+            is_marked &= keys.was_marked();
+            tokio::spawn(follow_keys(keys, kind, sender.clone()));
+        }
+        if is_marked && let Some(copies) = &mirror {
+            copies.set_flag(prefix, Flag::Marked);
+        }
+        Ok(ExemptionWatcher { mirror, ..watcher })
     }
 
     /// Starts from the drain and pause files in the state directory.
     pub(super) fn of_files(copies: LocalCopies, cluster: String, recorder: EventRecorder) -> ExemptionWatcher {
-        let readings = read_files(&copies, &cluster);
-        let store = ExemptionStore::Files { copies, cluster };
-        let mut watcher = ExemptionWatcher::of_etcd(store, Exemptions::default(), None, recorder);
-        for reading in readings {
+        let first = read_files(&copies, &cluster);
+        let (sender, readings) = mpsc::channel(1);
+        tokio::spawn(poll_files(copies.clone(), cluster.clone(), sender));
+        let mut watcher = ExemptionWatcher::new(ExemptionStore::Files { copies, cluster }, readings, recorder);
+        for reading in first {
             watcher.record(reading);
         }
         watcher
+    }
+
+    fn new(store: ExemptionStore, readings: mpsc::Receiver<StoreReading>, recorder: EventRecorder) -> ExemptionWatcher {
+        ExemptionWatcher {
+            store,
+            readings,
+            recorder,
+            mirror: None,
+            stored: Exemptions::default(),
+            cluster: None,
+            renames: Renames::new(),
+            ends: DrainEnds::default(),
+            sent: None,
+        }
     }
 
     pub(super) fn has_entries(&self) -> bool {
@@ -83,8 +129,9 @@ impl ExemptionWatcher {
         mut self,
         previous: Option<Arc<Cluster>>,
         source: mpsc::Receiver<ConfigEvent>,
-    ) -> mpsc::Receiver<ConfigEvent> {
+    ) -> (mpsc::Receiver<ConfigEvent>, DrainEnds) {
         self.cluster = previous;
+        let ends = self.ends.clone();
         let (events, receiver) = mpsc::channel(1);
         tokio::spawn(async move {
             tokio::select! {
@@ -95,7 +142,7 @@ impl ExemptionWatcher {
                 self.recorder.withdraw(unreadable_condition_id(kind));
             }
         });
-        receiver
+        (receiver, ends)
     }
 
     async fn run(
@@ -103,7 +150,6 @@ impl ExemptionWatcher {
         mut source: mpsc::Receiver<ConfigEvent>,
         events: &mpsc::Sender<ConfigEvent>,
     ) -> Result<(), mpsc::error::SendError<ConfigEvent>> {
-        let mut readings = readings(&self.store);
         let mut cleanup = Task::default();
         loop {
             let next_end_ms = self.sent.as_ref().and_then(Exemptions::next_end_ms);
@@ -121,7 +167,8 @@ impl ExemptionWatcher {
                     }
                     events.send(event).await?;
                 }
-                Some(reading) = readings.recv() => self.record(reading),
+                Some(reading) = self.readings.recv() => self.record(reading),
+                () = self.ends.changed() => {}
                 () = result_of(next_end.map(|left| sleep(left.min(LONGEST_SLEEP)))) => {}
                 () = cleanup.result() => {}
             }
@@ -129,8 +176,9 @@ impl ExemptionWatcher {
                 continue;
             }
             let current = self.current();
-            if current != self.stored && !cleanup.is_running() {
-                cleanup = Task::start(clean_up(self.store.clone(), self.renames.clone()));
+            self.ends.retain(&current.drained);
+            if (current != self.stored || self.ends.is_due()) && !cleanup.is_running() {
+                cleanup = Task::start(clean_up(self.store.clone(), self.renames.clone(), self.ends.clone()));
             }
             self.send(current, events).await?;
         }
@@ -239,45 +287,32 @@ fn unexpired_entries(entries: &ExemptionMap, renames: &Renames, now_ms: u64) -> 
     lasting.map(|(name, exemption)| (renames.get(name).unwrap_or(name).clone(), exemption.clone())).collect()
 }
 
-/// Writes expiries and renames to the store, and then waits, so that a failure is not retried at once.
-async fn clean_up(store: ExemptionStore, renames: Renames) {
+/// Writes expiries, ends and renames to the store, and then waits, so that a failure is not retried at once.
+async fn clean_up(store: ExemptionStore, renames: Renames, ends: DrainEnds) {
+    let mut delay = POLL_INTERVAL;
     for kind in EXEMPTION_KINDS {
         let decide = |stored: &ExemptionMap| {
-            let desired = unexpired_entries(stored, &renames, now_ms());
+            let mut desired = unexpired_entries(stored, &renames, now_ms());
+            let token = if kind == StateKind::Drained { ends.remove_from(&mut desired) } else { None };
             let removed = stored.keys().filter(|name| !desired.contains_key(*name)).map(|name| (name.clone(), None));
             let mut changes: ExemptionChanges = removed.collect();
             let moved = desired.into_iter().filter(|(name, exemption)| stored.get(name) != Some(exemption));
             changes.extend(moved.map(|(name, exemption)| (name, Some(exemption))));
-            Ok(Update { changes, ..Update::default() })
+            Ok(Update { changes, token, ..Update::default() })
         };
         if let Err(error) = store.update(kind, decide).await {
             debug!("expired or renamed entries stay in the store for now: {error:#}");
+            delay = CLEANUP_RETRY_DELAY;
         }
     }
-    sleep(CLEANUP_INTERVAL).await;
+    sleep(delay).await;
 }
 
-/// Sends the stored drains and the stored pauses whenever they may have changed, until the receiver is dropped.
-fn readings(store: &ExemptionStore) -> mpsc::Receiver<StoreReading> {
-    let (sender, receiver) = mpsc::channel(1);
-    match store {
-        ExemptionStore::Etcd { store, prefix } => {
-            for kind in EXEMPTION_KINDS {
-                // The only error is an invalid prefix, and the configuration has been read under this prefix.
-                let Ok(mut states) = store.watch_state(prefix, kind) else { continue };
-                let sender = sender.clone();
-                tokio::spawn(async move {
-                    while let Some(state) = states.recv().await
-                        && sender.send((kind, Ok(read_exemptions(&state)))).await.is_ok()
-                    {}
-                });
-            }
-        }
-        ExemptionStore::Files { copies, cluster } => {
-            tokio::spawn(poll_files(copies.clone(), cluster.clone(), sender));
-        }
+async fn follow_keys(mut keys: ExemptionKeys, kind: StateKind, sender: mpsc::Sender<StoreReading>) {
+    tokio::select! {
+        () = sender.closed() => {}
+        () = async { while sender.send((kind, Ok(keys.next().await))).await.is_ok() {} } => {}
     }
-    receiver
 }
 
 async fn poll_files(copies: LocalCopies, cluster: String, sender: mpsc::Sender<StoreReading>) {

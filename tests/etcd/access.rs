@@ -147,14 +147,14 @@ async fn assert_logs_in_again(etcd: &Etcd, invalidate_tokens: impl AsyncFn()) {
     assert!(matches!(events.recv().await, Some(WatchEvent::Changed { .. })));
     let mut state = store.state("orion").unwrap();
     state.read(StateKind::Daemons).await.unwrap();
-    let mut drained = store.watch_state("orion", StateKind::Drained).unwrap();
-    drained.recv().await.unwrap();
+    let mut drained = maestro::config_store::ExemptionKeys::new(&store, "orion", StateKind::Drained, None).unwrap();
+    drained.next().await;
     for host in ["node-2", "node-3"] {
         invalidate_tokens().await;
         state.read(StateKind::Daemons).await.unwrap();
         invalidate_tokens().await;
         state.write(&[(drain(host), Some("0".to_owned()))].into(), None).await.unwrap();
-        assert!(drained.recv().await.unwrap().entries.contains_key(&drain(host)));
+        assert!(drained.next().await.contains_key(&maestro::util::Name::from(host)));
         let changed = node(host);
         save(&store, "orion", &changed).await;
         let received = events.recv().await;

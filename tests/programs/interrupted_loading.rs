@@ -84,6 +84,23 @@ async fn interrupted_load_is_reported_changes_nothing_and_blocks_no_other() {
 }
 
 #[tokio::test]
+async fn load_ends_if_etcd_restarts_while_it_writes() {
+    let (site, mut etcd, mut client) = site_with_small_cluster().await;
+    site.write_text("large.yaml", &LARGE.replace("800", "4000"));
+    let mut revision = async || client.get("/", None).await.unwrap().header().unwrap().revision();
+    let begin = revision().await;
+    let mut load = Running::start(&site, LOAD, None);
+    eventually("it writes", TIMEOUT, async || (revision().await >= begin + 5).then_some(())).await;
+    etcd.stop();
+    // The renewal of the save lock becomes due meanwhile.
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    etcd.restart().await;
+    if load.0.exit_code_within(TIMEOUT).await != Some(0) {
+        assert!(load.output().contains("unreachable"), "{}", load.output());
+    }
+}
+
+#[tokio::test]
 async fn terminal_shows_what_load_waits_for_and_prompts_before_delete() {
     let (site, etcd, mut client) = site_with_small_cluster().await;
     let lease = client.lease_grant(300, None).await.unwrap().id();

@@ -14,6 +14,7 @@ mod draining;
 mod etcd_access;
 mod etcd_certificates;
 mod etcd_outage;
+mod etcd_restores;
 mod failing_daemons;
 mod filters;
 mod following_events;

@@ -194,3 +194,15 @@ async fn members_report_shared_status_and_release_lease_on_exit() {
     let reason = members.until_suspended(1).await;
     assert_eq!(numbers_in(&reason), [1, 3, 2], "instances that are up, configured and required: {reason}");
 }
+
+#[tokio::test]
+async fn leader_is_replaced_after_an_etcd_member_was() {
+    let mut members = Members::start_all(&[], &["--member-lease", "10s"]).await;
+    let [first, second, _] = &mut members.etcd;
+    first.replace(second).await;
+    members.until_leader(0).await;
+    members.maestros.remove(&0);
+    members.until_leader(1).await;
+    members.lose_and_restart_aggregator().await;
+    assert_eq!(members.maestros[&1].count_in_log("ETCD_WENT_BACK"), 0);
+}

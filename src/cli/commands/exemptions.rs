@@ -146,7 +146,7 @@ impl ExemptionTarget {
             // Whether an aggregator may be drained depends on the drains of its group.
             let mut aggregators = self.cluster.groups.values().flat_map(|group| &group.aggregators);
             let depends_on_others = aggregators.any(|name| changes.contains_key(name));
-            Ok(Update { changes, command, depends_on_others })
+            Ok(Update { changes, command, depends_on_others, token: None })
         });
         update.await.map_err(with_advice)?;
         Ok(changed)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use etcd_client::{Client, Compare, CompareOp, PutOptions, Txn, TxnOp};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, interval_at, sleep, timeout};
 
 use super::holder::Holder;
 use super::pages::entries_by_operation;
@@ -121,12 +121,25 @@ impl SaveLock {
         if self.renewed_at.elapsed() < RENEWAL_INTERVAL {
             return Ok(());
         }
-        let lease = self.lease;
-        if !session.call(|client: Client| renew(client, lease)).await? {
-            return Err(StoreError::LockLost { prefix: self.prefix.clone() });
-        }
+        self.renew(session).await?;
         self.renewed_at = Instant::now();
         Ok(())
+    }
+
+    /// Renews the lease periodically, until that fails.
+    pub(super) async fn keep_alive(&self, session: &Session) -> StoreError {
+        let mut renewals = interval_at(self.renewed_at + RENEWAL_INTERVAL, RENEWAL_INTERVAL);
+        loop {
+            renewals.tick().await;
+            if let Err(error) = self.renew(session).await {
+                return error;
+            }
+        }
+    }
+
+    async fn renew(&self, session: &Session) -> Result<(), StoreError> {
+        let exists = session.call(|client: Client| renew(client, self.lease)).await?;
+        if exists { Ok(()) } else { Err(StoreError::LockLost { prefix: self.prefix.clone() }) }
     }
 
     /// Releases the lock. If that fails, the lock expires with its lease.

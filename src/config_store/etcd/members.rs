@@ -12,6 +12,7 @@ use tokio::time::sleep;
 use super::certificates::Certificates;
 use super::connection::Connection;
 use super::errors::{Cause, ErrorClass, Symptom, Tls, classify, describe, reason, root_cause, tls_error};
+use super::timeline::Timeline;
 use super::tls_requirements::server_problem;
 use super::{EtcdOptions, Login};
 use crate::config_store::StoreError;
@@ -32,6 +33,7 @@ pub(super) struct Etcd {
     pub(super) members: watch::Sender<Arc<Members>>,
     /// Notified when etcd has refused a write for lack of space.
     pub(super) out_of_space: Notify,
+    pub(super) timeline: Timeline,
 }
 
 /// The etcd members, each identified by its index in `endpoints`.

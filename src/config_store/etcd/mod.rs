@@ -9,7 +9,7 @@ mod changes;
 mod connection;
 mod editions;
 mod errors;
-
+mod exemption_keys;
 mod holder;
 mod lease_clock;
 mod lock;
@@ -22,6 +22,7 @@ mod read;
 mod save;
 mod session;
 mod state;
+mod timeline;
 mod tls_requirements;
 mod transactions;
 mod watch;
@@ -30,6 +31,7 @@ mod writer;
 use std::sync::Arc;
 
 use etcd_client::{Client, StatusResponse};
+pub use exemption_keys::ExemptionKeys;
 pub(crate) use holder::{machine_id, process_id};
 pub use lease_clock::LeaseInstant;
 pub use lock::Progress;
@@ -47,6 +49,7 @@ pub use errors::Cause;
 use errors::{ErrorClass, classify};
 use members::{Etcd, Members};
 use session::{Session, Timeouts};
+use timeline::Timeline;
 
 /// The configurations of clusters in etcd. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -76,8 +79,11 @@ impl EtcdStore {
     ///
     /// [`StoreError::NoMember`]; [`StoreError::TlsFile`] if a certificate or key is unusable.
     pub fn new(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
-        let etcd =
-            Etcd { members: tokio::sync::watch::Sender::new(Members::new(options)?), out_of_space: Notify::new() };
+        let etcd = Etcd {
+            members: tokio::sync::watch::Sender::new(Members::new(options)?),
+            out_of_space: Notify::new(),
+            timeline: Timeline::default(),
+        };
         Ok(EtcdStore { etcd: Arc::new(etcd), address: None, shared: None })
     }
 
@@ -175,6 +181,10 @@ impl EtcdStore {
             is_corrupt: has_alarm(&status, "CORRUPT"),
         };
         Ok(self.session().call(query).await?.map(space))
+    }
+
+    pub(crate) fn timeline(&self) -> &Timeline {
+        &self.etcd.timeline
     }
 
     fn session(&self) -> Session {

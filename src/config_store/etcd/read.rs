@@ -101,7 +101,9 @@ pub(super) async fn read_save_revisions(session: &Session, keys: &ClusterKeys) -
     let get = |mut client: Client| async move {
         client.get(keys.last_updated_key(), Some(GetOptions::new().with_keys_only())).await
     };
+    let sent = session.timeline().position();
     let response = session.call(get).await?;
+    session.timeline().observe(sent, response_revision(&response));
     Ok(SaveRevisions {
         last_save: response.kvs().first().map(etcd_client::KeyValue::mod_revision),
         current: response_revision(&response),

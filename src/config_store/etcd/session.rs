@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::connection::{Connection, Request};
 use super::errors::Cause;
 use super::members::{CONNECT_TIMEOUT, Etcd, Fault, Members};
+use super::timeline::Timeline;
 use crate::config_store::StoreError;
 
 /// The delay before a retry after all etcd members have failed.
@@ -137,6 +138,10 @@ impl Session {
         }
     }
 
+    pub(super) fn timeline(&self) -> &Timeline {
+        &self.etcd.timeline
+    }
+
     /// Returns the comma-separated endpoints of all members, for messages.
     pub(super) fn endpoints(&self) -> String {
         self.etcd.members().endpoints.join(", ")
@@ -154,15 +159,16 @@ impl Session {
     /// Sends a request to one etcd member only, connecting first if necessary.
     async fn send<T>(&self, (members, links): &Links, member: usize, request: &impl Request<T>) -> Result<T, Fault> {
         let response = async {
-            let mut link = links[member].lock().await;
-            let connection = match link.clone() {
-                Some(connection) => connection,
-                None => Arc::new(
-                    await_member_response(self.timeouts.connect, members, member, members.connect(member)).await?,
-                ),
+            // The wait for the lock counts toward the timeout. Otherwise the timeouts of concurrent requests add up.
+            let connect = async {
+                let mut link = links[member].lock().await;
+                let connection = match link.clone() {
+                    Some(connection) => connection,
+                    None => Arc::new(members.connect(member).await?),
+                };
+                Ok(Arc::clone(link.insert(connection)))
             };
-            *link = Some(Arc::clone(&connection));
-            drop(link);
+            let connection = await_member_response(self.timeouts.connect, members, member, connect).await?;
             let response =
                 await_member_response(self.timeouts.request, members, member, connection.send(request)).await;
             if let Err(Fault::Unresponsive(_)) = response {

@@ -4,14 +4,10 @@
 use std::collections::BTreeMap;
 
 use etcd_client::{Compare, CompareOp, GetOptions, Txn};
-use tokio::sync::mpsc;
-use tokio::time::sleep;
 
 use super::EtcdStore;
-use super::changes::KeyWatch;
 use super::pages::{get, read_all, response_revision};
 use super::session::Session;
-use super::watch::retry_delay;
 use super::writer::batches;
 use crate::config_store::StoreError;
 use crate::config_store::etcd_keys::{ClusterKeys, StateKey, StateKind};
@@ -34,10 +30,16 @@ pub struct FencingToken {
     pub create_revision: i64,
 }
 
+impl FencingToken {
+    fn is_valid(&self) -> Compare {
+        Compare::create_revision(&*self.key, CompareOp::Equal, self.create_revision)
+    }
+}
+
 /// maestro's own state of one cluster, over one connection.
 pub struct StateStore {
-    session: Session,
-    keys: ClusterKeys,
+    pub(super) session: Session,
+    pub(super) keys: ClusterKeys,
 }
 
 impl EtcdStore {
@@ -48,20 +50,6 @@ impl EtcdStore {
     /// [`StoreError::InvalidPrefix`]
     pub fn state(&self, prefix: &str) -> Result<StateStore, StoreError> {
         Ok(StateStore { session: self.session(), keys: ClusterKeys::new(prefix)? })
-    }
-
-    /// Watches one kind of state of the cluster `prefix` until the receiver is dropped. Sends all entries immediately,
-    /// and again after each change. Sends nothing while etcd is unreachable.
-    ///
-    /// Needs a running tokio runtime.
-    ///
-    /// # Errors
-    ///
-    /// [`StoreError::InvalidPrefix`]
-    pub fn watch_state(&self, prefix: &str, kind: StateKind) -> Result<mpsc::Receiver<State>, StoreError> {
-        let (states, receiver) = mpsc::channel(1);
-        tokio::spawn(self.state(prefix)?.follow(kind, states));
-        Ok(receiver)
     }
 }
 
@@ -107,35 +95,6 @@ impl StateStore {
         self.write(&deletions, None).await
     }
 
-    async fn follow(mut self, kind: StateKind, states: mpsc::Sender<State>) {
-        let mut failures = 0;
-        let receiver = states.clone();
-        loop {
-            let changed = tokio::select! {
-                () = receiver.closed() => return,
-                changed = self.send_and_wait(kind, &states) => changed,
-            };
-            if let Err(error) = changed {
-                tracing::debug!(cluster = self.keys.prefix(), %error, failures, "cannot watch {} keys", kind.word());
-                failures += 1;
-                sleep(retry_delay(failures)).await;
-            } else {
-                failures = 0;
-            }
-        }
-    }
-
-    /// Sends all entries of one [`StateKind`] to `states`, and waits until they have changed in etcd.
-    async fn send_and_wait(&mut self, kind: StateKind, states: &mpsc::Sender<State>) -> Result<(), StoreError> {
-        let state = self.read(kind).await?;
-        let next = state.revision + 1;
-        // If the receiver was dropped, the caller returns.
-        let _ = states.send(state).await;
-        let mut changes = KeyWatch::of(&self.session, &self.keys.state_root(kind), next).await?;
-        while changes.next().await?.events().is_empty() {}
-        Ok(())
-    }
-
     /// Writes changes in transactions as large as etcd accepts, so a large change is not atomic. If the token becomes
     /// invalid midway, the earlier transactions stay applied. Each value must be smaller than 1 MiB.
     ///
@@ -146,10 +105,9 @@ impl StateStore {
     /// [`StoreError::Superseded`] if the fencing token is invalid, and connection errors.
     pub async fn write(&mut self, changes: &StateChanges, token: Option<&FencingToken>) -> Result<(), StoreError> {
         let changes = changes.iter().map(|(key, text)| (self.keys.state_etcd_key(key), text.as_deref()));
-        let holds =
-            |token: &FencingToken| Compare::create_revision(&*token.key, CompareOp::Equal, token.create_revision);
         for batch in batches(changes.collect::<Vec<_>>(), None) {
-            let transaction = Txn::new().when(token.map(holds).into_iter().collect::<Vec<_>>()).and_then(batch);
+            let transaction =
+                Txn::new().when(token.map(FencingToken::is_valid).into_iter().collect::<Vec<_>>()).and_then(batch);
             let response = self.session.transact(&transaction).await?;
             if !response.succeeded() {
                 return Err(StoreError::Superseded { prefix: self.keys.prefix() });
@@ -170,16 +128,18 @@ impl StateStore {
         changes: &StateChanges,
         mut revision: i64,
         whole_kind: Option<StateKind>,
+        token: Option<&FencingToken>,
     ) -> Result<bool, StoreError> {
         let changes: Vec<_> =
             changes.iter().map(|(key, text)| (self.keys.state_etcd_key(key), text.as_deref())).collect();
         let mut keys = changes.iter().map(|(key, _)| key.as_str());
         for batch in batches(changes.clone(), None) {
             let unchanged = |key: &str| Compare::mod_revision(key, CompareOp::Less, revision + 1);
-            let conditions: Vec<Compare> = match whole_kind {
+            let mut conditions: Vec<Compare> = match whole_kind {
                 Some(kind) => vec![unchanged(&self.keys.state_root(kind)).with_prefix()],
                 None => keys.by_ref().take(batch.len()).map(unchanged).collect(),
             };
+            conditions.extend(token.map(FencingToken::is_valid));
             let response = self.session.transact(&Txn::new().when(conditions).and_then(batch)).await?;
             if !response.succeeded() {
                 return Ok(false);

@@ -13,6 +13,7 @@ use super::changes::KeyWatch;
 use super::mirror::{ConfigUpdate, KeyEvent, Lost, Mirror, NotText};
 use super::read::{SaveRevisions, load, read_current, read_save_revisions};
 use super::session::Session;
+use super::timeline::Position;
 use crate::config_store::etcd_keys::ClusterKeys;
 use crate::config_store::{Snapshot, StoreError};
 use crate::util::ExponentialBackoff;
@@ -63,7 +64,15 @@ impl EtcdStore {
         let store = self.clone();
         let mirror = seen.as_ref().map(Mirror::of_snapshot);
         let seen = seen.map(|snapshot| snapshot.revision);
-        let watch = Watch { store: self.clone(), keys, seen, mirror, is_available: true, events };
+        let watch = Watch {
+            store: self.clone(),
+            keys,
+            seen,
+            position: self.timeline().position(),
+            mirror,
+            is_available: true,
+            events,
+        };
         tokio::spawn(async move {
             tokio::select! {
                 () = watch.run() => {}
@@ -80,6 +89,8 @@ struct Watch {
     keys: ClusterKeys,
     /// The revision of the snapshot that the receiver has.
     seen: Option<i64>,
+    /// The position of etcd when the watch last caught up.
+    position: Position,
     /// A copy of what etcd holds. Without it, the whole configuration is read for each change.
     mirror: Option<Mirror>,
     /// The availability of etcd that was last reported to the receiver.
@@ -180,7 +191,16 @@ impl Watch {
     /// watch.
     async fn catch_up(&mut self, session: &Session) -> Result<(Option<ConfigUpdate>, i64), StoreError> {
         let SaveRevisions { last_save: saved, current: now } = read_save_revisions(session, &self.keys).await?;
-        // An older revision also counts as a change, because etcd may have been restored from a backup.
+        // A snapshot that is restored with `--bump-revision` shows only in an older save.
+        if saved.is_some() && saved < self.seen {
+            session.timeline().rewind(self.position, now);
+        }
+        let previous = std::mem::replace(&mut self.position, session.timeline().position());
+        if previous.rewinds != self.position.rewinds {
+            // The same revision may now stand for another configuration.
+            self.seen = self.seen.and(Some(0));
+            self.mirror = None;
+        }
         if saved.is_some()
             && saved != self.seen
             && let Some(snapshot) = load(session, &self.keys).await?

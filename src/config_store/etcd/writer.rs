@@ -1,6 +1,7 @@
 //! Changes or deletes a cluster's keys under the save lock, in batches that fit into one etcd transaction. Writes fail
 //! as soon as another program completes a save.
 
+use std::pin::pin;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use etcd_client::{Compare, CompareOp, DeleteOptions, PutOptions, Txn, TxnOp, TxnResponse};
@@ -49,15 +50,20 @@ impl Writer<'_> {
     ) -> Result<(), StoreError> {
         let session = self.session;
         let mut in_flight = FuturesUnordered::new();
+        // The renewals and the transactions share a connection, so neither may wait while the other is not polled.
+        let mut renewals = pin!(self.lock.keep_alive(session));
         loop {
-            self.lock.renew_if_due(session).await?;
             while in_flight.len() < MAX_IN_FLIGHT
                 && let Some((operations, count)) = transactions.next()
             {
                 let transaction = self.guarded(operations);
                 in_flight.push(async move { (session.transact(&transaction).await, count) });
             }
-            let Some((response, count)) = in_flight.next().await else { return Ok(()) };
+            let next = tokio::select! {
+                error = &mut renewals => return Err(error),
+                next = in_flight.next() => next,
+            };
+            let Some((response, count)) = next else { return Ok(()) };
             match self.outcome_of(&response?) {
                 Outcome::Done { .. } => on_done(count),
                 Outcome::Refused { error, .. } => return Err(error),

@@ -89,8 +89,6 @@ pub enum CheckpointWrite {
     Daemon { daemon: Name, record: Option<Box<DaemonEntry>> },
     /// Replaces one part of a group's list of producers. `None` deletes it.
     Producers { group: Name, part: u16, producers: Option<HomeAssignment> },
-    /// Deletes the `--until-up` drain of a sampler that has started.
-    EndDrain(Name),
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::agent::{Observed, Report};
 use crate::controller::daemon::AgentSession;
 use crate::controller::view::Health;
-use crate::controller::{Controller, exemptions, subscriptions};
+use crate::controller::{Action, Controller, exemptions, subscriptions};
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -65,8 +65,8 @@ impl Controller {
         self.record_outage(daemon);
         self.scheduler.plan_group_now(&self.state, daemon, "is up", now.mono);
         self.apply_observation(daemon, outcome, now);
-        if exemptions::ends_drain(&self.state, daemon, has_restarted, down_since) {
-            self.checkpoint.end_drain(daemon);
+        if let Some(drain) = exemptions::ended_drain(&self.state, daemon, has_restarted, down_since) {
+            self.actions.push(Action::EndDrain { daemon: daemon.clone(), drain });
         }
         self.clear_suspicion(daemon);
         if was_down {

@@ -149,6 +149,54 @@ impl Etcd {
         self.wait_until_ready().await;
     }
 
+    /// Restarts the member without its data, and waits until it is ready.
+    pub async fn restart_empty(&mut self) {
+        self.erase();
+        self.restart().await;
+    }
+
+    /// Saves a snapshot for [`Etcd::restore_snapshot`].
+    pub fn save_snapshot(&self) {
+        self.etcdctl(&format!("--endpoints {} snapshot save snapshot", self.endpoint()));
+    }
+
+    /// Restarts a single member from its snapshot, and waits until it is ready.
+    pub async fn restore_snapshot(&mut self) {
+        self.erase();
+        self.etcdctl(&format!(
+            "snapshot restore snapshot --data-dir data --name {} --initial-cluster {} --initial-advertise-peer-urls {}",
+            self.name,
+            self.peer(),
+            self.peer_url()
+        ));
+        self.restart().await;
+    }
+
+    /// Replaces the member by a new one at the same address. `other` is another member of its cluster.
+    pub async fn replace(&mut self, other: &Etcd) {
+        let id = self.client().await.status().await.unwrap().header().unwrap().member_id();
+        // etcd refuses these changes until its members have been connected for some seconds, and drops them during an
+        // election.
+        let options = ConnectOptions::new().with_timeout(Duration::from_secs(5));
+        let mut client = Client::connect([other.endpoint()], Some(options)).await.unwrap();
+        self.erase();
+        eventually("the member is removed", START_DEADLINE, async || client.member_remove(id).await.ok()).await;
+        let urls = [self.peer_url()];
+        eventually("a member is added", START_DEADLINE, async || client.member_add(&urls[..], None).await.ok()).await;
+        self.arguments.push("--initial-cluster-state=existing".to_owned());
+        self.restart().await;
+    }
+
+    fn erase(&mut self) {
+        self.stop();
+        std::fs::remove_dir_all(self.directory.path().join("data")).expect("the data of etcd");
+    }
+
+    fn etcdctl(&self, line: &str) {
+        let output = Command::new("etcdctl").current_dir(self.directory.path()).args(line.split(' ')).output();
+        assert!(output.as_ref().is_ok_and(|output| output.status.success()), "etcdctl {line}: {output:?}");
+    }
+
     fn prepare(name: &str) -> Etcd {
         Etcd {
             name: name.to_owned(),
@@ -173,13 +221,17 @@ impl Etcd {
     }
 
     fn peer(&self) -> String {
-        format!("{}=http://{}", self.name, self.peer_port.endpoint())
+        format!("{}={}", self.name, self.peer_url())
+    }
+
+    fn peer_url(&self) -> String {
+        format!("http://{}", self.peer_port.endpoint())
     }
 
     fn spawn(&mut self) {
         let log = File::create(self.directory.path().join("log")).expect("a log for etcd");
         let client_url = format!("{}://{}", self.scheme, self.client_port.endpoint());
-        let peer_url = format!("http://{}", self.peer_port.endpoint());
+        let peer_url = self.peer_url();
         let mut command = Command::new("etcd");
         command
             .args(["--name", &self.name, "--data-dir"])

@@ -146,3 +146,43 @@ async fn publications_for_30_000_samplers_are_added_and_removed_in_seconds() {
     receive_all(&mut reader, None).await;
     println!("and gone in {:?}", begin.elapsed());
 }
+
+#[tokio::test]
+async fn members_see_current_values_and_departures_after_a_snapshot_is_restored() {
+    let mut etcd = Etcd::start().await;
+    let join = |member: usize| store(&[etcd.endpoint()]).join("orion", &members()[member], LONG_LEASE).unwrap();
+    let first = join(0);
+    let since = join_revision(&first).await;
+    let mut second = join(1);
+    join_revision(&second).await;
+    let third = join(2);
+    join_revision(&third).await;
+    let mut publish = async |name: &str, value: Option<Value>| {
+        first.publish(since, sampler(name), value);
+        next(&mut second).await;
+    };
+    publish("withdrawn", Some(json!(0))).await;
+    publish("changed", Some(json!(0))).await;
+    etcd.save_snapshot();
+    publish("withdrawn", None).await;
+    for number in 1..=50 {
+        publish("changed", Some(json!(number))).await;
+    }
+    // Each member has to see the new revision in a heartbeat.
+    tokio::time::sleep(LONG_LEASE / 3).await;
+
+    etcd.restore_snapshot().await;
+
+    let mut client = etcd.client().await;
+    eventually("the values are current", DEADLINE, async || {
+        let all = Some(etcd_client::GetOptions::new().with_prefix());
+        let found = client.get("/maestro/orion/instances/samplers/", all).await.unwrap();
+        matches!(found.kvs(), [only] if only.value() == b"50").then_some(())
+    })
+    .await;
+    resign(first).await;
+    eventually("the second member leads", DEADLINE, async || {
+        (roles(&[(1, &second)]) == [Some(Role::Leader)]).then_some(())
+    })
+    .await;
+}

@@ -62,6 +62,7 @@ impl Digest {
                 self.message(message);
             }
             Action::WriteCheckpoint(write) => self.checkpoint(write),
+            Action::EndDrain { daemon, .. } => self.json(&("end drain", daemon)),
             Action::Emit(event) => self.event(event),
             Action::SetConditions(conditions) => {
                 self.text("conditions");
@@ -91,7 +92,6 @@ impl Digest {
         match write {
             CheckpointWrite::Daemon { daemon, record } => self.json(&("daemon", daemon, record)),
             CheckpointWrite::Producers { group, part, producers } => self.json(&("producers", group, part, producers)),
-            CheckpointWrite::EndDrain(daemon) => self.json(&("end drain", daemon)),
         }
     }
 

@@ -19,6 +19,8 @@ pub(super) struct Follower {
     own: LocalMember,
     /// Wakes the keep-alive task, so that it reads which maestro instances are alive.
     membership_changed: Arc<Notify>,
+    /// Wakes the publisher after an interruption, during which etcd may have been restored from a snapshot.
+    reconnected: Arc<Notify>,
     publications: mpsc::Sender<Publication>,
     /// A copy of the values that the maestro instances have published, by etcd key.
     published_by_key: BTreeMap<String, String>,
@@ -31,12 +33,14 @@ impl Follower {
         session: Session,
         own: LocalMember,
         membership_changed: Arc<Notify>,
+        reconnected: Arc<Notify>,
         publications: mpsc::Sender<Publication>,
     ) -> Follower {
         Follower {
             session,
             own,
             membership_changed,
+            reconnected,
             publications,
             published_by_key: BTreeMap::new(),
             unreported_keys: BTreeSet::new(),
@@ -59,6 +63,7 @@ impl Follower {
         let revision = self.read_all().await?;
         let mut changes = KeyWatch::of(&self.session, &self.own.keys.instances_root(), revision + 1).await?;
         *was_watching = true;
+        self.reconnected.notify_one();
         loop {
             self.apply(&changes.next().await?).await?;
         }

@@ -143,6 +143,7 @@ impl KeepAlive {
         let mut heartbeats = JoinSet::new();
         let mut next = Instant::now();
         let mut newest = (0, Vec::new());
+        let mut newest_received_at = LeaseInstant::now();
         let mut valid_until = LeaseInstant::now();
         let mut trouble = None;
         loop {
@@ -163,8 +164,10 @@ impl KeepAlive {
                     trouble = None;
                     let live_lease = Some(LiveLease { lease, since_revision });
                     self.live_lease.send_if_modified(|known| std::mem::replace(known, live_lease) != live_lease);
-                    // Responses may arrive out of order.
-                    if at_revision >= newest.0 {
+                    // Responses may arrive out of order. Only those of overlapping requests are ordered by revision,
+                    // because a restored etcd continues at a lower one.
+                    if sent_at >= newest_received_at || at_revision >= newest.0 {
+                        newest_received_at = LeaseInstant::now();
                         newest = (at_revision, live);
                     }
                     valid_until = valid_until.max(sent_at + (self.lease - self.lease / SAFETY_MARGIN_DIVISOR));
@@ -207,7 +210,9 @@ async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<H
         let found = read(client, root.clone());
         async move { Ok((LeaseInstant::now(), tokio::try_join!(renewed, found)?)) }
     };
+    let position = etcd.timeline().position();
     let (sent_at, (is_renewed, found)) = etcd.call(both).await?;
+    etcd.timeline().observe(position, response_revision(&found));
     let own = found.kvs().iter().find(|entry| entry.key() == key.as_bytes() && entry.lease() == lease);
     Ok(match own {
         Some(own) if is_renewed => Heartbeat::Alive {

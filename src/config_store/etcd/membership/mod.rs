@@ -149,8 +149,15 @@ impl EtcdStore {
         let (publisher, requests) = mpsc::unbounded_channel();
         let membership_changed = Arc::new(Notify::new());
         let (live, live_leases) = LiveKey::spawn(&self.etcd, own.clone(), lease, Arc::clone(&membership_changed));
-        let follow = follow::Follower::new(session(), own.clone(), membership_changed, publication_sender);
-        let publish = Publisher::new(session(), own, live_leases, requests);
+        let reconnected = Arc::new(Notify::new());
+        let follow = follow::Follower::new(
+            session(),
+            own.clone(),
+            membership_changed,
+            Arc::clone(&reconnected),
+            publication_sender,
+        );
+        let publish = Publisher::new(session(), own, live_leases, reconnected, requests);
         let mut tasks = JoinSet::new();
         tasks.spawn(follow.run());
         tasks.spawn(publish.run());

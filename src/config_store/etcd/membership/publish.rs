@@ -5,16 +5,17 @@
 //! the revision of the previous one, so that a delayed transaction has no effect.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use etcd_client::{Compare, CompareOp, PutOptions, Txn, TxnOp};
 use serde_json::Value;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
 
 use super::keep_alive::LiveLease;
-use super::{LocalMember, Topic};
+use super::{LocalMember, MemberKey, Topic};
 use crate::config_store::StoreError;
-use crate::config_store::etcd::pages::entries_by_operation;
+use crate::config_store::etcd::pages::{entries_by_operation, read_all};
 use crate::config_store::etcd::session::Session;
 use crate::config_store::etcd::watch::retry_delay;
 use crate::config_store::etcd::writer::batches;
@@ -34,6 +35,7 @@ pub(super) struct Publisher {
     own: LocalMember,
     session: Session,
     live_lease: watch::Receiver<Option<LiveLease>>,
+    reconnected: Arc<Notify>,
     requests: mpsc::UnboundedReceiver<PublishRequest>,
     /// The creation revision of this maestro instance's registration in etcd, to which the fields below belong.
     since_revision: i64,
@@ -58,12 +60,14 @@ impl Publisher {
         session: Session,
         own: LocalMember,
         live_lease: watch::Receiver<Option<LiveLease>>,
+        reconnected: Arc<Notify>,
         requests: mpsc::UnboundedReceiver<PublishRequest>,
     ) -> Publisher {
         Publisher {
             own,
             session,
             live_lease,
+            reconnected,
             requests,
             since_revision: 0,
             pending: BTreeMap::new(),
@@ -76,8 +80,13 @@ impl Publisher {
         let mut failures = 0;
         loop {
             if self.pending.is_empty() {
-                let Some(request) = self.requests.recv().await else { return };
-                self.enqueue(request);
+                tokio::select! {
+                    request = self.requests.recv() => match request {
+                        Some(request) => self.enqueue(request),
+                        None => return,
+                    },
+                    () = self.reconnected.notified() => self.compare_with_etcd().await,
+                }
             }
             while let Ok(request) = self.requests.try_recv() {
                 self.enqueue(request);
@@ -129,6 +138,31 @@ impl Publisher {
             !self.pending.contains_key(&request.topic) && self.written.get(&request.topic) == text.as_ref();
         if !is_written {
             self.pending.insert(request.topic, text);
+        }
+    }
+
+    /// Queues the topics for which etcd does not hold what was last written.
+    async fn compare_with_etcd(&mut self) {
+        if self.last_write_revision == 0 {
+            return;
+        }
+        let Ok((entries, _)) = read_all(&self.session, &self.own.keys.instances_root()).await else {
+            sleep(retry_delay(1)).await;
+            return self.reconnected.notify_one();
+        };
+        let mut stored = BTreeMap::new();
+        for entry in &entries {
+            if let Some(MemberKey::Published { member, topic }) =
+                entry.key_str().ok().and_then(|key| self.own.parse_key(key))
+                && member == self.own.me
+            {
+                stored.insert(topic, String::from_utf8_lossy(entry.value()).into_owned());
+            }
+        }
+        for topic in stored.keys().chain(self.written.keys()) {
+            if stored.get(topic) != self.written.get(topic) {
+                self.pending.insert(topic.clone(), self.written.get(topic).cloned());
+            }
         }
     }
 

@@ -47,6 +47,14 @@ events! {
             .advice("If such a name belongs to this host, its daemons are not started or checked here. Check the name servers.")
     }
 
+    /// etcd holds an earlier state than maestro has seen in it.
+    ETCD_WENT_BACK = EtcdWentBack {} => {
+        ClusterEvent::warning("etcd has gone back in time, so it was restored from a snapshot or has lost its data").advice(
+            "maestro follows the configuration, drains and pauses of a snapshot. Load the current YAML file again, and \
+             check the drains and pauses in `maestro_ctrl status`.",
+        )
+    }
+
     /// A certificate or key file for etcd has become unreadable or invalid while maestro is running.
     ETCD_TLS_FILES_INVALID = TlsFilesInvalid { error: String } => {
         ClusterEvent::warning(error)

@@ -131,6 +131,7 @@ impl World {
                 }
             }
             Action::WriteCheckpoint(write) => self.write_checkpoint(write),
+            Action::EndDrain { daemon, .. } => drop(self.exemptions.drained.remove(&daemon)),
             Action::Emit(event) => self.record_event(event),
             Action::SetConditions(all) => {
                 let before = std::mem::replace(&mut self.conditions, all.clone());
@@ -155,7 +156,6 @@ impl World {
             CheckpointWrite::Producers { group, part, producers: None } => {
                 drop(self.entries.producers.remove(&(group, part)));
             }
-            CheckpointWrite::EndDrain(daemon) => drop(self.exemptions.drained.remove(&daemon)),
         }
     }
 
