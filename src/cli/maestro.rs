@@ -324,6 +324,7 @@ async fn serve_from_etcd(
         copies.clone(),
         hangups,
     ));
+    tokio::spawn(runtime::report_expiring_certificates(store.clone(), job.host.clone(), job.recorder.clone()));
     let mut etcd = EtcdSource {
         store: store.clone(),
         prefix: arguments.prefix,

@@ -28,8 +28,8 @@ pub enum StoreError {
     Failed { member: String, cause: Cause },
 
     #[error(
-        "etcd at {member} is out of space: all writes are rejected. Compact and defragment its database, then run \
-         `etcdctl alarm disarm`"
+        "etcd at {member} is out of space: all writes are rejected. Compact and defragment its database as \
+         `maestro_ctrl explain ETCD_FULL` shows, then run `etcdctl alarm disarm`"
     )]
     NoSpace { member: String },
 

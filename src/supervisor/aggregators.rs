@@ -10,21 +10,25 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::join_all;
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
+use super::control_port::ControlPort;
 use super::restarts::{ClaimedDaemon, supervise_claimed};
 use super::{LdmsdProgram, LocalDaemon, ThisHost, local_daemons, withheld_variables};
 use crate::config::model::{Cluster, Daemon};
-use crate::report::catalog::events::supervision::{LdmsdStartedElsewhere, LdmsdWithoutEndpoint, NothingToSupervise};
+use crate::report::catalog::events::supervision::{LdmsdWithoutEndpoint, NothingToSupervise};
 use crate::report::catalog::host::AggregatorsNotStarted;
 use crate::report::{ClusterEvent, EventRecorder};
 use crate::util::ExponentialBackoff;
 
-/// The timeout for checking whether a process already listens on an aggregator's address.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// An aggregator of this host.
+#[derive(Clone, PartialEq)]
+struct Aggregator {
+    daemon: LocalDaemon,
+    port: ControlPort,
+}
 
 const CLAIM_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(1), max: Duration::from_secs(10) };
@@ -32,7 +36,7 @@ const CLAIM_BACKOFF: ExponentialBackoff =
 /// Starts the aggregators of this host, restarts those that exit, and determines them again for each new cluster
 /// configuration. Their log and pid files are in `directory`, an absolute path.
 ///
-/// An aggregator is skipped if a process that maestro did not start already listens on its address. Dropping the future
+/// An aggregator is not started while a process that maestro did not start listens on its address. Dropping the future
 /// leaves all aggregators running.
 pub(crate) async fn supervise_aggregators(
     mut clusters: watch::Receiver<Arc<Cluster>>,
@@ -65,6 +69,9 @@ pub(crate) async fn supervise_aggregators(
                     let cluster = Arc::clone(&clusters.borrow_and_update());
                     let next = local_aggregators(&cluster, &machine, &directory, &program, &mut withheld).await;
                     if next != desired {
+                        for gone in desired.iter().filter(|old| next.iter().all(|new| new.port != old.port)) {
+                            recorder.withdraw(gone.port.condition_id());
+                        }
                         desired = next;
                         break;
                     }
@@ -75,10 +82,14 @@ pub(crate) async fn supervise_aggregators(
 }
 
 /// Supervises each aggregator on its own, so that a locked pid file delays no other. Returns only if there is none.
-async fn supervise_each(aggregators: Vec<LocalDaemon>, directory: &Path, recorder: &EventRecorder) {
-    let unclaimed = &AtomicUsize::new(aggregators.len());
-    join_all(aggregators.into_iter().map(|aggregator| async move {
-        let claimed = claim_with_retries(&aggregator, directory, recorder).await;
+async fn supervise_each(aggregators: Vec<Aggregator>, directory: &Path, recorder: &EventRecorder) {
+    let unclaimed = &AtomicUsize::new(0);
+    join_all(aggregators.into_iter().map(|Aggregator { daemon, port }| async move {
+        if daemon.adoptable_process().is_none() {
+            port.wait_until_free(recorder).await;
+        }
+        unclaimed.fetch_add(1, Ordering::Relaxed);
+        let claimed = claim_with_retries(&daemon, directory, recorder).await;
         if unclaimed.fetch_sub(1, Ordering::Relaxed) == 1 {
             recorder.clear(AggregatorsNotStarted::CODE);
         }
@@ -114,7 +125,7 @@ async fn local_aggregators(
     directory: &Path,
     program: &LdmsdProgram,
     withheld: &mut Option<ClusterEvent>,
-) -> Vec<LocalDaemon> {
+) -> Vec<Aggregator> {
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
     let is_aggregator =
         |daemon: &&Daemon| cluster.groups.values().any(|group| group.aggregators.contains(&daemon.name));
@@ -126,23 +137,14 @@ async fn local_aggregators(
     }
     let mut desired = Vec::new();
     for daemon in local_daemons {
-        let Some(local) = LocalDaemon::bare(program, directory, daemon, host_name) else {
+        let Some((local, port)) = LocalDaemon::bare(program, directory, daemon, host_name).zip(ControlPort::of(daemon))
+        else {
             ClusterEvent::from(LdmsdWithoutEndpoint { daemon: daemon.name.clone() }).log();
             continue;
         };
-        if local.adoptable_process().is_none() && has_listener(daemon).await {
-            ClusterEvent::from(LdmsdStartedElsewhere { daemon: daemon.name.clone() }).log();
-            continue;
-        }
-        desired.push(local);
+        desired.push(Aggregator { daemon: local, port });
     }
     desired
-}
-
-async fn has_listener(daemon: &Daemon) -> bool {
-    let Some(endpoint) = daemon.control_endpoint() else { return false };
-    let connecting = TcpStream::connect((daemon.host_of(endpoint), endpoint.port));
-    matches!(timeout(CONNECT_TIMEOUT, connecting).await, Ok(Ok(_)))
 }
 
 fn not_started(error: &anyhow::Error) -> AggregatorsNotStarted {

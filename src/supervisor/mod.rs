@@ -13,6 +13,7 @@
 //! - Configurations refer to `HOSTNAME`, but it is rarely in the environment. An unset variable expands to nothing.
 
 mod aggregators;
+mod control_port;
 mod failures;
 mod files;
 mod full_disk;

@@ -11,10 +11,9 @@ use maestro::desired::startup::{OptionError, StartupError};
 use maestro::report::catalog::configuration::FileInvalid;
 use maestro::report::catalog::etcd::EtcdUnreachable;
 use maestro::report::catalog::events::supervision::{
-    LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, LdmsdStartedElsewhere, SigtermIgnored, SupervisionStarted,
-    VariablesIgnored,
+    LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, SigtermIgnored, SupervisionStarted, VariablesIgnored,
 };
-use maestro::report::catalog::host::AggregatorsNotStarted;
+use maestro::report::catalog::host::{AggregatorNotSupervised, AggregatorsNotStarted};
 use maestro::simulation::site::{Etcd, Process};
 use supervisor::{Machine, Supervisor, has_words, is_alive, kill_daemon};
 
@@ -412,16 +411,21 @@ async fn maestro_starts_the_aggregators_of_its_machine_and_leaves_them_running()
 }
 
 #[tokio::test]
-async fn maestro_leaves_externally_started_aggregator_alone() {
+async fn aggregator_whose_port_was_in_use_is_started_once_the_port_has_stayed_free() {
     let machine = Machine::new();
     machine.append(AGGREGATES);
     let external_listener = std::net::TcpListener::bind("127.0.0.2:0").unwrap();
     machine.replace("[10001]", &format!("[{}]", external_listener.local_addr().unwrap().port()));
     let mut maestro = machine.maestro_that_starts_aggregators();
-    maestro.until_entry(LdmsdStartedElsewhere { daemon: "agg".into() }).await;
+    maestro.until_event(&AggregatorNotSupervised::CODE, &["agg"]).await;
+    drop(external_listener);
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(machine.starts("agg"), [], "the other supervisor may be restarting its ldmsd");
+
+    machine.until_up(&["agg"]).await;
+    assert!(maestro.log().contains("[AGGREGATOR_NOT_SUPERVISED resolved]"), "{}", maestro.log());
     maestro.signal("TERM");
     assert_eq!(maestro.exit_code().await, Some(0));
-    assert!(machine.starts("agg").is_empty());
 }
 
 #[tokio::test]

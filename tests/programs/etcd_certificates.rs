@@ -116,3 +116,14 @@ async fn unusable_server_certificate_is_refused_with_a_command_that_fixes_it() {
         etcd.assert_refused_until_fixed("server", &setup, requirement);
     }
 }
+
+#[tokio::test]
+async fn expiring_certificate_is_a_harmless_warning_until_it_is_renewed() {
+    let etcd = SecuredEtcd::start().await;
+    bash(&etcd.site, &issue("client", P256, NAME, "-days 1"));
+    let mut maestro = etcd.site.maestro(&WITH_ETCD);
+    let warning = maestro.until_condition("ETCD_CERTIFICATE_EXPIRING").await;
+    assert!(warning.is_warning() && warning.is_harmless && warning.what.contains("client.pem"), "{warning:?}");
+    bash(&etcd.site, &issue("client", P256, NAME, "-days 30"));
+    maestro.until_cleared("ETCD_CERTIFICATE_EXPIRING").await;
+}

@@ -1,23 +1,19 @@
-//! Rereads the TLS files for each connection, because they are renewed while maestro runs, and warns about certificates
+//! Rereads the TLS files for each connection, because they are renewed while maestro runs, and finds the certificates
 //! that expire soon.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use etcd_client::{Certificate, Identity, TlsOptions};
-use tokio::time::Instant;
 
 use super::TlsFiles;
 use super::errors::Cause;
 use super::tls_requirements::{IdentityProblem, check_authorities, check_identity, client_rejection, expiry_times};
 use crate::config_store::StoreError;
 use crate::report::ClusterEvent;
-use crate::report::catalog::events::service::{CertificateExpiring, TlsFilesInvalid, TlsFilesValid};
+use crate::report::catalog::events::service::{TlsFilesInvalid, TlsFilesValid};
 use crate::util::input::{self, SizeLimit};
-
-/// The minimum time between two expiry warnings.
-const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) struct Certificates {
     pub(super) files: TlsFiles,
@@ -29,8 +25,6 @@ struct State {
     last_valid: PemContents,
     /// The last logged error, while the files are invalid.
     last_error: Option<String>,
-    /// The time of the last warning that a certificate expires soon.
-    warned_at: Option<Instant>,
 }
 
 /// The contents of the TLS files (CA bundle, client certificate and key), in PEM format.
@@ -41,7 +35,7 @@ struct PemContents {
 
 impl Certificates {
     pub(super) fn new(files: &TlsFiles) -> Result<Certificates, StoreError> {
-        let state = State { last_valid: PemContents::read(files)?, last_error: None, warned_at: None };
+        let state = State { last_valid: PemContents::read(files)?, last_error: None };
         Ok(Certificates { files: files.clone(), state: Mutex::new(state) })
     }
 
@@ -67,24 +61,15 @@ impl Certificates {
         state.last_valid.options()
     }
 
-    /// Reads the files, and warns if they are invalid or if a certificate expires soon.
-    pub(super) async fn check_files(&self) {
+    /// Reads the files, and returns those whose certificates expire soon, with the time of the expiry.
+    pub(super) async fn expiring(&self) -> Vec<(PathBuf, SystemTime)> {
         self.options().await;
-        let mut state = self.state();
-        if state.warned_at.is_some_and(|warned_at| warned_at.elapsed() < WARNING_INTERVAL) {
-            return;
-        }
+        let state = self.state();
         let client = match (&self.files.identity, &state.last_valid.identity) {
             (Some((path, _)), Some((certificate, _))) => Some((path.as_path(), certificate.as_slice())),
             _ => None,
         };
-        let warnings = warnings((&self.files.ca, &state.last_valid.ca), client, SystemTime::now());
-        for warning in &warnings {
-            warning.log();
-        }
-        if !warnings.is_empty() {
-            state.warned_at = Some(Instant::now());
-        }
+        expiring((&self.files.ca, &state.last_valid.ca), client, SystemTime::now())
     }
 
     /// Returns why etcd would reject the client certificate, if the certificate shows a reason.
@@ -161,18 +146,14 @@ const WARNING_PERIOD: Duration = Duration::from_secs(14 * DAY_S);
 
 const DAY_S: u64 = 24 * 60 * 60;
 
-/// Returns the expiry warnings for the CA bundle and the client certificate, each given as a path and PEM data.
-pub(super) fn warnings(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<ClusterEvent> {
+/// Returns which of the CA bundle and the client certificate expire soon. Each is given as a path and PEM data.
+fn expiring(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<(PathBuf, SystemTime)> {
     // A CA bundle may contain long-expired certificates, and is usable until its last certificate expires. The client's
     // chain is usable only until its first certificate expires.
     let last = (ca.0, expiry_times(ca.1).max());
     let first = client.map(|(path, pem)| (path, expiry_times(pem).min()));
-    let expiries = std::iter::once(last).chain(first).filter_map(|(path, expiry)| Some((path, expiry?)));
-    expiries.filter_map(|(path, expiry)| expiry_warning(path, expiry, now)).collect()
-}
-
-fn expiry_warning(path: &Path, expiry: SystemTime, now: SystemTime) -> Option<ClusterEvent> {
-    (expiry <= now + WARNING_PERIOD).then(|| CertificateExpiring { path: path.to_owned(), expiry, now }.into())
+    let expiries = std::iter::once(last).chain(first).filter_map(|(path, expiry)| Some((path.to_owned(), expiry?)));
+    expiries.filter(|(_, expiry)| *expiry <= now + WARNING_PERIOD).collect()
 }
 
 #[cfg(test)]
@@ -190,9 +171,8 @@ mod tests {
     fn certificate_that_expires_within_two_weeks_is_reported_with_its_file_and_date() {
         let expiry = expiry_times(CLIENT).min().unwrap();
         let reports_own = |now| {
-            let events = warnings((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), CLIENT)), now);
-            let mut entries = events.iter().filter_map(|event| event.details.get::<CertificateExpiring>());
-            entries.any(|entry| entry.path == Path::new("client.pem") && entry.expiry == expiry)
+            expiring((Path::new("ca.pem"), CA), Some((Path::new("client.pem"), CLIENT)), now)
+                .contains(&("client.pem".into(), expiry))
         };
         assert!(!reports_own(expiry - days(15)));
         assert!(reports_own(expiry - days(13)));
@@ -204,7 +184,7 @@ mod tests {
         let other: &[u8] = include_bytes!("../../../tests/fixtures/tls/other-ca.pem");
         let (one, two) = (expiry_times(CA).max().unwrap(), expiry_times(other).max().unwrap());
         let both = [CA, other].concat();
-        let warning_count = |now| warnings((Path::new("ca.pem"), &both), None, now).len();
+        let warning_count = |now| expiring((Path::new("ca.pem"), &both), None, now).len();
         assert_eq!((warning_count(one.max(two) - days(15)), warning_count(one.max(two) - days(13))), (0, 1));
     }
 }

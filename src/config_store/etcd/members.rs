@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use etcd_client::{Client, ConnectOptions, Error};
 use tokio::sync::{Notify, watch};
-use tokio::time::sleep;
 
 use super::certificates::Certificates;
 use super::connection::Connection;
@@ -24,8 +23,6 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const PING_INTERVAL: Duration = Duration::from_secs(8);
 /// The connection is closed if the etcd member does not answer a ping within this time.
 const PING_TIMEOUT: Duration = Duration::from_secs(4);
-/// How often the TLS files are checked, in addition to the check on each new connection.
-const TLS_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The state that all sessions of a store share.
 pub(super) struct Etcd {
@@ -39,7 +36,7 @@ pub(super) struct Etcd {
 /// The etcd members, each identified by its index in `endpoints`.
 pub(super) struct Members {
     pub(super) endpoints: Vec<String>,
-    certificates: Option<Certificates>,
+    pub(super) certificates: Option<Certificates>,
     login: Option<Login>,
     /// The etcd member that is tried first. It changes whenever another member responds instead.
     pub(super) preferred: watch::Sender<usize>,
@@ -64,16 +61,6 @@ impl fmt::Debug for Etcd {
 impl Etcd {
     pub(super) fn members(&self) -> Arc<Members> {
         self.members.borrow().clone()
-    }
-
-    /// Checks the TLS files periodically, to warn about problems before a connection needs the files. Never returns.
-    pub(super) async fn monitor_certificates(&self) {
-        loop {
-            if let Some(certificates) = &self.members().certificates {
-                certificates.check_files().await;
-            }
-            sleep(TLS_CHECK_INTERVAL).await;
-        }
     }
 }
 

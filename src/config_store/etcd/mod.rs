@@ -28,7 +28,9 @@ mod transactions;
 mod watch;
 mod writer;
 
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use etcd_client::{Client, StatusResponse};
 pub use exemption_keys::ExemptionKeys;
@@ -181,6 +183,14 @@ impl EtcdStore {
             is_corrupt: has_alarm(&status, "CORRUPT"),
         };
         Ok(self.session().call(query).await?.map(space))
+    }
+
+    /// Reads the TLS files, and returns those whose certificates expire soon, with the time of the expiry.
+    pub(crate) async fn expiring_certificates(&self) -> Vec<(PathBuf, SystemTime)> {
+        match &self.etcd.members().certificates {
+            Some(certificates) => certificates.expiring().await,
+            None => Vec::new(),
+        }
     }
 
     pub(crate) fn timeline(&self) -> &Timeline {

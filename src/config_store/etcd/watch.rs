@@ -61,7 +61,6 @@ impl EtcdStore {
     pub fn watch(&self, prefix: &str, seen: Option<Snapshot>) -> Result<mpsc::Receiver<WatchEvent>, StoreError> {
         let (events, receiver) = mpsc::channel(QUEUE_LENGTH);
         let keys = ClusterKeys::new(prefix)?;
-        let store = self.clone();
         let mirror = seen.as_ref().map(Mirror::of_snapshot);
         let seen = seen.map(|snapshot| snapshot.revision);
         let watch = Watch {
@@ -73,13 +72,7 @@ impl EtcdStore {
             is_available: true,
             events,
         };
-        tokio::spawn(async move {
-            tokio::select! {
-                () = watch.run() => {}
-                // A watch can use one connection for months, during which certificates may expire.
-                () = store.etcd.monitor_certificates() => {}
-            }
-        });
+        tokio::spawn(watch.run());
         Ok(receiver)
     }
 }

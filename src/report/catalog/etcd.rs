@@ -1,8 +1,12 @@
 //! Conditions about etcd.
 
+use std::path::PathBuf;
+use std::time::SystemTime;
+
 use super::declare::conditions;
 use super::severity::age;
 use crate::report::{Condition, Impact};
+use crate::util::Name;
 
 /// Returns an [`EtcdUnreachable`] condition with its severity at the time `now_ms`.
 pub(crate) fn outage_at(outage: Condition, now_ms: u64) -> Condition {
@@ -55,9 +59,19 @@ conditions! {
         Condition::advisory("etcd is out of space and is rejecting all writes")
             .advice(
                 "Collection and failover continue, but loads, drains and pauses fail, and a newly started \
-                 instance cannot register. Compact and defragment etcd, then run `etcdctl alarm disarm`.",
+                 instance cannot register. Compact and defragment etcd as `maestro_ctrl explain ETCD_FULL` shows.",
             )
             .resolution("etcd has free space and is accepting writes again")
+    }
+
+    /// A certificate for etcd expires within 14 days, or has expired.
+    ETCD_CERTIFICATE_EXPIRING = CertificateExpiring { host: Name, path: PathBuf, expiry: SystemTime, now: SystemTime } => {
+        let certificate = format!("the certificate in {} on {host}", path.display());
+        let verb = if expiry > now { "expires" } else { "expired" };
+        Condition::advisory(format!("{certificate} {verb} at {}", humantime::format_rfc3339_seconds(*expiry)))
+            .advice("After that time, maestro cannot connect to etcd. Renew the certificate; maestro needs no restart.")
+            .resolution(format!("{certificate} has been renewed"))
+            .object(format!("{host}:{}", path.display()))
     }
 
     /// etcd has raised its `CORRUPT` alarm, because its members have different data.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::declare::conditions;
 use super::wording::{SEE_UNLOCK, list, plural};
@@ -183,6 +184,19 @@ conditions! {
                  0.0.0.0:PORT`.",
             )
             .resolution(format!("maestro at {address} no longer listens only on a loopback address"))
+    }
+
+    /// `--start-aggregators` has found a process that it did not start at the address of an aggregator.
+    AGGREGATOR_NOT_SUPERVISED = AggregatorNotSupervised { aggregator: Name, port: u16, free_for: Duration } => {
+        Condition::advisory(format!("maestro does not supervise {aggregator}, because another process was using port {port}"))
+            .advice(format!(
+                "maestro starts its own ldmsd once the port has been free for {} s. If the other process is still \
+                 running, stop it, or remove `--start-aggregators`.",
+                free_for.as_secs()
+            ))
+            .resolution(format!("the port of {aggregator} is free, and maestro is starting its ldmsd"))
+            .affecting(&NameSet::from_iter([aggregator.clone()]))
+            .object(aggregator)
     }
 
     /// `--start-aggregators` cannot start an aggregator, for example because the directory for its files is not

@@ -1,13 +1,8 @@
 //! Events about the maestro process.
 
-use std::path::PathBuf;
-use std::time::{Duration, SystemTime};
-
 use crate::report::ClusterEvent;
 use crate::report::catalog::declare::events;
 use crate::util::words::pluralize;
-
-const DAY: Duration = Duration::from_hours(24);
 
 events! {
     /// maestro is exiting on request.
@@ -64,17 +59,5 @@ events! {
     /// The certificate and key files for etcd are valid again.
     ETCD_TLS_FILES_INVALID = TlsFilesValid {} => {
         ClusterEvent::resolved("the TLS files for etcd are valid again")
-    }
-
-    /// A certificate for etcd expires within 14 days, or has expired. The event is repeated once a day.
-    ETCD_CERTIFICATE_EXPIRING = CertificateExpiring { path: PathBuf, expiry: SystemTime, now: SystemTime } => {
-        let date = humantime::format_rfc3339_seconds(*expiry);
-        let when = match expiry.duration_since(*now) {
-            Ok(left) if left < DAY => "expires in less than a day,".to_owned(),
-            Ok(left) => format!("expires in {},", pluralize(left.as_secs() / DAY.as_secs(), "day")),
-            Err(_) => "expired".to_owned(),
-        };
-        ClusterEvent::warning(format!("the certificate in {} {when} at {date}", path.display()))
-            .advice("Renew the certificate. maestro reads the file again for each new connection to etcd.")
     }
 }

@@ -91,13 +91,6 @@ events! {
         event.of([daemon])
     }
 
-    /// A process that maestro has not started is listening at the address of a local aggregator.
-    LDMSD_ALREADY_RUNNING = LdmsdStartedElsewhere { daemon: Name } => {
-        ClusterEvent::info(format!("{daemon} is already running, but was not started by maestro"))
-            .advice("maestro will not restart the daemon if it exits.")
-            .of([daemon])
-    }
-
     /// A local aggregator has no endpoint through which maestro could configure it.
     LDMSD_NOT_STARTED = LdmsdWithoutEndpoint { daemon: Name } => {
         ClusterEvent::warning(format!("cannot start {daemon}, because it has no endpoint with `maestro_comm`"))
