@@ -47,7 +47,8 @@ pub(super) fn changes(
     changes: &mut Vec<Change>,
 ) {
     // Temporary updaters come first: after an aggregator failure, each millisecond counts.
-    boosts::start(config, observed, changes);
+    let boosts = boosts::wanted(config, observed, to_delete);
+    boosts::start(&boosts, observed, changes);
     let mut parts_by_name: BTreeMap<&Name, Vec<&UpdaterWanted>> = BTreeMap::new();
     for wanted in &config.updaters {
         parts_by_name.entry(&wanted.name).or_default().push(wanted);
@@ -60,7 +61,7 @@ pub(super) fn changes(
             changes.push(Change::visible(Subject::Updater(name.clone()), remove(name).into()));
         }
     }
-    boosts::remove_unwanted(config, observed, changes);
+    boosts::remove_unwanted(&boosts, observed, changes);
 }
 
 /// Brings one configured updater up to date. The updater has one of its `parts` for the whole producers, and one for

@@ -1,17 +1,35 @@
 //! Creates and removes boosts: temporary updaters that fetch from some producers at a short interval. The controller
 //! decides when.
 
+use std::collections::BTreeSet;
+
 use super::{match_add, remove};
 use crate::desired::change::{Change, Step, Subject};
 use crate::desired::config::{BoostConfig, DaemonConfig};
+use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME};
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::util::Name;
 use crate::util::alternation::{MAX_NAMES_PER_ALTERNATION, alternations};
 use crate::util::time::micros;
 
-pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
-    for boost in &config.boosts {
+/// Returns the boosts that should run now. A boost pauses while one of its producers is re-created, because a daemon
+/// does not delete a producer that an updater lists.
+pub(super) fn wanted<'a>(
+    config: &'a DaemonConfig,
+    observed: &Observation,
+    to_delete: &BTreeSet<&Name>,
+) -> Vec<&'a BoostConfig> {
+    let is_being_recreated = |producer: &Name| {
+        to_delete.contains(producer)
+            && config.producers.contains_key(producer)
+            && observed.producers.get(producer).is_some_and(|found| found.state == ProducerState::Stopped)
+    };
+    config.boosts.iter().filter(|boost| !boost.producers.iter().any(is_being_recreated)).collect()
+}
+
+pub(super) fn start(wanted: &[&BoostConfig], observed: &Observation, changes: &mut Vec<Change>) {
+    for boost in wanted {
         let steps: Vec<Step> = match observed.updaters.get(&boost.name) {
             None => add_and_start_steps(boost),
             Some(found) if !found.running => {
@@ -24,9 +42,9 @@ pub(super) fn start(config: &DaemonConfig, observed: &Observation, changes: &mut
 }
 
 /// Removes the temporary updaters that are not desired. A maestro instance that crashed may have left some behind.
-pub(super) fn remove_unwanted(config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
+pub(super) fn remove_unwanted(wanted: &[&BoostConfig], observed: &Observation, changes: &mut Vec<Change>) {
     for name in observed.updaters.keys().filter(|name| name.starts_with(BoostConfig::PREFIX)) {
-        if !config.boosts.iter().any(|boost| boost.name == *name) {
+        if !wanted.iter().any(|boost| boost.name == *name) {
             changes.push(Change::visible(Subject::Boost(name.clone()), remove(name).into()));
         }
     }

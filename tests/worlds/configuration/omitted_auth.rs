@@ -18,7 +18,7 @@ fn cluster(data: &str) -> Cluster {
     let daemons = |names: &str| {
         format!(
             "{{ names: '{names}', hosts: '{names}', endpoints: [ {{ names: '{names}-ep', ports: {DATA_PORT}{data} }},
-      {{ names: '{names}-control', ports: 411, maestro_comm: true, auth: munge }} ] }}"
+      {{ names: '{names}-maestro', ports: 411, maestro_comm: true, auth: munge }} ] }}"
         )
     };
     read(&format!(
