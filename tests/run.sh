@@ -72,6 +72,11 @@ if [ -n "${MAESTRO_TEST_YAML_PARSER:-}" ]; then
 else
     echo "run.sh: the files were not compared with those of LDMS's parser: MAESTRO_TEST_YAML_PARSER is not set"
 fi
+if [ "$(id -u)" -eq 0 ]; then
+    check cargo test --locked --test programs -- --ignored other_users
+else
+    echo "run.sh: the tests with several users were not run: they need root"
+fi
 if unshare --user --time true 2>/dev/null; then
     check cargo test --locked --lib -- --ignored config_store::etcd::lease_clock
 fi

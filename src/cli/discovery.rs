@@ -7,23 +7,50 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use super::maestro::cluster_of_process;
-use crate::cli::commands::LocalCluster;
+use crate::cli::commands::Selection;
+use crate::cli::output::errln;
+use crate::http::DEFAULT_ADDRESS;
+use crate::runtime::ProcessOwner;
+use crate::util::address::host_and_port;
+use crate::util::printable;
+use crate::util::printable::shell_quoted;
 
-/// Returns the clusters that maestro runs on this host. Several instances of one cluster count once.
-pub(super) async fn local_clusters() -> Vec<LocalCluster> {
+/// Adds the clusters that maestro runs on this host to a selection. Several instances of one cluster count once.
+///
+/// Any user can run a maestro, so an administrator's command gets that of an ordinary user only by its address.
+pub(super) async fn discover(selection: &mut Selection) {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut clusters: Vec<LocalCluster> = Vec::new();
+    let me = ProcessOwner::own();
+    let clusters = &mut selection.local;
+    let mut ignored = Vec::new();
     for process in processes.filter(|process| is_maestro(process)) {
+        let Some(owner) = owner_of(&process) else { continue };
         let Some(arguments) = command_line(&process) else { continue };
         // If the link is unreadable, relative paths stay below it, where they match no file of this user.
         let directory = fs::read_link(process.join("cwd")).unwrap_or_else(|_| process.join("cwd"));
         let Some(found) = cluster_of_process(arguments, &directory).await else { continue };
+        let is_named = selection.address.as_ref().is_some_and(|address| found.addresses.contains(address));
+        if me.outranks(owner) && !is_named {
+            ignored.extend(found.addresses.into_iter().map(|address| (owner, address)));
+            continue;
+        }
         match clusters.iter_mut().find(|known| known.source == found.source) {
             Some(known) => known.addresses.extend(found.addresses),
             None => clusters.push(found),
         }
     }
-    clusters
+    if clusters.is_empty() && selection.address.is_none() {
+        for (owner, address) in &ignored {
+            let address = shell_quoted(printable(address));
+            errln!("note: ignoring the maestro of {owner}. To select it, add --address {address}");
+        }
+    }
+    let port = |address| host_and_port(address).map(|(_, port)| port);
+    selection.avoids_default_address = ignored.iter().any(|(_, address)| port(address) == port(DEFAULT_ADDRESS));
+}
+
+fn owner_of(process: &Path) -> Option<ProcessOwner> {
+    ProcessOwner::of(process.file_name()?.to_str()?.parse().ok()?)
 }
 
 /// Returns whether a process is a maestro in this network namespace. A maestro in a container may be unreachable.

@@ -270,11 +270,12 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
             notify.clone(),
         )
     };
-    let (claim, port) = match FileClaim::on(&path) {
-        Ok(claim) => (claim, None),
-        Err(event) => {
+    let mut claim = FileClaim::on(&path).await;
+    let port = match claim.obstacle()? {
+        None => None,
+        Some(event) => {
             let reason = event.line().trim_end_matches('.').to_owned();
-            recorder.emit(*event);
+            recorder.emit(event);
             let waiting = || {
                 let mut overview = runtime::unconfigured_overview(Some(&cluster), &job.host, &reason);
                 overview.status.is_spare = true;
@@ -283,15 +284,20 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
             let mut port = open();
             tokio::select! {
                 () = &mut stop => return Ok(()),
-                claim = port.serve_while(waiting, FileClaim::wait_for(&path)) => (claim, Some(port)),
+                waited = port.serve_while(waiting, claim.wait()) => waited?,
             }
+            Some(port)
         }
     };
     let source =
         runtime::from_file(path, copies, arguments.max_removed, hangups, job.host.clone(), recorder.clone()).await?;
-    runtime::run(&job, &mut port.unwrap_or_else(open), source, None, None, stop).await;
-    drop(claim);
-    Ok(())
+    let stop = async {
+        tokio::select! {
+            () = stop => Ok(()),
+            error = claim.keep(&recorder) => Err(error),
+        }
+    };
+    runtime::run(&job, &mut port.unwrap_or_else(open), source, None, None, stop).await
 }
 
 /// Returns the listen address of the member `me` or of a single instance, or `None` with `--listen off`.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::discovery::local_clusters;
+use super::discovery::discover;
 use super::generate_options::GenerateOptions;
 use crate::cli::commands::{self, DiffOptions, Selection};
 use crate::cli::output::{errln, outln};
@@ -216,7 +216,7 @@ pub fn maestro_ctrl(version: &'static str) -> ExitCode {
         prefix: arguments.prefix.clone(),
         prefix_is_from_environment: matches.value_source("prefix") == Some(ValueSource::EnvVariable),
         address: arguments.address.clone(),
-        local: Vec::new(),
+        ..Selection::default()
     };
     let level = |usual| if arguments.debug { LogLevel::Debug } else { usual };
     if arguments.local {
@@ -284,7 +284,7 @@ async fn discover_and_run(
         matches!(arguments.command, Some(Command::Status(_) | Command::Nodes(_) | Command::Plan(_) | Command::Names));
     let is_complete = selection.etcd_file.is_some() || (only_queries_maestro && selection.address.is_some());
     if !is_offline && !is_complete {
-        selection.local = local_clusters().await;
+        discover(&mut selection).await;
     }
     match run(arguments, &selection, started).await {
         Err(error) if !is_offline => Err(commands::explain_missing_etcd(&selection, error).await),

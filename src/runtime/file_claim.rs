@@ -1,62 +1,168 @@
 //! Prevents two maestro processes on one host from managing the same configuration file. Without etcd, they have no
 //! other way to detect each other.
+//!
+//! The claim is an abstract Unix socket, which any user can take. The service therefore never waits for an ordinary
+//! user's process, and such a process exits as soon as it meets the service.
 
 use std::io;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::anyhow;
+use nix::unistd::Uid;
 use sha2::{Digest, Sha256};
+use tokio::net::{UnixListener, UnixStream};
 use tokio::time::sleep;
 
-use crate::report::ClusterEvent;
+use super::ProcessOwner;
 use crate::report::catalog::events::instances::{FileClaimFailed, FileInUse};
+use crate::report::catalog::host::FileUsedByOtherUser;
+use crate::report::{ClusterEvent, EventRecorder};
 
 /// The delay between two attempts to claim a file.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// An exclusive claim on a file, held as an abstract Unix socket. The claim applies to all users of the host, and the
-/// kernel releases it when the process exits.
+/// The right to manage the cluster of a file. The kernel releases it when the process exits.
 #[derive(Debug)]
 pub(crate) struct FileClaim {
-    _listener: UnixListener,
+    path: PathBuf,
+    state: State,
+}
+
+#[derive(Debug)]
+enum State {
+    Held(UnixListener),
+    /// Another process has the socket. `None` if it accepts no connection, so that it cannot be identified.
+    Taken(Option<Peer>),
+    Failed(io::Error),
+}
+
+#[derive(Debug)]
+struct Peer {
+    connection: UnixStream,
+    pid: Option<i32>,
+    owner: ProcessOwner,
 }
 
 impl FileClaim {
-    /// Claims a file.
+    /// Tries to claim a file.
+    pub(crate) async fn on(path: &Path) -> FileClaim {
+        let mut claim = FileClaim { path: path.to_owned(), state: State::Taken(None) };
+        claim.attempt().await;
+        claim
+    }
+
+    pub(super) fn is_free(path: &Path) -> bool {
+        UnixListener::bind(socket_name(path)).is_ok()
+    }
+
+    /// Returns why this process has to wait, or `None` if it may manage the cluster.
     ///
     /// # Errors
-    /// An event that describes the failure. Usually another process has claimed the file.
-    pub(crate) fn on(path: &Path) -> Result<FileClaim, Box<ClusterEvent>> {
-        let failed =
-            |error: io::Error| Box::new(FileClaimFailed { path: path.to_owned(), error: error.to_string() }.into());
-        let whole = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-        let digest: String =
-            Sha256::digest(whole.as_os_str().as_encoded_bytes()).iter().map(|b| format!("{b:02x}")).collect();
-        let address = SocketAddr::from_abstract_name(format!("maestro/{digest}")).map_err(failed)?;
-        match UnixListener::bind_addr(&address) {
-            Ok(listener) => Ok(FileClaim { _listener: listener }),
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                Err(Box::new(FileInUse { path: path.to_owned(), pid: listener_pid(&address) }.into()))
+    /// This is the process of an ordinary user, and another user has claimed the file.
+    pub(crate) fn obstacle(&self) -> anyhow::Result<Option<ClusterEvent>> {
+        let (me, path) = (ProcessOwner::own(), self.path.clone());
+        Ok(match &self.state {
+            State::Held(_) => None,
+            State::Failed(error) => Some(FileClaimFailed { path, error: error.to_string() }.into()),
+            State::Taken(None) if me.is_service => None,
+            State::Taken(Some(peer)) if me.outranks(peer.owner) => None,
+            State::Taken(Some(peer)) if !me.is_service && me.user != peer.owner.user => return Err(self.lost_to(peer)),
+            State::Taken(peer) => Some(FileInUse { path, pid: peer.as_ref().and_then(|peer| peer.pid) }.into()),
+        })
+    }
+
+    /// Waits until this process may manage the cluster.
+    ///
+    /// # Errors
+    /// See [`FileClaim::obstacle`].
+    pub(crate) async fn wait(&mut self) -> anyhow::Result<()> {
+        while self.obstacle()?.is_some() {
+            self.retry().await;
+        }
+        Ok(())
+    }
+
+    /// Keeps the right to manage the cluster. Returns when another process has the better right.
+    pub(crate) async fn keep(&mut self, recorder: &EventRecorder) -> anyhow::Error {
+        let me = ProcessOwner::own();
+        let listener = loop {
+            match &self.state {
+                State::Held(listener) => break listener,
+                State::Taken(Some(peer)) if !me.outranks(peer.owner) => return self.lost_to(peer),
+                State::Taken(peer) => {
+                    let process = peer.as_ref().map_or_else(|| "an unknown process".to_owned(), Peer::describe);
+                    recorder.raise(FileUsedByOtherUser { path: self.path.clone(), process });
+                }
+                State::Failed(_) => {}
             }
-            Err(error) => Err(failed(error)),
+            self.retry().await;
+        };
+        recorder.clear(FileUsedByOtherUser::CODE);
+        loop {
+            let Ok((connection, _)) = listener.accept().await else {
+                sleep(RETRY_DELAY).await;
+                continue;
+            };
+            if !me.is_service
+                && let Some(peer) = Peer::of(connection)
+                && peer.owner.outranks(me)
+            {
+                return self.lost_to(&peer);
+            }
         }
     }
 
-    /// Waits until the file can be claimed.
-    pub(crate) async fn wait_for(path: &Path) -> FileClaim {
-        loop {
-            match FileClaim::on(path) {
-                Ok(claim) => return claim,
-                Err(_) => sleep(RETRY_DELAY).await,
-            }
+    async fn retry(&mut self) {
+        // Releases up to 0.4.0 accept no connection, and further ones would fill their backlog. The connection ends
+        // with their process.
+        if let State::Taken(Some(peer)) = &self.state {
+            let _ = peer.connection.readable().await;
         }
+        sleep(RETRY_DELAY).await;
+        self.attempt().await;
+    }
+
+    async fn attempt(&mut self) {
+        let name = socket_name(&self.path);
+        // The holder may exit between the two calls, so a failed connection is checked once more.
+        for _ in 0..2 {
+            self.state = match UnixListener::bind(&name) {
+                Ok(listener) => State::Held(listener),
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+                    State::Taken(UnixStream::connect(&name).await.ok().and_then(Peer::of))
+                }
+                Err(error) => State::Failed(error),
+            };
+            if !matches!(self.state, State::Taken(None)) {
+                return;
+            }
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    fn lost_to(&self, peer: &Peer) -> anyhow::Error {
+        anyhow!("{} is managed by another maestro, {}. Stop that process first", self.path.display(), peer.describe())
     }
 }
 
-fn listener_pid(address: &SocketAddr) -> Option<i32> {
-    let stream = UnixStream::connect_addr(address).ok()?;
-    stream.set_nonblocking(true).ok()?;
-    tokio::net::UnixStream::from_std(stream).ok()?.peer_cred().ok()?.pid()
+impl Peer {
+    fn of(connection: UnixStream) -> Option<Peer> {
+        let credentials = connection.peer_cred().ok()?;
+        let pid = credentials.pid();
+        Some(Peer { connection, pid, owner: ProcessOwner::new(Uid::from_raw(credentials.uid()), pid) })
+    }
+
+    fn describe(&self) -> String {
+        let process = self.pid.map_or_else(|| "a process".to_owned(), |pid| format!("process {pid}"));
+        format!("{process} of {}", self.owner)
+    }
+}
+
+/// The leading zero byte makes the socket abstract.
+fn socket_name(path: &Path) -> String {
+    let whole = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let digest: String =
+        Sha256::digest(whole.as_os_str().as_encoded_bytes()).iter().map(|b| format!("{b:02x}")).collect();
+    format!("\0maestro/{digest}")
 }

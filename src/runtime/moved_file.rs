@@ -56,8 +56,7 @@ fn previous_run_name(copies: &LocalCopies, name: &str, path: &Path, cluster: &Cl
     let is_same_cluster = |other: &String| {
         let other_path = unescape_yaml_path(other);
         // This process holds the claim on every path that leads to its own file.
-        let is_unused =
-            other_path.canonicalize().ok() == path.canonicalize().ok() || FileClaim::on(&other_path).is_ok();
+        let is_unused = other_path.canonicalize().ok() == path.canonicalize().ok() || FileClaim::is_free(&other_path);
         let read = || layout::read(&copies.read(other)?).ok();
         is_unused && read().is_some_and(|other| other.is_mostly_the_same_as(cluster))
     };

@@ -30,6 +30,7 @@ mod manual;
 mod members;
 mod monitoring;
 mod notifying;
+mod other_users;
 mod page;
 mod real_plugins;
 mod refused_files;

@@ -243,7 +243,7 @@ impl Site {
         self.spawn_maestro(shell, arguments)
     }
 
-    fn spawn_maestro(&self, mut command: Command, arguments: &[&str]) -> Maestro {
+    pub(crate) fn spawn_maestro(&self, mut command: Command, arguments: &[&str]) -> Maestro {
         // Each process gets its own log file, even if the previous process has exited.
         let log = (1..).map(|n| self.path(&format!("maestro-{n}.log"))).find(|path| !path.exists()).unwrap();
         let file = File::create(&log).unwrap();
@@ -380,7 +380,11 @@ pub(crate) fn ran_in_own_network() -> bool {
         return false;
     }
     let mut command = Command::new("unshare");
-    command.args(["--map-root-user", "--net", "sh", "-c", "ip link set lo up && exec \"$0\" --exact \"$1\""]);
+    // In a user namespace, root could not start processes as other users.
+    if !nix::unistd::geteuid().is_root() {
+        command.arg("--map-root-user");
+    }
+    command.args(["--net", "sh", "-c", "ip link set lo up && exec \"$0\" --include-ignored --exact \"$1\""]);
     command.arg(std::env::current_exe().unwrap()).arg(std::thread::current().name().unwrap()).env(INSIDE, "yes");
     let Finished { stdout, stderr, .. } = command.output().unwrap().into();
     assert!(stdout.contains("test result: ok. 1 passed"), "{stdout}{stderr}");

@@ -406,6 +406,12 @@ impl Examples {
         );
         self.add(EtcdFull {}, "found etcd has no space left and refuses all writes");
         self.add(EtcdCorrupt {}, "found etcd is corrupt and refuses all writes");
+        let now = std::time::UNIX_EPOCH;
+        let expiry = now + std::time::Duration::from_hours(24);
+        self.add(
+            CertificateExpiring { host: "adm-1".into(), path: "/etc/client.pem".into(), expiry, now },
+            "found ETCD_CERTIFICATE_EXPIRING adm-1:/etc/client.pem",
+        );
     }
 
     fn host(&mut self) {
@@ -452,6 +458,18 @@ impl Examples {
         self.add(
             ListenLoopbackOnly { address: "adm-1:4411".into() },
             "found only programs on its own machine can ask maestro at adm-1:4411 for its status",
+        );
+        self.add(
+            FileUsedByOtherUser { path: "/etc/site.yaml".into(), process: "process 42 of user nobody".into() },
+            "found FILE_USED_BY_OTHER_USER",
+        );
+        self.add(
+            AggregatorNotSupervised {
+                aggregator: "agg-1".into(),
+                port: 411,
+                free_for: std::time::Duration::from_secs(30),
+            },
+            "found AGGREGATOR_NOT_SUPERVISED agg-1",
         );
         self.add(
             AggregatorsNotStarted { error: error() },

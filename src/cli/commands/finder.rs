@@ -37,6 +37,8 @@ pub(super) struct Finder {
     pub(super) etcd_file: Option<PathBuf>,
     /// If set, only a maestro of this cluster is accepted.
     pub(super) prefix: Option<String>,
+    /// See [`Selection::avoids_default_address`](super::Selection::avoids_default_address).
+    pub(super) avoids_default_address: bool,
 }
 
 /// Which addresses a [`Finder`] tries.
@@ -90,7 +92,9 @@ impl Finder {
         match &self.route {
             Route::Address(address) => vec![address.clone()],
             Route::LocalFile(addresses) | Route::LocalEtcd(addresses) => addresses.clone(),
-            Route::Search if self.etcd_file.is_none() => vec![http::DEFAULT_ADDRESS.to_owned()],
+            Route::Search if self.etcd_file.is_none() && !self.avoids_default_address => {
+                vec![http::DEFAULT_ADDRESS.to_owned()]
+            }
             Route::Search => Vec::new(),
         }
     }
@@ -310,7 +314,12 @@ mod tests {
 
     #[test]
     fn missing_maestro_during_etcd_outage_is_reported_with_advice() {
-        let running = Finder { route: Route::Search, etcd_file: Some("etcd.yaml".into()), prefix: None };
+        let running = Finder {
+            route: Route::Search,
+            etcd_file: Some("etcd.yaml".into()),
+            prefix: None,
+            avoids_default_address: false,
+        };
         let reasons = || vec!["first reason".to_owned()];
         golden::compare(
             "ctrl/no-maestro.txt",

@@ -25,6 +25,8 @@ pub struct Selection {
     pub address: Option<String>,
     /// The clusters that maestro runs on this host.
     pub local: Vec<LocalCluster>,
+    /// Whether another user's maestro, which must not be selected, may be listening at the default address.
+    pub avoids_default_address: bool,
 }
 
 /// A cluster that maestro runs on this host.
@@ -103,8 +105,12 @@ impl Selection {
 
     /// Returns a finder for these settings, with missing values taken from `local`.
     pub(super) fn finder_with(&self, local: Option<&LocalCluster>) -> Finder {
-        let mut finder =
-            Finder { route: Route::Search, etcd_file: self.etcd_file.clone(), prefix: self.prefix.clone() };
+        let mut finder = Finder {
+            route: Route::Search,
+            etcd_file: self.etcd_file.clone(),
+            prefix: self.prefix.clone(),
+            avoids_default_address: self.avoids_default_address,
+        };
         match local {
             Some(LocalCluster { source: LocalSource::File(_), addresses }) => {
                 finder.route = Route::LocalFile(addresses.clone());

@@ -141,6 +141,13 @@ conditions! {
             .object(kind)
     }
 
+    /// The service runs without etcd, and the process of an ordinary user has claimed its YAML file.
+    FILE_USED_BY_OTHER_USER = FileUsedByOtherUser { path: PathBuf, process: String } => {
+        Condition::warning(format!("{process} is also using {}", path.display()))
+            .advice("If that process is a maestro, it can undo drains and failovers. Stop it.")
+            .resolution(format!("no other user's process is using {} any more", path.display()))
+    }
+
     /// maestro cannot connect to all daemons, because of its limit on open files or because the operating system
     /// refuses more connections. The condition ends after a minute without a shortage.
     CONNECTION_LIMIT_REACHED = ConnectionLimitReached {
