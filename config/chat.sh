@@ -13,7 +13,11 @@ message=$(jq --compact-output '
     | [ "\($word): \(.what) (\(.cluster))", .doing, (select(.names != "") | .names),
         (select((.over // "") != "") | "Recovered: \(.over)"), (select(.code) | "Code: \(.code)") ]
     | {text: (map(. // "" | fit(700)) | join("\n"))}') || exit
+# The URL is a secret, and every user can read the arguments of a process.
+url=$(jq --null-input 'env.CHAT_URL // error("CHAT_URL is not set")') || exit
 # curl obeys Retry-After. All attempts together must stay within the 20 s that maestro allows.
 printf '%s\n' "$message" |
     curl --fail --silent --show-error --max-time 9 --retry 2 --retry-max-time 9 \
-        --header "Content-Type: application/json" --data @- "$CHAT_URL"
+        --header "Content-Type: application/json" --data @- --config /dev/fd/3 3<<END
+url = $url
+END

@@ -40,11 +40,26 @@ impl Command {
 
     /// Returns the line that [`Command`]'s `Display` prints, with passwords and other secrets redacted for logging.
     pub(crate) fn without_secrets(&self) -> String {
-        let is_secret = match self.verb {
-            Verb::AuthAdd | Verb::DefaultAuth => secrets::is_secret_auth_option,
-            _ => secrets::is_secret,
-        };
-        secrets::hide(&self.to_string(), is_secret)
+        let line = self.to_string();
+        match self.secret_variable() {
+            Some(value) => format!("{}{}", &line[..line.len() - value.len()], secrets::HIDDEN),
+            None if matches!(self.verb, Verb::AuthAdd | Verb::DefaultAuth) => {
+                secrets::hide(&line, secrets::is_secret_auth_option)
+            }
+            None => secrets::hide(&line, secrets::is_secret),
+        }
+    }
+
+    /// Redacts the secrets of this command in a reply, which may quote them without their names.
+    pub(crate) fn hide_secrets_in(&self, reply: &str) -> String {
+        let line = self.to_string();
+        secrets::hide_values(reply, secrets::values_in(&line, secrets::is_secret).chain(self.secret_variable()))
+    }
+
+    /// Returns the value of the secret variable that the command sets. Unlike an option, it can have spaces.
+    fn secret_variable(&self) -> Option<&str> {
+        let (Verb::Env, [(Attribute::String, assignment)]) = (self.verb, &self.attributes[..]) else { return None };
+        assignment.split_once('=').filter(|(name, _)| secrets::is_secret(name)).map(|(_, value)| value)
     }
 }
 
@@ -166,7 +181,7 @@ mod tests {
     fn logged_line_has_no_secrets() {
         let shown = |line: &str| Command::from_words(line.split(' ')).unwrap().without_secrets();
         assert_eq!(shown("config name=influx password=hunter2 db=d"), "config name=influx password=(hidden) db=d");
-        assert_eq!(shown("env DB_PASSWORD=hunter2 A=b"), "env DB_PASSWORD=(hidden) A=b");
+        assert_eq!(shown("env DB_PASSWORD=hunter2 with=spaces"), "env DB_PASSWORD=(hidden)");
         assert_eq!(shown("auth_add name=d plugin=x conf=/f word=w"), "auth_add name=d plugin=x conf=/f word=(hidden)");
         assert_eq!(shown("prdcr_add name=p host=h"), "prdcr_add name=p host=h");
     }

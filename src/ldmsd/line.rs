@@ -8,6 +8,7 @@
 use super::attribute::Attribute;
 use super::command::Command;
 use super::verb::Verb;
+use crate::util::secrets::{HIDDEN, hide, is_secret};
 
 /// ldmsd drops the last byte of a line whose length is a multiple of this many bytes.
 const TRUNCATED_LENGTH_BYTES: usize = 8192;
@@ -15,23 +16,31 @@ const TRUNCATED_LENGTH_BYTES: usize = 8192;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LineError {
     /// Spaces separate attributes.
-    #[error("`{0}` contains whitespace")]
+    #[error("`{}` contains whitespace", shown(.0))]
     Blank(String),
     /// A newline ends the line. ldmsd's handling of other control characters is undefined.
-    #[error("{0:?} contains a control character")]
+    #[error("{:?} contains a control character", shown(.0))]
     ControlCharacter(String),
     /// Some versions of ldmsd remove quotes, others do not.
-    #[error("the value in `{0}` begins with a quote, which some ldmsd versions remove")]
+    #[error("the value in `{}` begins with a quote, which some ldmsd versions remove", shown(.0))]
     Quote(String),
     /// A word that begins with `#` makes the rest of the line a comment.
-    #[error("`{0}` begins with `#`, which ldmsd reads as the start of a comment")]
+    #[error("`{}` begins with `#`, which ldmsd reads as the start of a comment", shown(.0))]
     Comment(String),
     /// A backslash at the end joins the next line to this one.
-    #[error("`{0}` ends with a backslash, which ldmsd reads as a line continuation")]
+    #[error("`{}` ends with a backslash, which ldmsd reads as a line continuation", shown(.0))]
     Backslash(String),
     /// ldmsd treats every plugin option that begins with `name` as the name of the instance.
-    #[error("`{0}` begins with `name`, so ldmsd would mistake the option for the name of the plugin instance")]
+    #[error("`{}` begins with `name`, so ldmsd would mistake the option for the name of the plugin instance", shown(.0))]
     LikeName(String),
+}
+
+/// Returns `name=value` for a message. The value may have spaces.
+fn shown(word: &str) -> String {
+    match word.split_once('=') {
+        Some((name, _)) if is_secret(name) => format!("{name}={HIDDEN}"),
+        _ => hide(word, is_secret),
+    }
 }
 
 impl Command {

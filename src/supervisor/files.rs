@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::private_file;
 use crate::util::Name;
+use crate::util::secrets::{hide, is_secret};
 
 /// The number of bytes that are read from the end of a log.
 const TAIL_BYTES: u64 = 8192;
@@ -56,7 +57,8 @@ pub(super) fn last_lines(path: &Path, start: u64) -> Vec<String> {
         .take(TAIL_LINES)
         .map(|line| {
             let visible = |character: char| if character.is_control() { ' ' } else { character };
-            line.trim().chars().take(MAX_LINE_CHARACTERS).map(visible).collect()
+            // ldmsd quotes the line of its file that it rejects.
+            hide(line.trim(), is_secret).chars().take(MAX_LINE_CHARACTERS).map(visible).collect()
         })
         .collect();
     lines.reverse();

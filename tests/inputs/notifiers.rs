@@ -124,3 +124,13 @@ fn mail_has_no_control_characters_or_added_headers() {
     assert_eq!(headers.lines().count(), 3, "{mail}");
     assert!(headers.contains("Subject: ALARM: né [2J") && body.lines().all(|line| line != "."), "{mail}");
 }
+
+#[test]
+fn chat_url_is_not_an_argument_of_curl() {
+    let sandbox = Sandbox::new();
+    sandbox.stub("curl", r#"echo "$*"; cat <&3 >&2"#);
+    sandbox.write("notification", change("a test", "", "").to_string());
+    let outcome = sandbox.run("CHAT_URL=http://chat/hunter2 $REPOSITORY/config/chat.sh < notification");
+    assert!(!outcome.stdout.contains("hunter2"), "{}", outcome.stdout);
+    outcome.assert(0, &[r#"url = "http://chat/hunter2""#]);
+}

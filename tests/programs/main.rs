@@ -36,6 +36,7 @@ mod real_plugins;
 mod refused_files;
 mod reloading;
 mod restarting;
+mod secret_leaks;
 mod secrets;
 mod site;
 mod status_check;

@@ -5,7 +5,6 @@ use std::os::unix::fs::PermissionsExt;
 
 use maestro::simulation::site::FreePort;
 
-use crate::http::get;
 use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITH_FILE};
 
 const PASSWORD: (&str, &str) = ("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]");
@@ -33,21 +32,6 @@ async fn wrong_secret_affects_one_daemon_is_reported_once_and_can_be_fixed() {
     assert_eq!(maestro.count_in_log("AGGREGATOR_DOWN"), 1, "{}", maestro.log());
     write_secret(&site, "correct-horse-battery");
     site.until_placed(DEFAULT_PLACEMENT).await;
-}
-
-#[tokio::test]
-async fn password_is_hidden_except_in_logged_excerpt_of_an_error() {
-    let site = Site::of(&[PASSWORD]).await;
-    let mut maestro = site.maestro(&[&WITH_FILE[..], &["--log-level", "debug"]].concat());
-    maestro.until_healthy().await;
-    assert!(maestro.log().contains("password=(hidden)") && !maestro.log().contains("hunter2"), "{}", maestro.log());
-    site.write("cluster.yaml", &[PASSWORD, ("interval: 200ms, config", "interval: 200xs, config")]);
-    maestro.until_condition("CONFIG_INVALID").await;
-    assert!(maestro.log().contains("hunter2"), "{}", maestro.log());
-    for path in ["/status", "/events"] {
-        let (_, output) = get(&maestro.address, path, "");
-        assert!(output.contains("CONFIG_INVALID") && !output.contains("hunter2"), "{output}");
-    }
 }
 
 #[test]

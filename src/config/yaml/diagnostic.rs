@@ -1,6 +1,6 @@
 //! Collects and formats the errors and warnings of a file, each with its position and a suggested fix.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::path::Path;
@@ -10,9 +10,11 @@ use super::hostlist_cache::HostlistCache;
 use super::lines::Lines;
 use super::places::ClusterPart;
 pub use super::position::Position;
+use super::redaction::{redact, secrets_of};
+use super::tree::Node;
 use crate::util::hostlist::MAX_BYTES;
 use crate::util::input::with_line_feeds;
-use crate::util::{printable, secrets};
+use crate::util::printable;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum DiagnosticLevel {
@@ -100,6 +102,8 @@ pub(crate) struct Report {
     largest: Cell<(usize, Position)>,
     /// Set for a file that may hold secrets. Returns the prefix of a line that is safe to show.
     pub(crate) safe_prefix: Option<fn(&str) -> &str>,
+    /// The parsed document, whose secrets no diagnostic may show.
+    pub(super) document: OnceCell<Node>,
     /// Checks whether a secret file exists.
     pub(crate) file_exists: &'static dyn Fn(&Path) -> bool,
     /// Whether the document comes from etcd, with one key per line. Its values were validated when they were loaded,
@@ -125,6 +129,7 @@ impl Report {
             hostlists: HostlistCache::default(),
             largest: Cell::new((0, Position { line: 1, column: 1 })),
             safe_prefix: None,
+            document: OnceCell::new(),
             file_exists: &|path| path.exists(),
             is_from_etcd: false,
             is_for_files: false,
@@ -186,6 +191,10 @@ impl Report {
         }
     }
 
+    pub(super) fn remove_excerpts(&self) {
+        self.diagnostics.borrow_mut().iter_mut().for_each(|diagnostic| diagnostic.excerpt.clear());
+    }
+
     pub(crate) fn has_diagnostic_at(&self, position: Position) -> bool {
         self.diagnostics.borrow().iter().any(|diagnostic| diagnostic.position == position)
     }
@@ -245,7 +254,16 @@ impl Report {
         for (position, message, help) in self.deferred.take() {
             self.warning(position, message, help);
         }
-        let mut diagnostics = self.diagnostics.into_inner();
+        let mut diagnostics = self.diagnostics.take();
+        if !diagnostics.is_empty()
+            && self.safe_prefix.is_none()
+            && let Some(document) = self.document.get()
+        {
+            let secrets = secrets_of(document);
+            for diagnostic in &mut diagnostics {
+                redact(diagnostic, self.line(diagnostic.position.line), &secrets);
+            }
+        }
         diagnostics.sort_by_key(|diagnostic| diagnostic.position);
         diagnostics
     }
@@ -274,11 +292,7 @@ impl Report {
             return;
         }
         count.set(count.get() + 1);
-        let (mut excerpt, excerpt_column) = self.excerpt(position);
-        // maestro logs warnings at every start.
-        if severity == DiagnosticLevel::Warning && secrets::appear_in(self.line(position.line)) {
-            excerpt.clear();
-        }
+        let (excerpt, excerpt_column) = self.excerpt(position);
         diagnostics.push(Diagnostic {
             severity,
             file: Arc::clone(&self.file),

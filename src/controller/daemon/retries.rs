@@ -290,7 +290,8 @@ impl Retries {
         }
         let since_ms = attempt.reported.as_ref().map_or(now.wall.as_millis(), |reported| reported.refusal.since_ms);
         let subject = refused.subject.to_string();
-        let refusal = Refusal::new(daemon, subject, command.without_secrets(), (refused.code, refused.text), since_ms);
+        let text = command.hide_secrets_in(refused.text);
+        let refusal = Refusal::new(daemon, subject, command.without_secrets(), (refused.code, &text), since_ms);
         let event = refusal.first_event().measured(MetricUpdate::Refusal(command.verb.word()));
         attempt.reported = Some(Box::new(ReportedRefusal { code: refused.code, refusal }));
         Some(event)

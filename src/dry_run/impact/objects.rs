@@ -13,7 +13,7 @@ use crate::desired::{
     self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, Withheld, changes,
 };
 use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
-use crate::util::secrets::{hide, is_secret};
+use crate::util::secrets::{HIDDEN, hide, is_secret, values_in};
 use crate::util::{Name, excerpt};
 
 /// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
@@ -288,11 +288,11 @@ pub(super) fn option_changes(was: &Options, is: &Options) -> Vec<OptionChange> {
         let is_duration = ["flush", "interval", "offset", "reconnect"].contains(&option);
         let shown = |value: &String| match value.parse() {
             Ok(us) if is_duration => humantime::format_duration(Duration::from_micros(us)).to_string(),
-            _ => value.clone(),
+            _ => hide(value, is_secret),
         };
         let is_hidden = is_secret(option) || ["component_id", "host", "instance", "producer"].contains(&option);
         let values = OptionValues { old: was.get(option).map(shown), new: is.get(option).map(shown) };
-        OptionChange { name: option.to_owned(), values: (!is_hidden).then_some(values) }
+        OptionChange { name: hide(option, is_secret), values: (!is_hidden).then_some(values) }
     };
     differing(was, is).into_iter().map(change).collect()
 }
@@ -349,22 +349,21 @@ fn options(steps: &[Step]) -> Options {
                 (_, Attribute::Name) | (Verb::StrgpPrdcrAdd, _) => {}
                 (Verb::UpdtrPrdcrAdd, _) => add("producers", value),
                 (Verb::UpdtrMatchAdd, _) => add("sets", value),
+                (Verb::Env, Attribute::String) => {
+                    let (variable, value) = value.split_once('=').unwrap_or((value, ""));
+                    add(variable, value);
+                }
                 (_, Attribute::String) => {
-                    let public = hide(value, is_secret);
-                    for word in public.split_whitespace() {
-                        let (option, value) = word.split_once('=').unwrap_or((word, ""));
+                    // A quoted secret may consist of several words, none of which must become an option of its own.
+                    let mut secrets = values_in(value, is_secret);
+                    for word in hide(value, is_secret).split_whitespace() {
+                        let secret = if word.contains(HIDDEN) { secrets.next() } else { None };
+                        let word = word.replacen(HIDDEN, secret.unwrap_or(HIDDEN), 1);
+                        let (option, value) = word.split_once('=').unwrap_or((&word, ""));
                         // maestro's fallback for an unset `component_id` is not an option of the configuration.
                         if !option.starts_with("component_id$") {
                             add(option, value);
                         }
-                    }
-                    // A changed secret is a change too. A quoted secret may consist of several words.
-                    let mut secret = "";
-                    for word in value.split_whitespace().filter(|word| !public.contains(word)) {
-                        // A later word of a quoted secret may contain `=`, and must not become an option of its own.
-                        let option = word.split_once('=').map(|(option, _)| option);
-                        secret = option.filter(|option| is_secret(option)).unwrap_or(secret);
-                        add(secret, word);
                     }
                 }
                 _ => add(&attribute.to_string(), value),
