@@ -188,7 +188,9 @@ groups:
             cannot save its state, and an instance that starts now cannot join the other instances.
 
             Get the current REVISION from `etcdctl endpoint status -w json`. Then free space and clear the alarm:
-            run `etcdctl compact REVISION`, `etcdctl defrag --cluster` and `etcdctl alarm disarm`.
+            run `etcdctl compact --physical --command-timeout 10m REVISION`,
+            `etcdctl defrag --cluster --command-timeout 10m` and `etcdctl alarm disarm`.
+            If a load has failed, repeat it.
 
       - alert: EtcdFullSoon
         # 80% of etcd's default quota. Adjust this if etcd runs with --quota-backend-bytes.
@@ -202,7 +204,8 @@ groups:
             The etcd database has reached 80% of the default quota of 2 GiB. When it is full, etcd rejects all writes.
 
             Get the current REVISION from `etcdctl endpoint status -w json`.
-            Then run `etcdctl compact REVISION` and `etcdctl defrag --cluster`. Alternatively, raise etcd's
+            Then run `etcdctl compact --physical --command-timeout 10m REVISION` and
+            `etcdctl defrag --cluster --command-timeout 10m`. Alternatively, raise etcd's
             `--quota-backend-bytes` and the threshold of this rule.
 
       - alert: EtcdUnreachable

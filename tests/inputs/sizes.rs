@@ -62,6 +62,10 @@ fn dense_file_below_limit_is_rejected_before_exhausting_memory() {
     sandbox
         .run_bounded(MEGABYTES, "maestro_ctrl --check --ldms_config list.yaml")
         .assert(1, &["list.yaml:1:1: error: ", "8,000,000"]);
+    for (item, count) in [("1,", 4_500_000), ("{},", 3_000_000), ("\"]\":1,", 2_000_000)] {
+        sandbox.write("c.json", format!("{{\"x-a\":[{}]}}", item.repeat(count)));
+        sandbox.run_bounded(MEGABYTES, "maestro_ctrl --check --ldms_config c.json").assert(1, &["3,000,000"]);
+    }
     sandbox.write("script.sh", format!("{}\n", "a;".repeat(1_000)).repeat(20_000));
     sandbox.run_bounded(MEGABYTES, "maestro_ctrl import script.sh").assert(1, &["script.sh:", "words and lines"]);
 }

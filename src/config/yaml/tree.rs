@@ -12,8 +12,11 @@ mod typography;
 
 pub(crate) use node::{Entry, Node, Value};
 
+use std::cell::LazyCell;
+
 use super::diagnostic::Report;
 use crate::util::input::with_line_feeds;
+use crate::util::secrets;
 use builder::Builder;
 use cleanup::{clean_pasted_text, without_tabs_after_colons};
 
@@ -24,7 +27,8 @@ pub(crate) const PRIVATE_PREFIX: &str = "x-";
 pub(crate) fn parse(text: &str, report: &Report) -> Option<Node> {
     let text = with_line_feeds(text.strip_prefix('\u{feff}').unwrap_or(text));
     let text = clean_pasted_text(&text);
-    let build = |text: &str| Builder::default().build(text, report.safe_prefix.is_some());
+    let has_secrets = LazyCell::new(|| secrets::are_named_in(&text));
+    let build = |text: &str| Builder::default().build(text, || report.safe_prefix.is_some() || *has_secrets);
     // The parser rejects a tab after a colon, which YAML allows. Only a rejected file is changed, since the same two
     // characters can be part of a value.
     let root = match build(&text) {
@@ -34,10 +38,14 @@ pub(crate) fn parse(text: &str, report: &Report) -> Option<Node> {
     match root {
         Ok(root) => {
             typography::check(&root, report);
-            Some(root)
+            Some(report.document.get_or_init(|| root).clone())
         }
         Err(syntax_error) => {
             report.error(syntax_error.position, syntax_error.message, syntax_error.help);
+            // Without the structure of the document, any line may be the value or the anchor of a secret.
+            if report.safe_prefix.is_none() && *has_secrets {
+                report.remove_excerpts();
+            }
             None
         }
     }

@@ -22,6 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::Overview;
+use crate::ldmsd::Verb;
 use crate::report::status::Status;
 use crate::report::{ClusterEvent, MetricUpdate};
 
@@ -105,6 +106,9 @@ impl Default for Metrics {
         for reason in MOVE_REASON_LABELS {
             metrics.record_moves(reason, 0);
         }
+        for verb in Verb::ALL.iter().filter(|verb| !verb.is_query()) {
+            metrics.record_refusals(verb.word(), 0);
+        }
         metrics
     }
 }
@@ -117,14 +121,16 @@ impl Metrics {
             Some(MetricUpdate::Moves(reason)) => {
                 self.record_moves(reason, fact.moves.iter().map(|moving| moving.producers.len()).sum());
             }
-            Some(MetricUpdate::Refusal(command)) => {
-                self.refusals.get_or_create(&vec![("command", command.to_owned())]).inc();
-            }
+            Some(MetricUpdate::Refusal(command)) => self.record_refusals(command, 1),
             Some(MetricUpdate::Takeover(after)) => {
                 set_unlabeled_gauge(&self.last_takeover, after.as_secs_f64());
             }
             None => {}
         }
+    }
+
+    fn record_refusals(&self, command: &str, count: u64) {
+        self.refusals.get_or_create(&vec![("command", command.to_owned())]).inc_by(count);
     }
 
     fn record_moves(&self, reason: &'static str, producers: usize) {
@@ -208,6 +214,12 @@ mod tests {
             others: Vec::new(),
             gaps_of_absent: Gaps::default(),
         }
+    }
+
+    #[test]
+    fn rejections_start_at_zero_so_that_the_first_one_is_an_increase() {
+        let text = Metrics::default().render(&overview(), &Status::default());
+        assert!(text.contains("maestro_refusals_total{command=\"config\"} 0\n"), "{text}");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 
-use super::limits::{MAX_BYTES, MAX_MERGED_ENTRIES, MAX_NODES, check_punctuation_weight, too_large};
+use super::limits::{MAX_BYTES, MAX_MERGED_ENTRIES, MAX_NODES, check_tokens, too_large};
 use super::node::{Entry, Node, Value};
 use crate::config::yaml::diagnostic::Position;
 use crate::config::yaml::syntax::{MAX_DEPTH, SyntaxError, explain, too_deep};
@@ -44,12 +44,12 @@ struct Key {
 }
 
 impl Builder {
-    pub(super) fn build(mut self, text: &str, may_hold_secrets: bool) -> Result<Node, SyntaxError> {
-        check_punctuation_weight(text)?;
+    pub(super) fn build(mut self, text: &str, may_hold_secrets: impl Fn() -> bool) -> Result<Node, SyntaxError> {
+        check_tokens(text)?;
         let mut parser = Parser::new_from_str(text);
         let mut end = Position { line: 1, column: 1 };
         while let Some(next) = parser.next_event() {
-            let (event, span) = next.map_err(|error| explain(&error, text, may_hold_secrets))?;
+            let (event, span) = next.map_err(|error| explain(&error, text, may_hold_secrets()))?;
             end = start_of(span);
             self.on_event(event, end)?;
         }
