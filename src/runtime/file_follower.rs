@@ -103,7 +103,8 @@ impl FileFollower {
         for warning in file.warnings {
             ClusterEvent::from(FileWarning { path: self.path.clone(), diagnostic: warning.to_string() }).log_only();
         }
-        if is_checked && let Some(copies) = &self.copies {
+        // A command that goes on to fail must leave no directory behind.
+        if is_checked && let Some(copies) = self.copies.as_ref().filter(|copies| copies.directory().exists()) {
             copies.set_flag(&state_file_stem(&self.path), Flag::Checked);
         }
         self.guard.activate(cluster, None).or_else(|| was_unusable.then(|| self.guard.unchanged()))

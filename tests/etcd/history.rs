@@ -109,7 +109,7 @@ async fn latest_editions_are_kept_regardless_of_size() {
     let numbers: Vec<u32> = editions(&store).await.iter().map(|edition| edition.number).collect();
     assert_eq!(numbers, (2..=21).rev().collect::<Vec<_>>());
     let mut client = etcd.client().await;
-    let parts = client.get("/maestro/orion/yaml/", Some(GetOptions::new().with_prefix().with_count_only())).await;
+    let parts = client.get("/maestro/orion/yaml/0", Some(GetOptions::new().with_prefix().with_count_only())).await;
     assert_eq!(parts.unwrap().count(), 20);
 }
 

@@ -230,7 +230,9 @@ async fn save_that_is_killed_after_any_transaction_is_invisible_and_repaired_by_
         };
         client.delete("/maestro/orion/save-lock", None).await.unwrap();
         let seen = load(&store, "orion").await.tree;
-        assert!(*seen == old || (*seen == new && (is_complete || transactions == 25)), "after {transactions}");
+        // Several transactions can end at once.
+        let has_written_all = is_complete || transactions + receiver.len() >= 25;
+        assert!(*seen == old || (*seen == new && has_written_all), "after {transactions}");
         let repaired = [&old, &new][round % 2];
         save(&store, "orion", repaired).await;
         assert!(*load(&store, "orion").await.tree == *repaired, "after {transactions}");
