@@ -15,9 +15,8 @@ mod trials;
 use std::path::PathBuf;
 
 use clap::Parser;
-use futures_util::StreamExt;
-use futures_util::stream;
-use maestro::simulation::site::plugin_libraries;
+use futures_util::{StreamExt, stream};
+use maestro::simulation::testbed::plugin_libraries;
 
 use self::trials::Lab;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use maestro::ldmsd::{Client, Command, Numbering, Response, Verb};
 use maestro::simulation::plugin_facts::TrialResult;
-use maestro::simulation::site::RealDaemon;
+use maestro::simulation::testbed::RealDaemon;
 use serde_json::Value;
 
 /// A daemon that takes longer to list its metric sets counts as hung.

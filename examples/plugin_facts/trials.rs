@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use maestro::ldmsd::Verb;
 use maestro::simulation::plugin_facts::{INPUT_FILES, PluginFacts, Trial, TrialResult};
-use maestro::simulation::site::FreePort;
+use maestro::simulation::testbed::FreePort;
 
 use crate::recipes;
 use crate::subject::{Step, Subject};

@@ -14,7 +14,7 @@ use crate::report::catalog::events::daemons::{ExternalChangeDetected, SettingUns
 
 /// The cluster of a reference case.
 fn reference_cluster(case: &str) -> Cluster {
-    let path = format!("{}/tests/fixtures/reference/{case}/input.yaml", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/tests/fixtures/python-maestro/{case}/input.yaml", env!("CARGO_MANIFEST_DIR"));
     parse::read_cluster(&path, &std::fs::read_to_string(&path).unwrap()).0.unwrap()
 }
 
@@ -65,7 +65,7 @@ fn report_from_a_previous_connection_is_ignored() {
 
 #[test]
 fn push_updater_pulls_on_the_development_branch() {
-    let path = format!("{}/tests/fixtures/reference/basic-current/input.yaml", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/tests/fixtures/python-maestro/basic-current/input.yaml", env!("CARGO_MANIFEST_DIR"));
     let yaml = std::fs::read_to_string(&path).unwrap().replace("mode     : pull", "mode     : push");
     let cluster = Arc::new(parse::read_cluster(&path, &yaml).0.unwrap());
     for (is_development_branch, pushes, told) in [(true, false, 1), (false, true, 0)] {

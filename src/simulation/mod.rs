@@ -7,7 +7,7 @@
 //!   `ldmsd_sim` runs such a cluster, and other processes send it requests through [`control`].
 //! - [`plugin_facts`]: what each plugin did on real daemons, and therefore does on simulated ones.
 //! - [`PosixRegex`]: regular expressions as ldmsd evaluates them.
-//! - [`site`]: test fixtures for the services around a cluster, such as etcd.
+//! - [`testbed`]: test fixtures for the services around a cluster, such as etcd.
 
 mod agent;
 mod cluster;
@@ -18,7 +18,7 @@ mod net;
 pub mod plugin_facts;
 mod posix_regex;
 mod report;
-pub mod site;
+pub mod testbed;
 mod virtual_cluster;
 
 pub use agent::{Reports, VirtualAgent};

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use maestro::simulation::site::{Etcd, Process, eventually, example};
+use maestro::simulation::testbed::{Etcd, Process, eventually, example};
 use serde::Deserialize;
 
 const SAMPLERS: usize = 10_000;

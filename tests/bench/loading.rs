@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use maestro::simulation::site::Etcd;
+use maestro::simulation::testbed::Etcd;
 
 /// How often memory usage is polled. Growth after the last poll is missed.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);

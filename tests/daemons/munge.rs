@@ -10,7 +10,7 @@ use maestro::ldmsd::codec::LdmsMessage;
 use maestro::ldmsd::codec::transport::Rail;
 use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::{Client, ClientError, ConnectOptions};
-use maestro::simulation::site::Munged;
+use maestro::simulation::testbed::Munged;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 

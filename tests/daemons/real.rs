@@ -17,7 +17,7 @@ use maestro::ldmsd::observation::{
 use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetState};
 use maestro::ldmsd::{Attribute, Client, ClientError, Command, ConnectOptions, Numbering, Response, Verb};
-use maestro::simulation::site::{FreePort, Munged, RealDaemon, eventually, real_ldmsd};
+use maestro::simulation::testbed::{FreePort, Munged, RealDaemon, eventually, real_ldmsd};
 use serde::de::DeserializeOwned;
 
 const TIMEOUT: Duration = Duration::from_secs(30);

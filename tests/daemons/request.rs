@@ -7,10 +7,10 @@ use std::process::Command;
 use maestro::ldmsd::Hazard;
 use maestro::ldmsd::auth::AuthError;
 use maestro::ldmsd::session::SessionError;
-use maestro::simulation::site::example;
+use maestro::simulation::testbed::example;
 use serde_json::{Value, json};
 
-use crate::simulated::site::{SECRET, Simulation};
+use crate::simulated::simulation::{SECRET, Simulation};
 
 async fn start(version: &str) -> Simulation {
     Simulation::authenticating(version, "plugin: ovis, conf: SECRET").await

@@ -1,7 +1,7 @@
 //! Tests the store against an etcd that requires TLS or authentication.
 
 use maestro::config_store::{Login, Presence, StateKey, StateKind, TlsFiles};
-use maestro::simulation::site::{EtcdProxy, tls_file};
+use maestro::simulation::testbed::{EtcdProxy, tls_file};
 
 use super::*;
 

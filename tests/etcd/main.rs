@@ -23,7 +23,7 @@ use etcd_client::{Client, CompactionOptions, DeleteOptions, GetOptions, PutOptio
 use maestro::config_store::{
     Cause, EtcdOptions, EtcdStore, Lost, Progress, SaveOptions, SaveReport, Snapshot, StoreError, Tree, WatchEvent,
 };
-use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
+use maestro::simulation::testbed::{Etcd, FreePort, Proxy, eventually};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

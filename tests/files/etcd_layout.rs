@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use maestro::config::model::Cluster;
 use maestro::config_store::{Tree, layout};
+use maestro::simulation::testbed::golden::compare;
 use proptest::prelude::*;
 
 use crate::{read, reference, text_of, users_example};
@@ -24,7 +25,7 @@ const OF_2024: [&str; 3] = ["basic-2024", "sampler-only-2024", "streams-2024"];
 
 /// The keys that a Python `maestro_ctrl` wrote for a case.
 fn dump(case: &str, version: &str) -> Tree {
-    let text = text_of(&format!("tests/fixtures/reference/{case}/etcd-{version}.json"));
+    let text = text_of(&format!("tests/fixtures/python-maestro/{case}/etcd-{version}.json"));
     let dump: BTreeMap<String, Option<String>> =
         serde_json::from_str(&text).unwrap_or_else(|error| panic!("{case}: {error}"));
     let relative = |key: String| key.strip_prefix("/PREFIX/").unwrap_or_else(|| panic!("{key}")).to_owned();
@@ -293,7 +294,7 @@ fn invalid_values_are_errors_that_name_their_key() {
         assert!(names.iter().all(|name| error.contains(name)), "expected {names:?} in: {error}");
         wording.push_str(&format!("{error}\n"));
     }
-    crate::compare::compare("files/etcd-layout.txt", &wording);
+    compare("files/etcd-layout.txt", &wording);
 }
 
 #[test]
@@ -310,6 +311,6 @@ fn wide_hostlists_in_etcd_are_rejected_before_using_memory() {
     let mut message = String::new();
     let bytes = allocation_counter::measure(|| message = layout::read(&tree).unwrap_err().to_string()).bytes_max;
     assert!(message.contains("/000001/hosts`") && message.contains("`xxx"), "{message}");
-    crate::compare::compare("files/etcd-layout-hostlists.txt", &format!("{message}\n"));
+    compare("files/etcd-layout-hostlists.txt", &format!("{message}\n"));
     assert!(bytes < 300 << 20, "{} MB", bytes >> 20);
 }

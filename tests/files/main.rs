@@ -10,9 +10,6 @@
 
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "what fails in a test fails the test")]
 
-#[path = "../golden/compare.rs"]
-#[expect(unreachable_pub, reason = "it belongs to several test programs")]
-mod compare;
 mod diagnostics;
 mod etcd_layout;
 mod fuzzed;
@@ -49,7 +46,7 @@ fn users_example() -> Cluster {
 
 /// The names of the reference configurations, which have recorded output from the Python maestro.
 fn references() -> Vec<String> {
-    let folder = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/reference")).unwrap();
+    let folder = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/python-maestro")).unwrap();
     let folders = folder.map(Result::unwrap).filter(|entry| entry.path().is_dir());
     let names: Vec<String> = folders.map(|entry| entry.file_name().into_string().unwrap()).collect();
     assert!(names.len() >= 13, "{names:?}");
@@ -59,5 +56,5 @@ fn references() -> Vec<String> {
 /// Parses the reference configuration with this name.
 #[track_caller]
 fn reference(name: &str) -> Cluster {
-    read(name, &text_of(&format!("tests/fixtures/reference/{name}/input.yaml")))
+    read(name, &text_of(&format!("tests/fixtures/python-maestro/{name}/input.yaml")))
 }

@@ -193,7 +193,7 @@ fn commands(text: &str) -> impl Iterator<Item = &str> {
 /// The Python maestro's files for a case, by daemon. The 2024 version writes one file for all samplers of a group.
 fn python_files(case: &str, version: &str) -> BTreeMap<Name, BTreeSet<Line>> {
     let mut files = BTreeMap::new();
-    let folder = format!("{}/tests/fixtures/reference/{case}/conf-{version}", env!("CARGO_MANIFEST_DIR"));
+    let folder = format!("{}/tests/fixtures/python-maestro/{case}/conf-{version}", env!("CARGO_MANIFEST_DIR"));
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let stem = path.file_stem().unwrap().to_str().unwrap();
@@ -285,7 +285,7 @@ fn files_match_ldmsd_yaml_parser_except_listed_differences() {
     let input = tempfile::NamedTempFile::new().unwrap();
     let cases = references().into_iter().filter(|case| case.ends_with("-current"));
     for (case, seed) in cases.flat_map(|case| [1, 2].map(|seed| (case.clone(), seed))) {
-        let yaml = without_some_settings(&text_of(&format!("tests/fixtures/reference/{case}/input.yaml")), seed);
+        let yaml = without_some_settings(&text_of(&format!("tests/fixtures/python-maestro/{case}/input.yaml")), seed);
         fs::write(&input, &yaml).unwrap();
         let cluster = std::sync::Arc::new(read(&case, &yaml));
         let all = StartupFiles::of(&cluster);

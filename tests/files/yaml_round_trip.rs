@@ -24,7 +24,7 @@ fn assert_round_trips(cluster: &Cluster, name: &str) {
 
 /// The YAML files of the repository that describe a cluster.
 fn files() -> Vec<(String, String)> {
-    let references = references().into_iter().map(|case| format!("tests/fixtures/reference/{case}/input.yaml"));
+    let references = references().into_iter().map(|case| format!("tests/fixtures/python-maestro/{case}/input.yaml"));
     let others = ["tests/fixtures/user-example/ldms.yaml", "config/orion.yaml", "config/advertise.yaml"];
     let paths = references.chain(others.map(str::to_owned));
     paths.map(|path| (path.clone(), text_of(&path))).collect()

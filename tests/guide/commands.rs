@@ -3,9 +3,8 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
-use maestro::simulation::site::{example, real_ldmsd};
+use maestro::simulation::testbed::{Workspace, example, real_ldmsd};
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 
 use crate::root;
@@ -67,12 +66,12 @@ fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
 /// Runs a script that can call the functions of `machine.sh`, and returns its output. `page` names it in a failure.
 pub(crate) fn run_script(ldmsd: Ldmsd, page: &str, script: &str) -> String {
     let script = format!(". {}/tests/guide/machine.sh\n{script}", root().display());
-    let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("page.sh"), script).unwrap();
-    let mut machine = Command::new("timeout");
+    let directory = Workspace::create();
+    directory.write("page.sh", script);
+    let mut machine = directory.command("timeout");
     // When the first process of the PID namespace exits, the kernel kills all other processes in it.
     machine.args(["180", "unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]);
-    machine.args(["--mount-proc", "bash", "-e", "page.sh"]).current_dir(directory.path());
+    machine.args(["--mount-proc", "bash", "-e", "page.sh"]);
     machine.env("PROJECT", root()).env("PROGRAMS", Path::new(env!("CARGO_BIN_EXE_maestro")).parent().unwrap());
     match ldmsd {
         Ldmsd::Simulated => machine.env_remove("MAESTRO_TEST_LDMSD"),

@@ -6,6 +6,7 @@ mod commands;
 mod facts;
 mod links;
 mod readme;
+mod reference;
 
 use std::fs;
 use std::path::{Path, PathBuf};

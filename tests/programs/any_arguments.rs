@@ -6,12 +6,13 @@ use std::process::{Command, Stdio};
 
 use clap::Arg;
 use maestro::cli::{maestro_ctrl_definition, maestro_definition};
+use maestro::simulation::testbed::Finished;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use crate::site::{Finished, Site, WITH_ETCD, WITH_FILE, ran_in_own_network};
+use crate::site::{Site, WITH_ETCD, WITH_FILE, ran_in_own_network};
 
 const CASES_PER_COMMAND: usize = 16;
 

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use maestro::simulation::site::{Etcd, FreePort, Process, eventually};
+use maestro::simulation::testbed::{Etcd, FreePort, Process, eventually};
 
 use crate::site::{Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, has_line_with, ran_in_own_network, store};
 

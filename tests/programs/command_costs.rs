@@ -1,6 +1,6 @@
 //! How much the commands read from etcd.
 
-use maestro::simulation::site::{Etcd, eventually};
+use maestro::simulation::testbed::{Etcd, eventually};
 
 use crate::http::get;
 use crate::site::{SLOWER, Site, TIMEOUT, WITH_ETCD, store};

@@ -2,10 +2,10 @@
 
 use std::process::{Child, Stdio};
 
-use maestro::simulation::site::eventually;
+use maestro::simulation::testbed::{Finished, eventually};
 use regex::Regex;
 
-use crate::site::{AGGREGATORS, Finished, Site, TIMEOUT, WITH_ETCD, WITH_FILE, has_line_with};
+use crate::site::{AGGREGATORS, Site, TIMEOUT, WITH_ETCD, WITH_FILE, has_line_with};
 
 fn run_together(site: &Site, lines: impl Iterator<Item = String>) -> Vec<Finished> {
     let start = |line: String| site.ctrl_command(&line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

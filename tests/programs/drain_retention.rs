@@ -6,7 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use maestro::config::model::Exemption;
 use maestro::config_store::{StateKey, StateKind};
 use maestro::report::status::Status;
-use maestro::simulation::site::eventually;
+use maestro::simulation::testbed::eventually;
 use serde_json::Value;
 
 use crate::site::{Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, condition, has_line_with, store};

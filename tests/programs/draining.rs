@@ -5,11 +5,10 @@ use std::process::Stdio;
 
 use maestro::cli::operator;
 use maestro::report::status::{DaemonState, Verdict};
-use maestro::simulation::site::{FreePort, eventually};
+use maestro::simulation::testbed::{Finished, FreePort, eventually};
 
 use crate::site::{
-    AGGREGATORS, DEFAULT_PLACEMENT, Finished, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND,
-    has_line_with,
+    AGGREGATORS, DEFAULT_PLACEMENT, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with,
 };
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maestro::simulation::site::{Etcd, tls_file};
+use maestro::simulation::testbed::{Etcd, tls_file};
 
 use crate::site::{Site, WITH_ETCD, WITH_FILE, has_line_with};
 

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use maestro::simulation::site::{FreePort, Process, eventually, tls_file};
+use maestro::simulation::testbed::{FreePort, Process, eventually, tls_file};
 
 use crate::site::{Site, TIMEOUT, WITH_ETCD, WITH_FILE, has_line_with};
 

@@ -2,7 +2,7 @@
 //! startup and during operator queries.
 
 use etcd_client::DeleteOptions;
-use maestro::simulation::site::{FreePort, eventually};
+use maestro::simulation::testbed::{FreePort, eventually};
 
 use crate::http::get;
 use crate::site::{

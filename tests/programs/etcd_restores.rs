@@ -1,7 +1,7 @@
 //! Tests a single instance while etcd is emptied or restored from a snapshot.
 
 use maestro::config_store::StateKind;
-use maestro::simulation::site::{Etcd, eventually};
+use maestro::simulation::testbed::{Etcd, eventually};
 
 use crate::site::{DEFAULT_PLACEMENT, MISTYPED, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, WITHOUT_SECOND, store};
 

@@ -3,7 +3,7 @@
 use std::fs::{File, read_to_string};
 
 use maestro::report::LoggedEvent;
-use maestro::simulation::site::{Process, eventually};
+use maestro::simulation::testbed::{Process, eventually};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 
 use std::fs::{File, read_to_string};
 
-use maestro::simulation::site::{Process, eventually};
+use maestro::simulation::testbed::{Process, eventually};
 
 use crate::site::{Site, TIMEOUT, has_line_with};
 

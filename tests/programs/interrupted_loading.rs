@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use etcd_client::{Client, GetOptions, PutOptions};
-use maestro::simulation::site::{Etcd, Process, eventually};
+use maestro::simulation::testbed::{Etcd, Process, eventually};
 
 use crate::site::{Site, TIMEOUT, store};
 

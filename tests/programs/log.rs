@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, PipeReader, Write};
 use std::process::{Command, Stdio};
 
 use maestro::cli::{LogFormat, LogLevel, Logging, run_daemon};
-use maestro::simulation::site::{Process, eventually};
+use maestro::simulation::testbed::{Process, eventually};
 use serde_json::Value;
 
 use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_FILE, WITHOUT_SECOND, has_line_with};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use maestro::report::status::Status;
-use maestro::simulation::site::{Etcd, FreePort, Proxy, eventually};
+use maestro::simulation::testbed::{Etcd, FreePort, Proxy, eventually};
 
 use crate::http::get;
 use crate::notifying::RECORDING_SCRIPT;

@@ -9,7 +9,7 @@ use maestro::report::Severity;
 use maestro::report::catalog::condition_codes;
 use maestro::report::catalog::configuration::ConfigMissing;
 use maestro::report::status::Status;
-use maestro::simulation::site::{FreePort, Process, eventually};
+use maestro::simulation::testbed::{FreePort, Process, eventually};
 use regex::Regex;
 use serde_json::{Value, json};
 

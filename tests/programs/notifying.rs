@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use maestro::simulation::site::eventually;
+use maestro::simulation::testbed::eventually;
 use serde_json::Value;
 
 use crate::site::{DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_FILE, numbers_in};

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use maestro::ldmsd::LdmsVersion;
 use maestro::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
-use maestro::simulation::site::{RealDaemon, eventually, plugin_libraries, real_ldmsd};
+use maestro::simulation::testbed::{RealDaemon, eventually, plugin_libraries, real_ldmsd};
 use serde_json::{Value, json};
 
 use crate::site::{Maestro, Site, WITH_ETCD};

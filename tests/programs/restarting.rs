@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use maestro::simulation::site::FreePort;
+use maestro::simulation::testbed::FreePort;
 
 use crate::site::{AGGREGATORS, DEFAULT_PLACEMENT, Maestro, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
 

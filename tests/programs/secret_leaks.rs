@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use maestro::simulation::site::eventually;
+use maestro::simulation::testbed::eventually;
 
 use crate::http::get;
 use crate::site::{Site, TIMEOUT, WITH_ETCD, WITH_FILE};

@@ -3,7 +3,7 @@
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 
-use maestro::simulation::site::FreePort;
+use maestro::simulation::testbed::FreePort;
 
 use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITH_FILE};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use maestro::config_store::{EtcdOptions, EtcdStore};
@@ -13,11 +13,12 @@ use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
 use maestro::ldmsd::{self, Verb};
 use maestro::report::status::{Status, Verdict};
 use maestro::report::{Condition, LoggedEvent};
-use maestro::simulation::site::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
+use maestro::simulation::testbed::{
+    Etcd, Finished, FreePort, LoopbackNetwork, Process, Workspace, eventually, example,
+};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tempfile::TempDir;
 
 /// The timeout for every wait. Long enough for any step on a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
@@ -43,7 +44,7 @@ pub(crate) const MISTYPED: [(&str, &str); 2] = [("sampler-[1-8]", "sampler-[1]")
 /// A temporary directory with a cluster configuration, and optionally the simulated daemons of that cluster.
 pub(crate) struct Site {
     network: LoopbackNetwork,
-    directory: TempDir,
+    directory: Workspace,
     simulation: Option<Process>,
 }
 
@@ -100,8 +101,7 @@ impl Site {
 
     /// Creates only the directory with `cluster.yaml`.
     pub(crate) fn without_daemons() -> Site {
-        let site =
-            Site { network: LoopbackNetwork::reserve(), directory: tempfile::tempdir().unwrap(), simulation: None };
+        let site = Site { network: LoopbackNetwork::reserve(), directory: Workspace::create(), simulation: None };
         site.write("cluster.yaml", &[]);
         site
     }
@@ -122,7 +122,7 @@ impl Site {
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {
-        self.directory.path().join(file)
+        self.directory.path(file)
     }
 
     /// Returns the cluster configuration with text replacements applied.
@@ -160,12 +160,7 @@ impl Site {
 
     /// A program to be run in the directory of the site.
     pub(crate) fn command(&self, program: impl AsRef<Path>) -> Command {
-        let mut command = Command::new(program.as_ref());
-        command.current_dir(self.directory.path());
-        // Keep maestro's state directory inside the site.
-        command.env_remove("STATE_DIRECTORY").env("XDG_STATE_HOME", self.path("state"));
-        command.env_remove("MAESTRO_ADDRESS").env_remove("MAESTRO_CLUSTER").env_remove("MAESTRO_PREFIX");
-        command
+        self.directory.command(program.as_ref())
     }
 
     /// Runs `maestro_ctrl` to completion.
@@ -417,21 +412,6 @@ pub(crate) fn has_line_with(text: &str, parts: &[&str]) -> bool {
 /// Returns the whole numbers in a message, in order.
 pub(crate) fn numbers_in(message: &str) -> Vec<u64> {
     message.split(|character: char| !character.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
-}
-
-/// The exit code and output of a process that has exited.
-#[derive(Debug)]
-pub(crate) struct Finished {
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-}
-
-impl From<Output> for Finished {
-    fn from(output: Output) -> Finished {
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        Finished { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
-    }
 }
 
 /// A running `maestro`.

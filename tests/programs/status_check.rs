@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use maestro::simulation::site::FreePort;
+use maestro::simulation::testbed::FreePort;
 
 use crate::site::{Site, WITH_FILE};
 

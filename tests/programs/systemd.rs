@@ -3,7 +3,7 @@
 use std::os::unix::net::UnixDatagram as Blocking;
 use std::time::Duration;
 
-use maestro::simulation::site::{FreePort, Process, eventually};
+use maestro::simulation::testbed::{FreePort, Process, eventually};
 use tokio::net::UnixDatagram;
 
 use crate::http::get;

@@ -2,7 +2,7 @@
 
 use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::{ObservedPolicy, ObservedUpdater};
-use maestro::simulation::site::eventually;
+use maestro::simulation::testbed::eventually;
 
 use crate::site::{Site, TIMEOUT};
 

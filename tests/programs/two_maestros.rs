@@ -1,6 +1,6 @@
 //! Tests two standalone maestro instances on the same cluster, with etcd and with a file.
 
-use maestro::simulation::site::Proxy;
+use maestro::simulation::testbed::Proxy;
 
 use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITHOUT_SECOND, store};
 

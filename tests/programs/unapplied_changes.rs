@@ -1,9 +1,9 @@
 //! A change of the YAML file that is not in effect makes the status a `WARNING`, although all data is being collected.
 
 use maestro::report::status::Status;
-use maestro::simulation::site::eventually;
+use maestro::simulation::testbed::{Finished, eventually};
 
-use crate::site::{Finished, MISTYPED, Site, TIMEOUT, condition};
+use crate::site::{MISTYPED, Site, TIMEOUT, condition};
 
 /// Checks that a change of `cluster.yaml` causes a warning with this code, until the change is reverted.
 async fn assert_warns_until_reverted(change: &[(&str, &str)], code: &str) {

@@ -7,10 +7,10 @@ use maestro::report::catalog::daemons::ClusterPaused;
 use maestro::report::catalog::events::daemons::ExternalChangeReverted;
 use maestro::report::status::{Maestro, Status, Verdict};
 
-use super::failover::single_faults::{converged_world, name, running};
 use super::harness::clusters::{fixture, generated};
 use super::harness::variants::{Variant, not_in};
 use super::harness::world::{SECOND_US, World};
+use crate::harness::scenarios::{converged_world, name, running};
 
 /// The status as operators see it.
 fn operator_status(world: &World) -> Status {

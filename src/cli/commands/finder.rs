@@ -292,7 +292,7 @@ fn reachable_address(Instance { host, is_here, address, .. }: &Instance) -> Resu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::golden;
+    use crate::simulation::testbed::golden;
 
     #[test]
     fn unreachable_instance_is_reported_with_advice() {

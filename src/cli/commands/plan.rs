@@ -267,8 +267,8 @@ fn aggregators_among(hosts: BTreeMap<Name, String>, known: &BTreeSet<Name>) -> a
 mod tests {
     use super::*;
     use crate::dry_run::Scenario;
-    use crate::golden;
     use crate::placement::{Candidate, PlacementInput, Reach, Unit, Weight};
+    use crate::simulation::testbed::golden;
 
     /// Returns a group whose aggregators have four producers each.
     fn group(aggregators: u16) -> Scenario {

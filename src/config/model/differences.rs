@@ -303,7 +303,7 @@ mod tests {
     use super::*;
     use crate::config::parse;
     use crate::config_store::layout;
-    use crate::golden;
+    use crate::simulation::testbed::golden;
 
     const YAML: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");
 

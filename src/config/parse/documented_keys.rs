@@ -4,7 +4,6 @@
 //! `GOLDEN=write cargo test --lib documented_keys` updates `src/guide/yaml_keys.md`.
 
 use std::collections::BTreeSet;
-use std::{env, fs};
 
 use super::{etcd_file, read_cluster_with};
 use crate::config::model::{
@@ -14,6 +13,7 @@ use crate::config::model::{
 use crate::config::yaml::fields::QUERIED_KEYS;
 use crate::config::yaml::record::{Key, Record};
 use crate::ldmsd::{Attribute, Verb};
+use crate::simulation::testbed::golden;
 
 /// Mappings that do not occur in the reference cases.
 const OTHERS: &str = "
@@ -33,7 +33,7 @@ plugins: { m: { plugin: meminfo, interval: 1s } }
 /// Returns the keys that the YAML readers query, each with its mapping.
 fn read_keys() -> BTreeSet<(String, String)> {
     QUERIED_KEYS.take();
-    let folder = format!("{}/tests/fixtures/reference", env!("CARGO_MANIFEST_DIR"));
+    let folder = format!("{}/tests/fixtures/python-maestro", env!("CARGO_MANIFEST_DIR"));
     for case in std::fs::read_dir(folder).unwrap() {
         if let Ok(text) = std::fs::read_to_string(case.unwrap().path().join("input.yaml")) {
             let _clusters_are_tested_elsewhere = read_cluster_with("test.yaml", &text, &|_| true);
@@ -153,14 +153,5 @@ fn unknown_commands() -> Vec<String> {
 fn key_table_matches_the_declarations() {
     let help = "correct the declaration, or add what ldmsd has to src/ldmsd/attribute.rs";
     assert_eq!(unknown_commands(), [""; 0], "{help}");
-    let generated = page();
-    if env::var_os("GOLDEN").is_some_and(|mode| mode == "write") {
-        fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/yaml_keys.md"), generated).unwrap();
-        return;
-    }
-    let new: Vec<&str> = generated.lines().filter(|line| !crate::guide::YAML_KEYS.contains(line)).collect();
-    assert!(
-        generated == crate::guide::YAML_KEYS,
-        "src/guide/yaml_keys.md is out of date: run GOLDEN=write cargo test --lib documented_keys\n{new:#?}"
-    );
+    golden::compare_file("src/guide/yaml_keys.md", &page());
 }

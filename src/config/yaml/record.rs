@@ -16,7 +16,7 @@
 //! preferred spelling first, and then the ldmsd commands that the key maps to.
 //!
 //! The doc comment of a key becomes its row in `src/guide/yaml_keys.md`. It ends with the type, then `Default: …` or
-//! `Required …`, then the LDMS version if the key needs more than 4.4. `tests/reference` checks the type, the default
+//! `Required …`, then the LDMS version if the key needs more than 4.4. `tests/guide/reference` checks the type, the default
 //! and `Required` against the parser.
 
 use serde_yaml::Value;

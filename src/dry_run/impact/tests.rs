@@ -4,7 +4,7 @@ use super::ChangeKind::*;
 use super::Consequence::*;
 use super::*;
 use crate::config::parse;
-use crate::golden;
+use crate::simulation::testbed::golden;
 
 const PROGRAMS: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");
 const ORION: &str = include_str!("../../../config/orion.yaml");

@@ -7,7 +7,7 @@
 //! `maestro_result` and `maestro_conditions` are the exceptions: each instance reports them for the whole cluster. One
 //! instance's status would be wrong, because another instance may know that an unconnected producer's sampler is down.
 //!
-//! The help texts are also the descriptions in `src/guide/metrics.md`: `GOLDEN=write cargo test --test reference`.
+//! The help texts are also the descriptions in `src/guide/metrics.md`: `GOLDEN=write cargo test --test guide reference`.
 
 mod state;
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use maestro::simulation::site::LoopbackNetwork;
+use maestro::simulation::testbed::LoopbackNetwork;
 
 /// The maximum number of samplers per IP address.
 const SAMPLERS_PER_HOST: usize = 250;

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use maestro::report::catalog::daemons::AggregatorDown;
-use maestro::simulation::site::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
+use maestro::simulation::testbed::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tempfile::TempDir;

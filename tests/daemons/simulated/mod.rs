@@ -3,6 +3,6 @@
 mod control_commands;
 mod hazards;
 mod recorded_clients;
-pub(crate) mod site;
+pub(crate) mod simulation;
 mod sockets;
 mod timing;

@@ -5,7 +5,7 @@ use maestro::ldmsd::codec::{FrameBody, LdmsMessage, RecordAssembler, Response};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::site::Simulation;
+use super::simulation::Simulation;
 use crate::peer::Peer;
 use crate::recordings::{From, Recording};
 

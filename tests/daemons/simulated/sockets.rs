@@ -5,9 +5,9 @@ use std::time::Duration;
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::status::ProducerCounts;
 use maestro::ldmsd::{Client, Command, ConnectOptions, Verb};
-use maestro::simulation::site::{FreePort, eventually};
+use maestro::simulation::testbed::{FreePort, eventually};
 
-use super::site::Simulation;
+use super::simulation::Simulation;
 
 async fn configured(port: &FreePort, lines: &[&str]) -> Client {
     let auth = Auth { domain: "none".into(), method: AuthMethod::None };

@@ -5,7 +5,7 @@ use maestro::ldmsd::status::SetInfo;
 use maestro::ldmsd::{Response, Verb};
 use serde_json::{Map, Value, json};
 
-use super::site::Site;
+use super::placeholders::Placeholders;
 
 /// The queries that make up the state of a daemon, together with its directory.
 pub(super) const STATE_QUERIES: [Verb; 8] = [
@@ -32,10 +32,10 @@ pub(super) fn down() -> Value {
 }
 
 /// Returns the state of a daemon. `responses` are those to [`STATE_QUERIES`].
-pub(super) fn state(site: &Site, responses: &[Response], directory: &[SetInfo]) -> Value {
+pub(super) fn state(placeholders: &Placeholders, responses: &[Response], directory: &[SetInfo]) -> Value {
     let mut state = Map::new();
     for (verb, response) in STATE_QUERIES.iter().zip(responses) {
-        let facts = if response.is_ok() { json_facts(site, *verb, response) } else { response.code.into() };
+        let facts = if response.is_ok() { json_facts(placeholders, *verb, response) } else { response.code.into() };
         state.insert(verb.word().to_owned(), facts);
     }
     let sets = directory.iter().map(|set| {
@@ -51,21 +51,21 @@ pub(super) fn state(site: &Site, responses: &[Response], directory: &[SetInfo]) 
 }
 
 /// Returns the facts of a reply. `counters` are the responses to `cfg_cntr` before and after the command.
-pub(super) fn reply(site: &Site, verb: Verb, response: &Response, counters: [&Response; 2]) -> Value {
+pub(super) fn reply(placeholders: &Placeholders, verb: Verb, response: &Response, counters: [&Response; 2]) -> Value {
     let mut reply = json!({ "code": response.code });
     if counters[0].config_counter() != counters[1].config_counter() {
         reply["counted"] = true.into();
     }
     let is_json = response.attributes.iter().any(|attribute| attribute.id == WireAttribute::JSON);
-    let text = site.with_placeholders(response.text().trim());
+    let text = placeholders.with_placeholders(response.text().trim());
     // The text after `dlerror` has the path of the installation.
     let text = text.split("dlerror").next().unwrap_or_default();
     let key = if is_json { "json" } else { "text" };
     match verb {
         // The first text has the build number. On 4.4, the second is uninitialized memory.
         Verb::Version | Verb::FailoverStop if response.is_ok() => {}
-        Verb::StoreTimeStats if response.is_ok() => reply[key] = json_facts(site, verb, response),
-        _ if is_json => reply[key] = json_facts(site, verb, response),
+        Verb::StoreTimeStats if response.is_ok() => reply[key] = json_facts(placeholders, verb, response),
+        _ if is_json => reply[key] = json_facts(placeholders, verb, response),
         _ if text.is_empty() => {}
         _ => reply[key] = text.into(),
     }
@@ -73,8 +73,8 @@ pub(super) fn reply(site: &Site, verb: Verb, response: &Response, counters: [&Re
 }
 
 /// Of statistics, only the parts that maestro reads and that do not change with time are facts.
-fn json_facts(site: &Site, verb: Verb, response: &Response) -> Value {
-    let Ok(value) = response.json::<Value>() else { return site.with_placeholders(&response.text()).into() };
+fn json_facts(placeholders: &Placeholders, verb: Verb, response: &Response) -> Value {
+    let Ok(value) = response.json::<Value>() else { return placeholders.with_placeholders(&response.text()).into() };
     let fields = value.as_object().into_iter().flatten();
     match verb {
         Verb::ThreadStats => fields
@@ -83,22 +83,22 @@ fn json_facts(site: &Site, verb: Verb, response: &Response) -> Value {
             .collect(),
         Verb::SetStats => json!({ "active_count": value["active_count"], "mem_total_kb": value["mem_total_kb"] }),
         Verb::StoreTimeStats => fields.map(|(policy, _)| policy.as_str()).collect(),
-        _ => normalized(site, "", value),
+        _ => normalized(placeholders, "", value),
     }
 }
 
 /// Also turns a list of named objects into a map, so that a difference has a path such as `prdcr_status/p/state`.
-fn normalized(site: &Site, key: &str, value: Value) -> Value {
+fn normalized(placeholders: &Placeholders, key: &str, value: Value) -> Value {
     let name_of = |item: &Value| {
         let name = ["inst_name", "name", "plugin"].iter().find_map(|key| item.get(key)?.as_str())?;
         let producer = item.get("producer").and_then(Value::as_str).map(|producer| format!(" from {producer}"));
-        Some(site.with_placeholders(&format!("{name}{}", producer.unwrap_or_default())))
+        Some(placeholders.with_placeholders(&format!("{name}{}", producer.unwrap_or_default())))
     };
     match value {
         Value::Array(items) if key == "metrics" && items.len() > MAX_LISTED_METRICS => "all".into(),
         Value::Array(items) => {
             let names: Option<Vec<String>> = items.iter().map(name_of).collect();
-            let items = items.into_iter().map(|item| normalized(site, "", item));
+            let items = items.into_iter().map(|item| normalized(placeholders, "", item));
             match names {
                 Some(names) => names.into_iter().zip(items).collect(),
                 None => items.collect(),
@@ -108,19 +108,19 @@ fn normalized(site: &Site, key: &str, value: Value) -> Value {
             .into_iter()
             .filter(|(key, _)| !["name", "inst_name", "producer"].contains(&key.as_str()))
             .filter(|(key, _)| !VOLATILE_KEYS.iter().any(|volatile| key.starts_with(volatile)))
-            .map(|(key, value)| (key.clone(), normalized(site, &key, value)))
+            .map(|(key, value)| (key.clone(), normalized(placeholders, &key, value)))
             .collect(),
         // An advertised producer has the ephemeral port of its connection, and is told apart by its name.
         Value::Number(port) if key == "port" => match port.as_u64() {
             Some(65_535) => port.into(),
-            port => port.and_then(|port| site.placeholder_of(port)).unwrap_or("<other>").into(),
+            port => port.and_then(|port| placeholders.placeholder_of(port)).unwrap_or("<other>").into(),
         },
         Value::String(text) => match (key, text.as_str()) {
-            ("host", host) if site.is_host(host) => "<host>".into(),
+            ("host", host) if placeholders.is_host(host) => "<host>".into(),
             ("state", "CONNECTING") => "DISCONNECTED".into(),
             ("state", "LOOKUP") => "START".into(),
             ("state", "UPDATING") => "READY".into(),
-            _ => site.with_placeholders(&text).into(),
+            _ => placeholders.with_placeholders(&text).into(),
         },
         other => other,
     }

@@ -13,8 +13,8 @@
 
 mod facts;
 mod known_differences;
+mod placeholders;
 mod record;
 mod replay;
 mod sequences;
-mod site;
 mod transcript;

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use maestro::ldmsd::{Client, ClientError, Command, Verb};
-use maestro::simulation::site::{FreePort, RealDaemon, real_ldmsd};
+use maestro::simulation::testbed::{FreePort, RealDaemon, real_ldmsd};
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::facts::{self, STATE_QUERIES};
+use super::placeholders::{DECOMPOSITION, Placeholders};
 use super::sequences::{self, PEER_SETUP, SETTLING_TIME, Sequence, parse_line};
-use super::site::{DECOMPOSITION, Site};
 use super::transcript::{self, Step, Transcript};
 
 /// A daemon that does not respond within this time counts as down.
@@ -43,21 +43,21 @@ async fn record(Sequence { name, lines }: Sequence) -> Transcript {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join(DECOMPOSITION), r#"{ "type": "as_is" }"#).unwrap();
     let ports = [daemon.port(), peer_daemon.port(), unused.number(), spare.number()];
-    let site = Site {
+    let placeholders = Placeholders {
         addresses: ports.map(|port| ("127.0.0.1".to_owned(), port)),
         advertised_host: nix::unistd::gethostname().unwrap().into_string().unwrap(),
         directory: directory.path().to_str().unwrap().to_owned(),
     };
     for line in PEER_SETUP {
-        assert!(peer.request(site.command(line)).await.unwrap().is_ok(), "{line}");
+        assert!(peer.request(placeholders.command(line)).await.unwrap().is_ok(), "{line}");
     }
     let mut steps = Vec::new();
     for line in lines {
         let outcome = async {
             let (is_for_peer, command) = parse_line(&line);
-            let reply = send(&site, if is_for_peer { &mut peer } else { &mut client }, command).await?;
+            let reply = send(&placeholders, if is_for_peer { &mut peer } else { &mut client }, command).await?;
             sleep(SETTLING_TIME).await;
-            Ok::<_, ClientError>((reply, steady_state(&site, &mut client).await?))
+            Ok::<_, ClientError>((reply, steady_state(&placeholders, &mut client).await?))
         };
         let Ok((reply, state)) = outcome.await else {
             steps.push(Step { line, reply: Value::Null, state: facts::down() });
@@ -68,20 +68,20 @@ async fn record(Sequence { name, lines }: Sequence) -> Transcript {
     Transcript { sequence: name, steps }
 }
 
-async fn send(site: &Site, client: &mut Client, line: &str) -> Result<Value, ClientError> {
-    let command = site.command(line);
+async fn send(placeholders: &Placeholders, client: &mut Client, line: &str) -> Result<Value, ClientError> {
+    let command = placeholders.command(line);
     let verb = command.verb;
     match client.request_all(vec![Command::new(Verb::CfgCntr), command, Command::new(Verb::CfgCntr)], TIMEOUT).await {
         Err(ClientError::Encode(_)) => Ok(Value::Null),
-        responses => responses.map(|all| facts::reply(site, verb, &all[1], [&all[0], &all[2]])),
+        responses => responses.map(|all| facts::reply(placeholders, verb, &all[1], [&all[0], &all[2]])),
     }
 }
 
-async fn steady_state(site: &Site, client: &mut Client) -> Result<Value, ClientError> {
+async fn steady_state(placeholders: &Placeholders, client: &mut Client) -> Result<Value, ClientError> {
     let mut previous = Value::Null;
     for _ in 0..40 {
         let responses = client.request_all(STATE_QUERIES.map(Command::new).to_vec(), TIMEOUT).await?;
-        let state = facts::state(site, &responses, &client.directory(TIMEOUT).await?);
+        let state = facts::state(placeholders, &responses, &client.directory(TIMEOUT).await?);
         if state == previous {
             return Ok(state);
         }

@@ -11,8 +11,8 @@ use serde_json::Value;
 
 use super::facts::{self, STATE_QUERIES};
 use super::known_differences::KNOWN_DIFFERENCES;
+use super::placeholders::Placeholders;
 use super::sequences::{self, PEER_SETUP, SETTLING_TIME, parse_line};
-use super::site::Site;
 use super::transcript::{self, Transcript};
 
 const SELF: &str = "self";
@@ -109,14 +109,14 @@ fn differences(path: &str, real: &Value, simulated: &Value) -> Vec<String> {
 struct Simulation {
     version: LdmsVersion,
     cluster: VirtualCluster,
-    site: Site,
+    placeholders: Placeholders,
 }
 
 impl Simulation {
     fn new(version: LdmsVersion) -> Simulation {
         // A daemon of a virtual cluster advertises port 1.
         let addresses = [(SELF, 20_001), (PEER, 1), ("unused", 20_002), (SELF, 20_003)];
-        let site = Site {
+        let placeholders = Placeholders {
             addresses: addresses.map(|(host, port)| (host.to_owned(), port)),
             advertised_host: PEER.to_owned(),
             directory: "/data".to_owned(),
@@ -125,15 +125,15 @@ impl Simulation {
         cluster.taken_ports.extend(addresses[..2].iter().map(|(_, port)| port));
         let conditions = Conditions {
             set_memory_bytes: Some(64 << 20),
-            missing_files: [format!("{}/missing", site.directory)].into(),
+            missing_files: [format!("{}/missing", placeholders.directory)].into(),
             missing_transports: ["ugni".to_owned()].into(),
             ..Conditions::default()
         };
         cluster.set_conditions(SELF, conditions);
         for line in PEER_SETUP {
-            assert_eq!(cluster.request(PEER, &site.command(line)).unwrap().code, 0, "{line}");
+            assert_eq!(cluster.request(PEER, &placeholders.command(line)).unwrap().code, 0, "{line}");
         }
-        Simulation { version, cluster, site }
+        Simulation { version, cluster, placeholders }
     }
 
     /// Returns the reply and the state.
@@ -147,18 +147,19 @@ impl Simulation {
     fn send(&mut self, daemon: &str, line: &str) -> Option<Value> {
         // Encoding omits or refuses what the version lacks.
         let numbering = self.version.numbering();
-        let command = Request::from_command(&self.site.command(line), numbering, 0).ok()?.to_command(numbering)?;
+        let command =
+            Request::from_command(&self.placeholders.command(line), numbering, 0).ok()?.to_command(numbering)?;
         let before = self.request(daemon, &Command::new(Verb::CfgCntr))?;
         let response = self.request(daemon, &command)?;
         let after = self.request(daemon, &Command::new(Verb::CfgCntr))?;
-        Some(facts::reply(&self.site, command.verb, &response, [&before, &after]))
+        Some(facts::reply(&self.placeholders, command.verb, &response, [&before, &after]))
     }
 
     fn state(&mut self) -> Option<Value> {
         let responses: Option<Vec<Response>> =
             STATE_QUERIES.iter().map(|verb| self.request(SELF, &Command::new(*verb))).collect();
         let directory = directory_text(&self.cluster.daemon(SELF)?.directory(self.cluster.now_us));
-        Some(facts::state(&self.site, &responses?, &SetInfo::from_directory(&[directory.into()]).unwrap()))
+        Some(facts::state(&self.placeholders, &responses?, &SetInfo::from_directory(&[directory.into()]).unwrap()))
     }
 
     fn request(&mut self, daemon: &str, command: &Command) -> Option<Response> {

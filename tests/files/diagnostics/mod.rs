@@ -17,8 +17,7 @@ mod values;
 mod warnings;
 
 use maestro::config::parse::{Diagnostic, DiagnosticLevel, Position, read_cluster_with, report};
-
-use crate::compare::compare;
+use maestro::simulation::testbed::golden::compare;
 
 const CLUSTER: &str = "\
 daemons:

@@ -1,10 +1,10 @@
 //! Malformed hostlists, regular expressions and durations, and names that a cluster does not have.
 
 use maestro::config::model::find_daemons;
+use maestro::simulation::testbed::golden::compare;
 use maestro::util::{Interval, ParseError, hostlist, regex};
 
 use super::CLUSTER;
-use crate::compare::compare;
 
 /// Each case is an input, the byte offset of its error, and the substring that the message must quote, if any.
 #[track_caller]

@@ -86,7 +86,7 @@ fn intervals_and_permissions() {
 
 #[test]
 fn ldms_yaml() {
-    let references = references().into_iter().map(|case| format!("tests/fixtures/reference/{case}/input.yaml"));
+    let references = references().into_iter().map(|case| format!("tests/fixtures/python-maestro/{case}/input.yaml"));
     let seeds = fixtures(references.chain(["tests/fixtures/user-example/ldms.yaml".to_owned()]));
     fuzz(files::ldms_yaml, &seeds, 1_500);
 }
@@ -117,7 +117,7 @@ fn trees() {
     let mut seeds = Vec::new();
     for case in references() {
         for version in ["current", "2024"].into_iter().filter(|version| case.ends_with(version)) {
-            let dump = text_of(&format!("tests/fixtures/reference/{case}/etcd-{version}.json"));
+            let dump = text_of(&format!("tests/fixtures/python-maestro/{case}/etcd-{version}.json"));
             let dump: serde_json::Map<String, Value> = serde_json::from_str(&dump).unwrap();
             let entry = |(key, value): (&String, &Value)| {
                 (key.trim_start_matches("/PREFIX/").to_owned(), value.as_str().unwrap_or_default().to_owned())

@@ -1,6 +1,6 @@
 //! Compares the wording of the import remarks with `tests/golden/import/remarks.txt`.
 
-use crate::compare;
+use maestro::simulation::testbed::golden::compare;
 
 use super::{AGGREGATOR, imported, storing};
 
@@ -73,5 +73,5 @@ fn remarks_match_the_golden_file() {
         lines.extend(imported(files).1.iter().map(ToString::to_string));
         lines.push(String::new());
     }
-    compare::compare("import/remarks.txt", &lines.join("\n"));
+    compare("import/remarks.txt", &lines.join("\n"));
 }

@@ -81,7 +81,7 @@ fn without_new_offsets(file: &str, before: &str) -> String {
 
 #[test]
 fn generated_files_round_trip_through_import() {
-    let references = references().into_iter().map(|case| format!("tests/fixtures/reference/{case}/input.yaml"));
+    let references = references().into_iter().map(|case| format!("tests/fixtures/python-maestro/{case}/input.yaml"));
     for name in references.chain(["config/orion.yaml", "config/advertise.yaml"].map(str::to_owned)) {
         let files = startup_files(&read(&name, &text_of(&name)));
         let texts: Vec<(&str, &str)> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();

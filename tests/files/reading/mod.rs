@@ -34,7 +34,7 @@ fn reference_configurations_get_only_justified_warnings() {
         ("three-levels-current", 2),
         ("two-groups-current", 2),
     ] {
-        let mut warned = warned(&format!("reference/{case}/input.yaml"));
+        let mut warned = warned(&format!("python-maestro/{case}/input.yaml"));
         // Most configurations sample two schemas but store only one. Ignore that warning.
         warned.retain(|warning| !warning.help.as_ref().is_some_and(|help| help.contains("`schema: loadavg`")));
         assert!(warned.len() == levels && warned.iter().all(is_collision), "{case}: {warned:#?}");
@@ -138,7 +138,7 @@ fn user_example_plugins_are_kept_as_written() {
 
 #[test]
 fn missing_secret_file_is_a_warning() {
-    let path = "tests/fixtures/reference/auth-current/input.yaml";
+    let path = "tests/fixtures/python-maestro/auth-current/input.yaml";
     let (cluster, diagnostics) = read_cluster_with(path, &text_of(path), &|_| false);
     assert!(cluster.is_some());
     let secret = "`/tmp/maestro-lab-secret/ovis.conf`";

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::{Client, Command, ConnectOptions, Numbering, Verb};
-use maestro::simulation::site::{FreePort, LoopbackNetwork, RealDaemon, eventually, real_ldmsd};
+use maestro::simulation::testbed::{FreePort, LoopbackNetwork, RealDaemon, eventually, real_ldmsd};
 use serde_json::Value;
 
 use super::{CASES, CLUSTER, Case, lines, lines_for};
@@ -45,18 +45,18 @@ enum Branch {
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
 async fn each_command_does_on_a_real_daemon_what_its_case_says() {
     let program = real_ldmsd();
-    let site = Site { program, network: LoopbackNetwork::reserve(), dir: tempfile::tempdir().unwrap() };
-    site.write_files();
-    let branch = site.branch().await;
+    let launcher = Launcher { program, network: LoopbackNetwork::reserve(), dir: tempfile::tempdir().unwrap() };
+    launcher.write_files();
+    let branch = launcher.branch().await;
     let mut baseline = BTreeMap::new();
     for daemon in ["s-1", "a", "l"] {
-        let (_, status) = site.send(branch, &lines(CLUSTER, daemon), "").await;
+        let (_, status) = launcher.send(branch, &lines(CLUSTER, daemon), "").await;
         baseline.insert(daemon, status);
     }
     let (mut report, mut wrong) = (String::new(), 0);
     for case @ Case { key, daemon, line: wanted, on_a_real_daemon, .. } in CASES {
         let edited = lines(&case.applied_to(CLUSTER), daemon);
-        let (is_accepted, status) = site.send(branch, &edited, wanted).await;
+        let (is_accepted, status) = launcher.send(branch, &edited, wanted).await;
         let outcome = match is_accepted {
             Some(true) if status == baseline[daemon] => Outcome::Taken,
             Some(true) => Outcome::Shown,
@@ -66,7 +66,7 @@ async fn each_command_does_on_a_real_daemon_what_its_case_says() {
         };
         let expected = expected(on_a_real_daemon, branch);
         let version = if branch == Branch::V44 { Numbering::V44 } else { Numbering::V45 };
-        let in_a_file = site.starts_with(&lines_for(version, &case.applied_to(CLUSTER), daemon)).await;
+        let in_a_file = launcher.starts_with(&lines_for(version, &case.applied_to(CLUSTER), daemon)).await;
         let starts = in_a_file != (*on_a_real_daemon == "refused");
         let is_wrong = outcome != expected || !starts;
         wrong += usize::from(is_wrong);
@@ -97,13 +97,13 @@ fn expected(spec: &str, branch: Branch) -> Outcome {
 }
 
 /// The ldmsd binary, loopback network and directory that the daemons use.
-struct Site {
+struct Launcher {
     program: std::path::PathBuf,
     network: LoopbackNetwork,
     dir: tempfile::TempDir,
 }
 
-impl Site {
+impl Launcher {
     /// Writes the files that the commands refer to.
     fn write_files(&self) {
         use std::os::unix::fs::PermissionsExt;

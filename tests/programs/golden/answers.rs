@@ -1,8 +1,8 @@
 //! The output of both programs without running daemons: for valid and invalid input, with and without etcd.
 
-use maestro::simulation::site::FreePort;
+use maestro::simulation::testbed::FreePort;
+use maestro::simulation::testbed::golden::compare;
 
-use super::compare::compare;
 use super::transcript::Transcript;
 use crate::site::{MISTYPED, SLOWER, Site};
 

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::compare::compare;
+use maestro::simulation::testbed::golden::compare;
 
 /// Returns the `--help` output of a program that is not on a terminal.
 fn help(program: &str, command: &[&str]) -> String {

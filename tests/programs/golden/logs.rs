@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use maestro::simulation::site::{FreePort, eventually};
+use maestro::simulation::testbed::golden::compare;
+use maestro::simulation::testbed::{FreePort, eventually};
 
-use super::compare::compare;
 use super::transcript::Transcript;
 use crate::site::{MISTYPED, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, list};
 

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use etcd_client::{GetOptions, KeyValue};
 use maestro::report::status::DaemonState;
-use maestro::simulation::site::{Etcd, eventually};
+use maestro::simulation::testbed::golden::compare;
+use maestro::simulation::testbed::{Etcd, eventually};
 use regex::Regex;
 use serde_json::Value;
 
-use super::compare::compare;
 use super::logs::LONG_TIMEOUTS;
 use super::transcript::Transcript;
 use crate::http::get;

@@ -4,10 +4,11 @@ use std::fmt::Write;
 use std::thread;
 
 use maestro::cli;
+use maestro::simulation::testbed::Finished;
 use regex::{Captures, Regex};
 use serde_json::Value;
 
-use crate::site::{Finished, Site};
+use crate::site::Site;
 
 /// A pattern and its placeholder. If the pattern has groups, the placeholder replaces only the last matched group.
 type Rule = (Regex, String);

@@ -12,7 +12,7 @@ use browser::Browser;
 use maestro::http::{ConfigSource, HttpServer, Overview};
 use maestro::report::EventRecorder;
 use maestro::report::status::{DaemonState, Drained, Gaps, Status, Uncollected, UncollectedReason};
-use maestro::simulation::site::{FreePort, eventually};
+use maestro::simulation::testbed::{FreePort, eventually};
 
 use cluster::{cluster, down, exempted, names, samplers_down};
 

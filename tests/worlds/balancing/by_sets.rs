@@ -1,9 +1,9 @@
-//! Invariants and scenarios for groups that are balanced by metric sets.
+//! Scenarios for groups that are balanced by metric sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::config::model::{AggregatorGroup, Cluster, Producer};
-use maestro::controller::{CheckpointEntries, HomeAssignment, Rebalance};
+use maestro::config::model::Cluster;
+use maestro::controller::{CheckpointEntries, HomeAssignment};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::placement::Weight;
 use maestro::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced, HandoverStarted};
@@ -12,104 +12,18 @@ use maestro::util::Name;
 use maestro::util::hostlist::expand;
 
 use crate::harness::clusters::{TREE, fixture, read, uneven};
+use crate::harness::random_worlds::by_sets;
+use crate::harness::scenarios::converged;
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
-/// The maximum load of an aggregator, in percent of the optimum. The margin is wide because small clusters can only be
-/// divided coarsely.
-const MAX_LOAD_PERCENT: f64 = 134.0;
 
-/// The weight of a set, and the aggregators on which the set is ready.
-pub(crate) struct FoundSet {
-    weight: Weight,
-    ready_on: Vec<Name>,
+fn converged_by_sets(seed: u64, cluster: Cluster) -> World {
+    converged(by_sets(seed, LdmsVersion::Main, cluster), 30 * SECOND_US)
 }
 
-/// The world of a seed, balanced by sets.
-pub(crate) fn world(seed: u64) -> World {
-    let cluster = if (seed / 2).is_multiple_of(3) { fixture("sets-current") } else { uneven() };
-    // On 4.4 a plugin has one instance, and these clusters need several.
-    let mut world = by_sets(seed, [LdmsVersion::Main, LdmsVersion::V45][seed as usize % 2], cluster);
-    world.settings.standby = seed % 5 == 3;
-    world
-}
-
-pub(crate) fn by_sets(seed: u64, version: LdmsVersion, cluster: Cluster) -> World {
-    let mut world = World::new(seed, version, cluster);
-    world.settings.rebalance = Rebalance::Sets;
-    world
-}
-
-/// Returns a healthy world that has converged.
-fn converged_world(seed: u64, cluster: Cluster) -> World {
-    let mut world = by_sets(seed, LdmsVersion::Main, cluster);
-    world.start_maestro();
-    world.run_for(30 * SECOND_US);
-    assert_eq!(world.faults_of_state(), [""; 0]);
-    world
-}
-
-/// The actual state of the simulated daemons, and its invariants.
 impl World {
-    /// Returns whether a group is balanced by sets. Groups that collect from aggregators are always balanced by
-    /// producers.
-    pub(crate) fn is_balanced_by_sets(&self, group: &AggregatorGroup) -> bool {
-        let aggregates = |daemon: &Name| self.cluster.groups.values().any(|group| group.aggregators.contains(daemon));
-        self.settings.rebalance == Rebalance::Sets && !group.producers.values().any(|p| aggregates(&p.daemon))
-    }
-
-    /// Every set of the samplers of a group, by its name.
-    pub(crate) fn sampler_sets(&mut self, group: &AggregatorGroup) -> BTreeMap<String, FoundSet> {
-        let mut found = BTreeMap::new();
-        for producer in group.producers.values() {
-            let Some(daemon) = self.network.daemon(self.host(&producer.daemon)) else { continue };
-            for set in self.weighed_sets(&producer.daemon, daemon) {
-                let interval_us = set.hint.as_ref().and_then(|hint| hint.split(':').next()?.parse().ok());
-                let weight = Weight::of(set.data_size_bytes.into(), interval_us.unwrap_or(SECOND_US));
-                found.insert(set.instance, FoundSet { weight, ready_on: Vec::new() });
-            }
-        }
-        let up: Vec<&Name> = group.aggregators.iter().filter(|aggregator| self.is_up(aggregator)).collect();
-        for aggregator in up {
-            for shown in self.producers_on(aggregator).into_values() {
-                for set in shown.ready_sets() {
-                    if let Some(found) = found.get_mut(set) {
-                        found.ready_on.push(aggregator.clone());
-                    }
-                }
-            }
-        }
-        found
-    }
-
-    /// Checks that each set is collected by exactly one aggregator, and that no load exceeds [`MAX_LOAD_PERCENT`].
-    pub(crate) fn check_sets(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
-        let sets = self.sampler_sets(group);
-        let mut loads: BTreeMap<&Name, Weight> = BTreeMap::new();
-        for (set, found) in &sets {
-            match found.ready_on.as_slice() {
-                [one] => {
-                    let load = loads.entry(one).or_default();
-                    *load = [*load, found.weight].into_iter().sum();
-                }
-                other => faults.push(format!("{set} is ready on {other:?}")),
-            }
-        }
-        let mean = sets.values().map(|set| set.weight).sum::<Weight>().scaled(1, group.aggregators.len());
-        // An advertising sampler cannot be split.
-        let whole = |producer: &Producer| {
-            let own = sets.iter().filter(|(set, _)| set.split('/').next() == Some(&producer.daemon));
-            own.map(|(_, set)| set.weight).sum::<Weight>()
-        };
-        let indivisible = sets.values().map(|set| set.weight).chain(group.advertised().map(whole));
-        let bound = indivisible.max().unwrap_or_default().max(mean);
-        let heaviest = loads.values().max().copied().unwrap_or_default();
-        if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MAX_LOAD_PERCENT {
-            faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
-        }
-    }
-
     /// Returns the verbs sent to a daemon since `since_us`, except for temporary updaters, `auth_add`, `env` and
     /// `listen`.
     fn verbs_sent(&self, daemon: &str, since_us: u64) -> BTreeSet<String> {
@@ -146,7 +60,7 @@ fn publish(world: &mut World, sampler: &str, plugin: &str, set: &str) {
 #[test]
 fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     as_written("it needs samplers that can be split, with its own weights");
-    let world = converged_world(1, uneven());
+    let world = converged_by_sets(1, uneven());
     let cut = split_producers(&world);
     assert!(!cut.is_empty() && cut.iter().all(|producer| producer.starts_with("big")), "{cut:?}");
     let mut balanced = world.history.reported::<GroupBalanced>();
@@ -157,7 +71,7 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     assert!(balanced[0].loads.iter().all(has_weight), "{balanced:?}");
     world.assert_converges();
 
-    let even_world = converged_world(1, fixture("sets-current"));
+    let even_world = converged_by_sets(1, fixture("sets-current"));
     assert_eq!(split_producers(&even_world), BTreeSet::new());
     even_world.assert_converges();
 }
@@ -166,7 +80,7 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
 fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
     for (seed, lost) in AGGREGATORS.iter().enumerate() {
         for cluster in [uneven(), fixture("sets-current")] {
-            let mut world = converged_world(seed as u64, cluster);
+            let mut world = converged_by_sets(seed as u64, cluster);
             world.kill(&Name::from(*lost));
             world.run_for(5 * SECOND_US);
             let group = world.cluster.groups[&Name::from("l1-agg-[1-3]")].clone();
@@ -186,7 +100,7 @@ fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
 #[test]
 fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
     for has_checkpoint in [true, false] {
-        let mut world = converged_world(1, uneven());
+        let mut world = converged_by_sets(1, uneven());
         let owners = world.owners();
         let begin_us = world.now_us();
         if !has_checkpoint {
@@ -211,7 +125,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
         ("l1-agg-2", "big-1-ep~4,big-2-ep~2,big-2-ep~[5-6]"),
         ("l1-agg-3", "big-1-ep~[1-2],big-1-ep~5,big-2-ep~3,small-[1-8]-ep"),
     ];
-    let mut world = converged_world(1, uneven());
+    let mut world = converged_by_sets(1, uneven());
     let group = Name::from("l1-agg-[1-3]");
     world.entries.producers.retain(|(of, _), _| *of != group);
     let mut owners: BTreeMap<(Name, Name), Name> = world.owners();
@@ -241,7 +155,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
 
 #[test]
 fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
-    let mut world = converged_world(1, uneven());
+    let mut world = converged_by_sets(1, uneven());
     let shares: BTreeSet<(Name, Name)> = world.owners().into_keys().collect();
     world.kill(&Name::from("l1-agg-2"));
     world.stop_maestro();
@@ -259,7 +173,7 @@ fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
 fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
     not_in(&Variant::ADVERTISING, "an advertising sampler cannot be split");
     for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
-        let mut world = converged_world(seed, uneven());
+        let mut world = converged_by_sets(seed, uneven());
         // Samplers are polled every ten seconds. Publish the set between two polls.
         world.run_for((2 + seed) * SECOND_US);
         publish(&mut world, sampler, "more", "another/set");
@@ -280,7 +194,7 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
     two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();
     two_aggregators.groups.get_mut(&Name::from("l2-agg")).unwrap().producers.remove(&Name::from("node-13-10101"));
     for (cluster, extra_sets) in [(fixture("sets-current"), 8), (two_aggregators, 16)] {
-        let mut world = converged_world(1, cluster);
+        let mut world = converged_by_sets(1, cluster);
         let begin_us = world.now_us();
         for number in 1..=extra_sets {
             publish(&mut world, "sampler-1", &format!("more-{number}"), &format!("sampler-1/more-{number}"));

@@ -1,5 +1,5 @@
 //! Producers and metric sets are distributed over the aggregators of a group.
 
-pub(crate) mod by_sets;
-pub(crate) mod placement;
-pub(crate) mod set_memory;
+mod by_sets;
+mod placement;
+mod set_memory;

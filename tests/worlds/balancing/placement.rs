@@ -8,8 +8,8 @@ use maestro::report::status::{DaemonState, UncollectedReason};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::{Interval, RelativeWeight};
 
-use crate::failover::single_faults::{converged_world, name, running};
 use crate::harness::clusters::{TREE, fixture, generated, read};
+use crate::harness::scenarios::{converged_world, name, running};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 

@@ -3,8 +3,8 @@
 use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::simulation::daemon::Conditions;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 

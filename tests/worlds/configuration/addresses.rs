@@ -6,8 +6,8 @@ use maestro::report::catalog::collection::CollectionObstacle;
 use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::{TREE, generated, read};
+use crate::harness::scenarios::{converged_world, name, sent};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 

@@ -9,10 +9,11 @@ use maestro::desired::DaemonRecord;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::util::{Name, Permission};
+use maestro::util::Permission;
 
 use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::faults::without;
+use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 
@@ -35,19 +36,15 @@ fn sent_after_restart(world: &mut World, change: impl FnOnce(&mut Cluster)) -> B
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.violations, [""; 0]);
-    sent_since(world, begin_us)
+    subjects_sent_since(world, begin_us)
 }
 
-fn sent_since(world: &World, begin_us: u64) -> BTreeSet<String> {
+fn subjects_sent_since(world: &World, begin_us: u64) -> BTreeSet<String> {
     let sent = world.history.commands_since(begin_us).map(|sent| {
         let subject = sent.command.get(Attribute::Name).or(sent.command.get(Attribute::Regex)).unwrap_or_default();
         format!("{} {} {subject}", sent.daemon, sent.command.verb)
     });
     sent.collect()
-}
-
-fn name(text: &str) -> Name {
-    Name::from(text)
 }
 
 fn lines(lines: &[&str]) -> BTreeSet<String> {
@@ -126,7 +123,7 @@ fn samplers_changed_across_restart(world: &mut World, after_us: u64) -> usize {
     world.run_for(5 * SECOND_US);
     world.heal(&name("sampler-3"));
     world.run_for(40 * SECOND_US);
-    sent_since(world, begin_us).iter().filter(|line| line.ends_with(" config meminfo1")).count()
+    subjects_sent_since(world, begin_us).iter().filter(|line| line.ends_with(" config meminfo1")).count()
 }
 
 #[test]
@@ -238,11 +235,11 @@ fn permission_changes_affect_only_their_objects() {
     world.configure(cluster);
     world.run_for(20 * SECOND_US);
     assert_eq!(world.history.violations, [""; 0]);
-    check_permissions(&sent_since(&world, begin_us));
+    check_permissions(&subjects_sent_since(&world, begin_us));
     assert_eq!(world.faults_of_state(), [""; 0]);
     let begin_us = world.now_us();
     world.run_for(20 * SECOND_US);
-    assert_eq!(sent_since(&world, begin_us), lines(&[]));
+    assert_eq!(subjects_sent_since(&world, begin_us), lines(&[]));
     world.assert_converges();
 }
 
@@ -476,6 +473,6 @@ fn first_load_after_an_upgrade_re_creates_nothing_for_an_omitted_auth() {
     let begin_us = world.now_us();
     world.configure(loaded);
     world.run_for(20 * SECOND_US);
-    assert_eq!(sent_since(&world, begin_us), lines(&[]));
+    assert_eq!(subjects_sent_since(&world, begin_us), lines(&[]));
     world.assert_converges();
 }

@@ -1,15 +1,14 @@
 //! Tests changes that another client makes to a daemon and that the daemon's status does not show.
 
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::report::catalog::daemon_settings::CommandIneffective;
-use maestro::report::catalog::daemon_settings::ConflictingWriter;
+use maestro::report::catalog::daemon_settings::{CommandIneffective, ConflictingWriter};
 use maestro::report::catalog::events::daemons::WriterConflictEnded;
 use maestro::report::catalog::events::failover::StuckSetsReconnect;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 

@@ -7,8 +7,8 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::util::Interval;
 
-use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::fixture;
+use crate::harness::scenarios::{converged_world, name, sent};
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::SECOND_US;
 

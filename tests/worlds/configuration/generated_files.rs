@@ -11,9 +11,9 @@ use maestro::util::Name;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::initial_states::proptest_config;
 use super::initial_states::variants::variant;
 use crate::harness::clusters::read;
+use crate::harness::seeds::proptest_config;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 
@@ -65,7 +65,7 @@ fn prepares_failover(command: &Command) -> bool {
     }
 }
 
-fn sent_since(world: &World, since_us: u64, is_selected: impl Fn(&Name, &Command) -> bool) -> Vec<String> {
+fn selected_commands(world: &World, since_us: u64, is_selected: impl Fn(&Name, &Command) -> bool) -> Vec<String> {
     let sent = world.history.commands_since(since_us).filter(|sent| is_selected(&sent.daemon, &sent.command));
     sent.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect()
 }
@@ -98,10 +98,10 @@ proptest! {
                 || is_temporary(command)
                 || (has_second_aggregator && prepares_failover(command))
         };
-        prop_assert_eq!(sent_since(&world, begin_us, |daemon, command| !is_expected(daemon, command)), [""; 0]);
+        prop_assert_eq!(selected_commands(&world, begin_us, |daemon, command| !is_expected(daemon, command)), [""; 0]);
 
         let settled_us = world.now_us();
         world.run_for(80 * SECOND_US);
-        prop_assert_eq!(sent_since(&world, settled_us, |_, _| true), [""; 0]);
+        prop_assert_eq!(selected_commands(&world, settled_us, |_, _| true), [""; 0]);
     }
 }

@@ -4,8 +4,8 @@ use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::name;
 use crate::harness::clusters::read;
+use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
 

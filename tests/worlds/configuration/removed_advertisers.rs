@@ -4,9 +4,9 @@
 use maestro::config::model::Cluster;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
 use crate::harness::faults::without;
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns all producers that the status reports as not collected.

@@ -2,23 +2,14 @@
 //!
 //! Such a daemon hangs if too many of its sets are deleted, which fails the test with a panic.
 
-use maestro::config::model::{Cluster, PluginConfig};
+use maestro::config::model::PluginConfig;
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name};
-use crate::harness::clusters::{TREE, read};
+use crate::harness::clusters::{TREE, read, with_two_tops};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::world::{SECOND_US, World};
-
-/// Returns [`TREE`] with a second top-level aggregator, `roof`, which forms its own group and also collects everything.
-pub(crate) fn with_two_tops() -> Cluster {
-    let top = "  - { daemons: top, peers: [ { endpoints: \"agg-[1-3]-ep\", reconnect: 1s, updaters: [ { interval: 1s, offset: 400ms } ] } ] }\n";
-    let endpoint =
-        "  - { names: top, hosts: top, endpoints: [ { names: top-ep, ports: 10201, maestro_comm: true } ] }\n";
-    let yaml = TREE.replace(endpoint, &(endpoint.to_owned() + &endpoint.replace("top", "roof")));
-    read(&yaml.replace(top, &(top.to_owned() + &top.replace("daemons: top", "daemons: roof"))))
-}
 
 #[test]
 fn aggregators_with_two_collectors_survive_many_returns_and_drains() {

@@ -5,11 +5,11 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::problems;
+use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
-use crate::plugins::stopped::problems;
 
 /// Returns `yaml` with more keys in the daemon entry that has these hosts.
 fn with_keys(yaml: &str, hosts: &str, keys: &str) -> String {

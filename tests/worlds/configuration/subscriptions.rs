@@ -8,21 +8,10 @@ use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::fixture;
+use crate::harness::scenarios::{converged_world, name, sent, without_messages, without_streams};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
-
-/// Returns the started producers on these aggregators that do not receive their subscribed streams.
-pub(crate) fn without_streams(world: &mut World, aggregators: &[&str]) -> Vec<Name> {
-    let mut without = Vec::new();
-    for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
-        let started = world.producers_on(&aggregator).into_iter().filter(|(_, found)| found.state.is_started());
-        let host = world.host(&aggregator).to_owned();
-        without.extend(started.map(|(producer, _)| producer).filter(|name| !world.network.gets_streams(&host, name)));
-    }
-    without
-}
 
 #[test]
 fn subscription_is_restored_after_a_daemon_returns_without_services() {
@@ -52,24 +41,6 @@ fn subscription_is_restored_after_a_daemon_returns_without_services() {
         world.assert_converges();
     }
     assert!((1..8).contains(&reconnected), "only producers that connected too early reconnect: {reconnected} of 8");
-}
-
-/// Describes each started producer on these aggregators whose active message tags differ from its subscriptions.
-pub(crate) fn without_messages(world: &mut World, aggregators: &[&str]) -> Vec<String> {
-    let mut without = Vec::new();
-    for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
-        let started = world.producers_on(&aggregator).into_iter().filter(|(_, found)| found.state.is_started());
-        let host = world.host(&aggregator).to_owned();
-        for (producer, _) in started {
-            let slurm = ["node-1-", "node-2-"].iter().any(|begin| producer.starts_with(begin)).then_some("slurm");
-            let wanted: BTreeSet<String> = slurm.into_iter().chain(["darshan"]).map(str::to_owned).collect();
-            let tags = world.network.active_tags(&host, &producer);
-            if tags != wanted {
-                without.push(format!("{producer} on {aggregator} has {tags:?}"));
-            }
-        }
-    }
-    without
 }
 
 /// Returns the `streams-current` cluster without subscriptions, and with the stream and message services unset.

@@ -4,11 +4,11 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::problems;
+use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
-use crate::plugins::stopped::problems;
 
 /// Edits that put a variable into a storage policy or an updater of `top`.
 const USES: [(&str, &str); 6] = [

@@ -10,8 +10,8 @@ use maestro::simulation::daemon::LdmsVersion;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 
-use crate::configuration::initial_states::proptest_config;
 use crate::harness::clusters::TREE as YAML;
+use crate::harness::seeds::proptest_config;
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 

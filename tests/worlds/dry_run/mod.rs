@@ -1,4 +1,4 @@
 //! The predictions of `plan` and `--diff` match what then happens.
 
-pub(crate) mod diff;
-pub(crate) mod plan;
+mod diff;
+mod plan;

@@ -7,9 +7,9 @@ use maestro::placement::PlacementInput;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::random_faults::{SEED, SEEDS, chosen_seeds, run_seeds};
 use crate::harness::clusters::generated;
 use crate::harness::faults::FaultKind;
+use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::world::{SECOND_US, World};
 
 /// Each world has one drain and three aggregator failures, so a few seeds are enough.
@@ -77,9 +77,9 @@ fn check_predictions(mut world: World) -> Vec<String> {
 
 #[test]
 fn producers_of_a_failed_aggregator_move_as_predicted() {
-    let seeds = chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]);
-    run_seeds(&seeds, |seed| check_predictions(crate::failover::random_faults::world(seed)));
-    run_seeds(&seeds, |seed| check_predictions(crate::balancing::by_sets::world(seed)));
+    let seeds = chosen_seeds(DEFAULT_SEED_COUNT, &[]);
+    run_seeds(&seeds, |seed| check_predictions(crate::harness::random_worlds::world(seed)));
+    run_seeds(&seeds, |seed| check_predictions(crate::harness::random_worlds::world_by_sets(seed)));
 }
 
 #[test]

@@ -8,9 +8,9 @@ use maestro::report::catalog::events::failover::{
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::faults::FaultKind;
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 

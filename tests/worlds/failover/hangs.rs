@@ -9,16 +9,14 @@ use maestro::report::MetricUpdate;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::{Interval, Name};
 
-use super::random_faults::{FAULTS_US, chosen_seeds, run_seeds};
-use super::single_faults::{converged_world, name, sent};
 use crate::harness::clusters::{fixture, generated, uneven};
 use crate::harness::faults::FaultKind;
+use crate::harness::random_worlds::FAULTS_US;
+use crate::harness::scenarios::{converged_world, name, sent};
+use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-/// The environment variables that select a number or range of seeds, and a single seed.
-const SEEDS: &str = "MAESTRO_SILENCE_SEEDS";
-const SEED: &str = "MAESTRO_SILENCE_SEED";
 const DEFAULT_SEED_COUNT: usize = 6;
 
 const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
@@ -158,7 +156,7 @@ fn failover_of_a_split_sampler_loses_at_most_three_samples() {
     let numbers: Vec<u64> =
         (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != LdmsVersion::V44).collect();
     run_seeds(&numbers, |number| {
-        let world = crate::balancing::by_sets::by_sets(number, trial_of(number).2, uneven());
+        let world = crate::harness::random_worlds::by_sets(number, trial_of(number).2, uneven());
         fail_each(world, number, trial_of(number).0, &["l1-agg-2"])
     });
 }
@@ -329,7 +327,7 @@ fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
         staggered_fixture("basic-current"),
         generated(12, 4, 2),
     ];
-    run_seeds(&chosen_seeds((SEEDS, SEED), DEFAULT_SEED_COUNT, &[]), |seed| {
+    run_seeds(&chosen_seeds(DEFAULT_SEED_COUNT, &[]), |seed| {
         let mut world =
             World::new(seed, VERSIONS[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
         world.settings.standby = seed % 5 == 3;

@@ -1,8 +1,8 @@
 //! The sample loss that is reported after a failure is close to the actual loss.
 
-use super::single_faults::{converged_world, name};
 use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
 

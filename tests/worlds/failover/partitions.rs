@@ -1,7 +1,7 @@
 //! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
 
-use super::single_faults::{converged_world, name, running};
 use crate::harness::clusters::generated;
+use crate::harness::scenarios::{converged_world, name, running};
 use crate::harness::world::{SECOND_US, World};
 
 const GROUP: &str = "l1-agg-[1-3]";

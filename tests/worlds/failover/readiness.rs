@@ -6,8 +6,8 @@ use maestro::report::status::{Maestro, Status, Verdict};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use super::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
@@ -119,7 +119,7 @@ fn producers_wait_for_an_aggregator_that_is_not_paused() {
 }
 
 /// Returns the status as operators see it.
-pub(crate) fn joined_status(world: &World) -> Status {
+fn joined_status(world: &World) -> Status {
     let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
     Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
 }

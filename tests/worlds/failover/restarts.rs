@@ -4,10 +4,9 @@
 use maestro::report::catalog::events::failover::CrashLoop;
 use maestro::util::Name;
 
-use super::random_faults::run_seeds;
-use super::single_faults::{converged_world, name};
-use crate::configuration::set_deletions::with_two_tops;
-use crate::harness::clusters::{TREE, read};
+use crate::harness::clusters::{TREE, read, with_two_tops};
+use crate::harness::scenarios::{converged_world, name};
+use crate::harness::seeds::run_seeds;
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 

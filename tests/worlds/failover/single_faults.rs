@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::config::model::{Cluster, Endpoint};
-use maestro::ldmsd::{Attribute, Verb};
+use maestro::config::model::Endpoint;
+use maestro::ldmsd::Verb;
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
 use maestro::report::catalog::events::daemons::CommandAccepted;
@@ -14,36 +14,9 @@ use maestro::util::{Interval, Name};
 
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::history::Sent;
+use crate::harness::scenarios::{converged_world, name, running, sent};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
-
-/// Returns a healthy world that has converged.
-pub(crate) fn converged_world(seed: u64, cluster: Cluster) -> World {
-    let mut world = World::new(seed, LdmsVersion::Main, cluster);
-    world.start_maestro();
-    world.run_for(20 * SECOND_US);
-    assert_eq!(world.faults_of_state(), [""; 0]);
-    world
-}
-
-pub(crate) fn name(text: &str) -> Name {
-    Name::from(text)
-}
-
-/// Counts the started producers of a group on the aggregators that are up, by producer and by aggregator.
-pub(crate) fn running(world: &mut World, group: &str) -> (BTreeMap<Name, usize>, BTreeMap<Name, usize>) {
-    let group = world.topology.groups[&name(group)].clone();
-    let (mut of_producer, mut of_aggregator) = (BTreeMap::new(), BTreeMap::new());
-    for aggregator in group.aggregators.iter().filter(|aggregator| world.is_up(aggregator)).cloned().collect::<Vec<_>>()
-    {
-        let started = world.producers_on(&aggregator).into_iter().filter(|(_, found)| found.state.is_started());
-        for (producer, _) in started {
-            *of_producer.entry(producer).or_default() += 1;
-            *of_aggregator.entry(aggregator.clone()).or_default() += 1;
-        }
-    }
-    (of_producer, of_aggregator)
-}
 
 #[test]
 fn large_group_distributes_a_failed_aggregators_producers_at_once() {
@@ -319,14 +292,6 @@ fn failed_listen_address_is_not_reported_as_working_until_it_works() {
     let is_tried = |sent: &&Sent| sent.daemon == daemon && sent.command.verb == Verb::Listen;
     assert_eq!(world.history.commands_since(begin_us).filter(is_tried).count(), 1);
     world.assert_converges();
-}
-
-/// Returns the daemon and the `name` attribute of each command with `verb` sent since `begin_us`.
-pub(crate) fn sent(world: &World, begin_us: u64, verb: Verb) -> BTreeSet<(String, String)> {
-    let commands = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb);
-    let names =
-        commands.filter_map(|sent| Some((sent.daemon.to_string(), sent.command.get(Attribute::Name)?.to_owned())));
-    names.collect()
 }
 
 /// Maps each advertised producer to the aggregators on which it is started.

@@ -2,78 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use maestro::config::model::{AggregatorGroup, Cluster, Producer};
-use maestro::ldmsd::observation::ProducerState;
-use maestro::ldmsd::{Numbering, Verb};
+use maestro::config::model::Cluster;
+use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::util::Name;
 
-use super::random_faults::{run_seeds, run_with_faults, seeds, world};
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
+use crate::harness::random_worlds::{run_with_faults, world};
+use crate::harness::scenarios::{converged, name};
+use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::variants::as_written;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-impl World {
-    pub(crate) fn keeps_standbys(&self, group: &AggregatorGroup) -> bool {
-        let samples =
-            |producer: &Producer| self.cluster.samplers.values().any(|one| one.daemons.contains(&producer.daemon));
-        self.settings.standby
-            && group.producers.values().any(|producer| !producer.is_advertised())
-            && group.aggregators.len() > 1
-            && group.subscriptions.is_empty()
-            && (self.numbering() != Numbering::V44 || group.producers.values().all(samples))
-    }
-
-    /// Checks that each producer is connected, but not collected, on exactly one aggregator besides its preferred one,
-    /// and that the standbys for each aggregator are spread evenly.
-    pub(crate) fn check_standbys(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
-        let homes = self.homes(group);
-        let mut standbys: BTreeMap<Name, Vec<&Name>> = BTreeMap::new();
-        for aggregator in &group.aggregators {
-            let collected = self.collected_on(aggregator);
-            for (producer, found) in self.producers_on(aggregator) {
-                if homes.get(&producer).is_none_or(|home| home == aggregator) || !found.state.is_started() {
-                    continue;
-                }
-                if collected.contains(&producer) || found.sets.iter().any(|set| set.state.is_ready()) {
-                    faults.push(format!("{aggregator} collects {producer}, which stands by there: {found:?}"));
-                }
-                if found.state != ProducerState::Connected || found.sets.is_empty() {
-                    faults.push(format!("{producer} is not connected to {aggregator}, where it stands by: {found:?}"));
-                }
-                standbys.entry(producer).or_default().push(aggregator);
-            }
-        }
-        for home in &group.aggregators {
-            let others = group.aggregators.iter().filter(|other| *other != home);
-            let mut loads: BTreeMap<&Name, usize> = others.map(|other| (other, 0)).collect();
-            let configured = group.producers.values().filter(|producer| !producer.is_advertised());
-            for producer in configured.map(|producer| &producer.name).filter(|producer| homes[*producer] == *home) {
-                match standbys.get(producer).map(Vec::as_slice) {
-                    Some([aggregator]) => *loads.entry(aggregator).or_default() += 1,
-                    other => faults.push(format!("{producer} stands by on {other:?}")),
-                }
-            }
-            // An aggregator that owns one producer fewer takes one more standby.
-            if loads.values().max() > loads.values().min().map(|least| least + 2).as_ref() {
-                faults.push(format!("the standbys of {home} are spread as {loads:?}"));
-            }
-        }
-    }
-}
-
-fn name(text: &str) -> Name {
-    Name::from(text)
-}
-
-fn converged_world(seed: u64, cluster: Cluster, standby: bool) -> World {
+fn converged_with_standby(seed: u64, cluster: Cluster, standby: bool) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
     world.settings.standby = standby;
-    world.start_maestro();
-    world.run_for(20 * SECOND_US);
-    assert_eq!(world.faults_of_state(), [""; 0]);
-    world
+    converged(world, 20 * SECOND_US)
 }
 
 /// Restarts maestro with the given standby setting. Returns the failed checks: no producer may move, and no sample may
@@ -101,7 +45,7 @@ fn restart_with_standby(world: &mut World, standby: bool) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_standbys_converge_without_loss() {
-    run_seeds(&seeds(&[]), |seed| {
+    run_seeds(&chosen_seeds(6, &[]), |seed| {
         let mut world = world(seed);
         world.settings.standby = true;
         let mut failed = run_with_faults(&mut world, seed);
@@ -132,7 +76,7 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
     let mut costs = [0, 0];
     for seed in 0..3 {
         for standby in [false, true] {
-            let mut world = converged_world(seed, generated(12, 3, 1), standby);
+            let mut world = converged_with_standby(seed, generated(12, 3, 1), standby);
             // Advance to just after a sample is taken, before the updater fetches it.
             let phase_us = world.now_us() % SECOND_US;
             world.run_for(SECOND_US - phase_us + (20 + seed * 100) * MS_US);
@@ -173,7 +117,7 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
 #[test]
 fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
     for standby in [false, true] {
-        let mut world = converged_world(3, fixture("basic-current"), standby);
+        let mut world = converged_with_standby(3, fixture("basic-current"), standby);
         world.kill(&name("l1-agg-3"));
         world.run_for(20 * SECOND_US);
         let owners = world.owners();
@@ -192,7 +136,7 @@ fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
 #[test]
 fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
     // With three aggregators and one producer each, the third aggregator holds no standby.
-    let mut world = converged_world(1, generated(3, 3, 1), true);
+    let mut world = converged_with_standby(1, generated(3, 3, 1), true);
     let begin_us = world.now_us();
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -204,7 +148,7 @@ fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
 #[test]
 fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
     for seed in 0..3 {
-        let mut world = converged_world(seed, generated(12, 4, 1), true);
+        let mut world = converged_with_standby(seed, generated(12, 4, 1), true);
         world.kill(&name("l1-agg-1"));
         world.run_for(20 * SECOND_US);
         let (owners, begin_us) = (world.owners(), world.now_us());

@@ -30,7 +30,7 @@ pub(crate) fn fixture(case: &str) -> Cluster {
 
 /// Returns the unmodified YAML of a reference case. In most cases, all levels pull at the same instant.
 pub(crate) fn written(case: &str) -> String {
-    let path = format!("{}/tests/fixtures/reference/{case}/input.yaml", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/tests/fixtures/python-maestro/{case}/input.yaml", env!("CARGO_MANIFEST_DIR"));
     std::fs::read_to_string(&path).unwrap()
 }
 
@@ -126,4 +126,20 @@ plugins :
 pub(crate) fn read(yaml: &str) -> Cluster {
     let (cluster, diagnostics) = read_cluster("simulated.yaml", yaml);
     cluster.unwrap_or_else(|| panic!("{diagnostics:?}"))
+}
+
+/// Returns [`TREE`] with another store plugin, and with more keys for its policy. Each node has a `component_id`.
+pub(crate) fn with_store(plugin: &str, policy_keys: &str) -> String {
+    TREE.replace("csv: { name: store_csv, config: [ { path: /data } ] }", &format!("store: {{ {plugin} }}"))
+        .replace("plugin: csv, container: all", &format!("plugin: store, container: all{policy_keys}"))
+        .replace("{ schema: meminfo }", "{ schema: meminfo, component_id: '[1-6]' }")
+}
+
+/// Returns [`TREE`] with a second top-level aggregator, `roof`, which forms its own group and also collects everything.
+pub(crate) fn with_two_tops() -> Cluster {
+    let top = "  - { daemons: top, peers: [ { endpoints: \"agg-[1-3]-ep\", reconnect: 1s, updaters: [ { interval: 1s, offset: 400ms } ] } ] }\n";
+    let endpoint =
+        "  - { names: top, hosts: top, endpoints: [ { names: top-ep, ports: 10201, maestro_comm: true } ] }\n";
+    let yaml = TREE.replace(endpoint, &(endpoint.to_owned() + &endpoint.replace("top", "roof")));
+    read(&yaml.replace(top, &(top.to_owned() + &top.replace("daemons: top", "daemons: roof"))))
 }

@@ -5,7 +5,7 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::util::{Interval, Name};
 
 use super::world::{SECOND_US, SimEvent, World};
-use crate::high_availability::faults::PeerFault;
+use crate::harness::instances::faults::PeerFault;
 
 /// A lasting fault of a daemon. Faults inside an ldmsd are modeled by [`Conditions`].
 ///

@@ -31,8 +31,8 @@ use super::digest::Digest;
 use super::faults::Fault;
 use super::history::History;
 use super::variants::Variant;
-use crate::high_availability::fake_etcd::{Call, FakeEtcd};
-use crate::high_availability::instance::Message;
+use crate::harness::instances::fake_etcd::{Call, FakeEtcd};
+use crate::harness::instances::instance::Message;
 
 pub(crate) const MS_US: u64 = 1_000;
 pub(crate) const SECOND_US: u64 = 1_000_000;

@@ -1,11 +1,9 @@
 //! Randomized worlds with three maestro instances, and seeded faults of instances, etcd and daemons.
 
-use crate::failover::random_faults::{DRAINS_IN_ONE_OF, FAULTS_US, chosen_seeds, run_seeds, world};
+use crate::harness::random_worlds::{DRAINS_IN_ONE_OF, FAULTS_US, world};
+use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::world::SECOND_US;
 
-/// The environment variables that set the number of seeds and select a single seed.
-const SEEDS: &str = "MAESTRO_PEERS_SEEDS";
-const SEED: &str = "MAESTRO_PEERS_SEED";
 const USUAL_SEEDS: usize = 5;
 /// Seeds that cover these cases: an instance stopped a producer that no other aggregator collected yet, because the
 /// leader did not yet know that the producer ran there; an aggregator that moved between instances was never trusted
@@ -14,7 +12,7 @@ const REGRESSIONS: [u64; 5] = [10, 32, 35, 44, 196];
 
 #[test]
 fn random_worlds_with_three_instances_converge_without_loss() {
-    run_seeds(&chosen_seeds((SEEDS, SEED), USUAL_SEEDS, &REGRESSIONS), live);
+    run_seeds(&chosen_seeds(USUAL_SEEDS, &REGRESSIONS), live);
 }
 
 /// Runs the world for `seed` and returns the failed checks.

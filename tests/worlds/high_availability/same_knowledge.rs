@@ -15,10 +15,10 @@ use maestro::report::status::{Status, Verdict};
 use maestro::report::{Code, Condition};
 use maestro::simulation::daemon::{Conditions, Hang, LdmsVersion};
 
-use super::succession::Successor;
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::FaultKind;
+use crate::harness::instances::succession::Successor;
+use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, in_each, is_exhaustive};
 use crate::harness::world::{MS_US, SECOND_US, World};
 

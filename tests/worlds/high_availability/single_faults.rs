@@ -8,17 +8,16 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use super::faults::PeerFault;
-use crate::configuration::subscriptions::{without_messages, without_streams};
-use crate::failover::single_faults::{name, running};
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
+use crate::harness::instances::faults::PeerFault;
+use crate::harness::scenarios::{name, running, without_messages, without_streams};
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns a converged world with three instances.
-fn converged_world(seed: u64) -> World {
+fn converged_instances(seed: u64) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
     world.start_instances(3);
     world.run_for(20 * SECOND_US);
@@ -60,7 +59,7 @@ fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
 
 #[test]
 fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
-    let mut world = converged_world(1);
+    let mut world = converged_instances(1);
     let leader = leader(&mut world);
     let mut all = BTreeSet::new();
     for instance in 1..=3 {
@@ -79,7 +78,7 @@ fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
 #[test]
 fn new_leader_sends_nothing_however_the_previous_one_stopped() {
     for (seed, resigns) in [(1, false), (2, true), (3, false), (4, true)] {
-        let mut world = converged_world(seed);
+        let mut world = converged_instances(seed);
         let begin_us = world.now_us();
         let first = leader(&mut world);
         world.stop_instance(first, resigns);
@@ -100,7 +99,7 @@ fn new_leader_sends_nothing_however_the_previous_one_stopped() {
 #[test]
 fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
     for seed in 0..3 {
-        let mut world = converged_world(seed);
+        let mut world = converged_instances(seed);
         let first = leader(&mut world);
         world.pause(first);
         world.run_for(4 * SECOND_US);
@@ -125,7 +124,7 @@ fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
 fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
     not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
-        let mut world = converged_world(1);
+        let mut world = converged_instances(1);
         world.kill(&name(aggregator));
         world.run_for(500 * MS_US);
         let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
@@ -143,7 +142,7 @@ fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
 #[test]
 fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
     for seed in 0..3 {
-        let mut world = converged_world(seed);
+        let mut world = converged_instances(seed);
         let first = leader(&mut world);
         world.kill(&name("l1-agg-1"));
         world.stop_instance(first, false);
@@ -160,7 +159,7 @@ fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
 #[test]
 fn instances_without_quorum_send_nothing() {
     for fault in 0..2 {
-        let mut world = converged_world(fault);
+        let mut world = converged_instances(fault);
         let begin_us = world.now_us();
         if fault == 0 {
             world.inject_peer_fault(PeerFault::EtcdDown);
@@ -192,7 +191,7 @@ fn instances_without_quorum_send_nothing() {
 #[test]
 fn partitioned_instance_sends_nothing_once_another_may_lead() {
     for seed in 0..3 {
-        let mut world = converged_world(seed);
+        let mut world = converged_instances(seed);
         let first = leader(&mut world);
         world.inject_peer_fault(PeerFault::CutFromEtcd(first));
         world.run_for(3 * SECOND_US + 200 * MS_US);
@@ -214,7 +213,7 @@ fn partitioned_instance_sends_nothing_once_another_may_lead() {
 #[test]
 fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
     for seed in 0..3 {
-        let mut world = converged_world(seed);
+        let mut world = converged_instances(seed);
         let begin_us = world.now_us();
         let first = leader(&mut world);
         world.inject_peer_fault(PeerFault::Blind(first));
@@ -240,7 +239,7 @@ fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
 
 #[test]
 fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
-    let mut world = converged_world(1);
+    let mut world = converged_instances(1);
     let begin_us = world.now_us();
     let first = leader(&mut world);
     world.etcd().is_full = true;
@@ -256,7 +255,7 @@ fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
 
 #[test]
 fn takeover_does_not_wait_for_etcd() {
-    let mut world = converged_world(1);
+    let mut world = converged_instances(1);
     world.inject_peer_fault(PeerFault::EtcdDown);
     world.run_for(SECOND_US);
     world.kill(&name("l1-agg-2"));
@@ -273,7 +272,7 @@ fn takeover_does_not_wait_for_etcd() {
 #[test]
 fn restart_of_all_instances_moves_nothing() {
     for aggregator_is_down in [false, true] {
-        let mut world = converged_world(1);
+        let mut world = converged_instances(1);
         if aggregator_is_down {
             world.kill(&name("l1-agg-3"));
             world.run_for(20 * SECOND_US);
@@ -353,7 +352,7 @@ fn restarting_samplers_raise_no_critical_alert() {
 
 #[test]
 fn removed_aggregator_hands_over_its_producers() {
-    let mut world = converged_world(1);
+    let mut world = converged_instances(1);
     let begin_us = world.now_us();
     let leaving = name("l1-agg-3");
     let mut cluster = (*world.cluster).clone();
@@ -408,7 +407,7 @@ fn samplers_that_are_off_suspend_no_instance() {
 
 #[test]
 fn instance_whose_samplers_another_one_reaches_reports_its_isolation() {
-    let mut world = converged_world(1);
+    let mut world = converged_instances(1);
     let follower = leader(&mut world) % 3 + 1;
     world.inject_peer_fault(PeerFault::Blind(follower));
     world.run_for(30 * SECOND_US);

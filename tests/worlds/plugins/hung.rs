@@ -9,9 +9,9 @@ use maestro::report::catalog::plugins::{PluginBlocked, PluginHung, PluginStopped
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, Hang, LdmsVersion};
 
-use super::stopped::{Problem, problem, problems, recoveries};
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::{Problem, problem, problems, recoveries};
+use crate::harness::scenarios::name;
 use crate::harness::world::{SECOND_US, World};
 
 const ALL_VERSIONS: [LdmsVersion; 3] = [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44];

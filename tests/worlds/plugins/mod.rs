@@ -1,13 +1,11 @@
 //! Plugins are changed only in ways that they survive. Those that stop or hang are reported, and restarted where that
 //! is safe.
 
-pub(crate) mod hung;
+mod hung;
 mod refusals;
 mod reloading;
-pub(crate) mod stopped;
+mod stopped;
 mod withheld;
-
-use crate::stores::running;
 
 /// Returns a cluster of one aggregator and one sampler, which runs meminfo and the plugins of these lines of `plugins`.
 fn node_with(plugins: &str) -> String {

@@ -4,10 +4,9 @@ use maestro::report::catalog::daemon_settings::{CommandRejected, DaemonBusy};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
-use super::running;
-use super::stopped::{problem, problems};
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
@@ -18,7 +17,7 @@ fn busy() -> Conditions {
 #[test]
 fn daemon_that_is_busy_while_it_starts_raises_no_warning() {
     for version in LdmsVersion::ALL {
-        let mut world = running(version, TREE);
+        let mut world = running_world(version, TREE);
         let node = name("node-2");
         world.kill(&node);
         world.restart(&node);

@@ -11,10 +11,10 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
-use super::stopped::{problem, problems};
-use super::{node_with, running};
-use crate::failover::single_faults::name;
+use super::node_with;
 use crate::harness::clusters::read;
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{name, running_world};
 use crate::harness::world::{SECOND_US, World};
 
 /// Applies a configuration, and returns the commands that `node` then gets, such as `term vmstat`.
@@ -48,7 +48,7 @@ fn every_plugin_is_configured_changed_and_removed_as_predicted() {
             let [before, after] = [(1, "/first"), (2, "/second")].map(|(id, data)| {
                 node_with(&format!("{library}: {{ {interval} config: '{}' }}", facts.options_with(id, Path::new(data))))
             });
-            let mut world = running(version, &before);
+            let mut world = running_world(version, &before);
             let predicted = predict_changes(read(&before), read(&after), None);
             let is_reloaded = apply(&mut world, &after).contains(&format!("term {library}"));
             let waits = problems(&world).contains(&problem(PluginNeedsRestart::CODE, library, "node"));
@@ -66,7 +66,7 @@ fn every_plugin_is_configured_changed_and_removed_as_predicted() {
 
 #[test]
 fn plugin_that_cannot_be_reloaded_keeps_running_until_its_ldmsd_restarts() {
-    let mut world = running(LdmsVersion::V45, &procnet("1s", "before"));
+    let mut world = running_world(LdmsVersion::V45, &procnet("1s", "before"));
     assert_eq!(apply(&mut world, &procnet("1s", "after")), [""; 0]);
     assert_eq!(problems(&world), [problem(PluginNeedsRestart::CODE, "procnet", "node")]);
     assert_eq!(apply(&mut world, &procnet("2s", "after")), ["stop procnet", "start procnet"]);
@@ -85,7 +85,7 @@ fn plugin_that_cannot_be_reloaded_keeps_running_until_its_ldmsd_restarts() {
 
 #[test]
 fn removed_plugin_that_cannot_be_reloaded_is_stopped_and_can_return() {
-    let mut world = running(LdmsVersion::V45, &procnet("1s", "net"));
+    let mut world = running_world(LdmsVersion::V45, &procnet("1s", "net"));
     assert_eq!(apply(&mut world, &node_with("")), ["stop procnet"]);
     world.run_for(60 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
@@ -96,7 +96,7 @@ fn removed_plugin_that_cannot_be_reloaded_is_stopped_and_can_return() {
 
 #[test]
 fn renamed_plugin_that_cannot_be_reloaded_keeps_its_old_name() {
-    let mut world = running(LdmsVersion::V45, &procnet("1s", "net"));
+    let mut world = running_world(LdmsVersion::V45, &procnet("1s", "net"));
     assert_eq!(apply(&mut world, &node_with("net: { plugin: procnet, interval: 1s }")), [""; 0]);
     assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, "plugin net", "node")]);
     world.skip_convergence_check();
@@ -104,7 +104,7 @@ fn renamed_plugin_that_cannot_be_reloaded_keeps_its_old_name() {
 
 #[test]
 fn new_library_of_an_instance_is_not_tried_out_if_it_would_not_load_again() {
-    let mut world = running(LdmsVersion::V45, &node_with("net: { plugin: procnetdev2, interval: 1s }"));
+    let mut world = running_world(LdmsVersion::V45, &node_with("net: { plugin: procnetdev2, interval: 1s }"));
     let sent = apply(&mut world, &node_with("net: { plugin: procnet, interval: 1s }"));
     assert_eq!(sent, ["stop net", "term net", "load net", "config net", "start net"]);
     world.assert_converges();
@@ -113,7 +113,7 @@ fn new_library_of_an_instance_is_not_tried_out_if_it_would_not_load_again() {
 #[test]
 fn corrected_configuration_reaches_a_plugin_that_cannot_be_reloaded() {
     let writer = |options: &str| node_with(&format!("kokkos_store: {{ config: {{ {options} }} }}"));
-    let mut world = running(LdmsVersion::V45, &writer("stream: io"));
+    let mut world = running_world(LdmsVersion::V45, &writer("stream: io"));
     assert_eq!(world.status().refusals.len(), 1);
     assert_eq!(apply(&mut world, &writer("stream: io, path: /data")), ["config kokkos_store"]);
     assert_eq!((world.status().refusals, problems(&world)), (vec![], vec![]));
@@ -137,7 +137,7 @@ fn readers_of_a_job_set_are_reloaded_after_its_plugin() {
     assert!(reader.is_some_and(|change| change.consequences == [Consequence::JobSetRecreated]), "{predicted:?}");
 
     for version in LdmsVersion::ALL {
-        let mut world = running(version, &before);
+        let mut world = running_world(version, &before);
         assert_eq!(unloads(apply(&mut world, &after)), ["term slurm_sampler", "term loadavg"]);
         let without_jobs = node_with("loadavg: { interval: 1s, config: { job_set: node/slurm_sampler } }");
         assert_eq!(unloads(apply(&mut world, &without_jobs)), ["term slurm_sampler", "term loadavg"]);
@@ -150,7 +150,7 @@ fn job_plugin_is_not_reloaded_if_a_reader_could_not_follow() {
     for reader in ["procnet", "lustre_client"] {
         let [before, after] = [8, 16].map(|job_count| with_job_reader(reader, job_count));
         assert!(predict_changes(read(&before), read(&after), None)[0].needs_restart(LdmsVersion::V45));
-        let mut world = running(LdmsVersion::V45, &before);
+        let mut world = running_world(LdmsVersion::V45, &before);
         assert_eq!(apply(&mut world, &after), [""; 0]);
         assert_eq!(problems(&world), [problem(PluginNeedsRestart::CODE, "slurm_sampler", "node")]);
         world.skip_convergence_check();
@@ -160,7 +160,7 @@ fn job_plugin_is_not_reloaded_if_a_reader_could_not_follow() {
 #[test]
 fn plugins_that_4_4_lists_under_another_name_are_loaded_once() {
     let yaml = node_with("slurm_sampler2: { config: { schema: before } }");
-    let mut world = running(LdmsVersion::V44, &yaml);
+    let mut world = running_world(LdmsVersion::V44, &yaml);
     assert_eq!(world.history.commands_since(0).filter(|sent| sent.command.verb == Verb::Load).count(), 2);
     let sent = apply(&mut world, &yaml.replace("before", "after"));
     assert_eq!(sent, ["term slurm_sampler2", "load slurm_sampler2", "config slurm_sampler2"]);
@@ -171,7 +171,7 @@ fn plugins_that_4_4_lists_under_another_name_are_loaded_once() {
 #[test]
 fn plugin_that_rejects_an_empty_component_id_runs_without_the_variable() {
     for version in LdmsVersion::ALL {
-        let mut world = running(version, &node_with("lustre_client: { interval: 1s }"));
+        let mut world = running_world(version, &node_with("lustre_client: { interval: 1s }"));
         assert_eq!((world.status().refusals, world.verdict().0), (vec![], Verdict::Ok));
         world.skip_convergence_check();
     }

@@ -1,43 +1,17 @@
 //! The status of plugins and stores is accurate, and maestro restarts plugins that ldmsd has stopped.
 
 use maestro::ldmsd::Verb;
-use maestro::report::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
+use maestro::report::catalog::plugins::{PluginIdle, PluginStopped};
 use maestro::report::catalog::storage::SchemaMismatch;
 use maestro::report::status::Verdict;
-use maestro::report::{ClusterEvent, Code};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::{problem, problems, recoveries};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
-
-/// The fields that identify a condition, without its text.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Problem {
-    code: Code,
-    object: String,
-    /// As a hostlist.
-    daemons: String,
-}
-
-pub(crate) fn problem(code: Code, object: &str, daemons: &str) -> Problem {
-    Problem { code, object: object.to_owned(), daemons: daemons.to_owned() }
-}
-
-/// Returns the current conditions that the controller has raised, ordered by code.
-pub(crate) fn problems(world: &World) -> Vec<Problem> {
-    let conditions = world.status().findings;
-    conditions.iter().map(|each| problem(each.code.clone(), &each.object, &each.daemons().folded())).collect()
-}
-
-/// Returns the events which report that a plugin is sampling again.
-pub(crate) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
-    let codes = [PluginBlocked::CODE, PluginHung::CODE, PluginIdle::CODE, PluginNoSamples::CODE, PluginStopped::CODE];
-    let events = world.history.events.iter().map(|(_, event)| event);
-    events.filter(|event| event.is_resolved && codes.contains(&event.code)).collect()
-}
 
 fn set_failing_plugins(world: &mut World, daemon: &Name, plugins: &[&str]) {
     let failing_plugins = plugins.iter().map(ToString::to_string).collect();

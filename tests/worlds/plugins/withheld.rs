@@ -7,19 +7,18 @@ use maestro::report::catalog::daemon_settings::ConfigWithheld;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::stopped::{problem, problems};
-use super::{node_with, running};
-use crate::failover::single_faults::name;
-use crate::harness::clusters::{TREE, read};
+use super::node_with;
+use crate::harness::clusters::{TREE, read, with_store};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{name, running_world};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
-use crate::stores::with_store;
 
 /// Asserts that neither maestro nor a file gives a daemon a command that contains `omitted`, and that the status names
 /// the object. Returns the verdict.
 #[track_caller]
 fn assert_withheld(version: LdmsVersion, yaml: &str, daemon: &str, object: &str, omitted: &str) -> Verdict {
-    let mut world = running(version, yaml);
+    let mut world = running_world(version, yaml);
     let sent = world.sent_since(0);
     assert!(!sent.iter().any(|command| command.contains(omitted)), "{sent:#?}");
     assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, object, daemon)], "{version:?}");
@@ -51,7 +50,7 @@ fn plugin_whose_config_would_crash_the_daemon() {
 #[test]
 fn hfclock_runs_on_the_versions_that_it_does_not_crash() {
     for version in [LdmsVersion::V44, LdmsVersion::Main] {
-        let mut world = running(version, &node_with("hfclock: { interval: 1s }"));
+        let mut world = running_world(version, &node_with("hfclock: { interval: 1s }"));
         assert_eq!(world.plugins_on(&name("node")).len(), 2);
         world.assert_converges();
     }
@@ -72,7 +71,7 @@ fn equal_instances_of_a_store_that_loads_once_become_one() {
     let yaml = with_store("name: store_kafka", ", decomposition: /rows.json")
         .replace("stores:", "  other: { name: store_kafka }\nstores:")
         + second;
-    let mut world = running(LdmsVersion::V45, &yaml);
+    let mut world = running_world(LdmsVersion::V45, &yaml);
     let policies = world.query(&name("top"), maestro::ldmsd::Verb::StrgpStatus).unwrap();
     assert_eq!((policies.matches("RUNNING").count(), world.verdict().0), (2, Verdict::Ok), "{policies}");
     world.skip_convergence_check();
@@ -93,7 +92,7 @@ fn policy_that_its_store_cannot_take() {
 fn policy_keeps_running_if_its_change_would_crash_the_daemon() {
     let flatfile = |keys| with_store("name: store_flatfile, config: { path: /data }", keys);
     for keys in [", decomposition: /rows.json", ", flush: 5s"] {
-        let mut world = running(LdmsVersion::V45, &flatfile(""));
+        let mut world = running_world(LdmsVersion::V45, &flatfile(""));
         let begin_us = world.now_us();
         world.configure(read(&flatfile(keys)));
         world.run_for(30 * SECOND_US);
@@ -107,7 +106,7 @@ fn policy_keeps_running_if_its_change_would_crash_the_daemon() {
 #[test]
 fn store_flatfile_does_not_return_to_a_container() {
     let first = with_store("name: store_flatfile, config: { path: /data }", "");
-    let mut world = running(LdmsVersion::V45, &first);
+    let mut world = running_world(LdmsVersion::V45, &first);
     world.configure(read(&first.replace("container: all", "container: second")));
     world.run_for(20 * SECOND_US);
     assert_eq!(problems(&world), []);
@@ -125,7 +124,7 @@ fn passive_producer_on_ldms_4_4() {
         r#"{ endpoints: "node-[1-6]-ep", reconnect"#,
         r#"{ endpoints: node-6-ep, type: passive }, { endpoints: "node-[1-5]-ep", reconnect"#,
     );
-    let mut world = running(LdmsVersion::V44, &yaml);
+    let mut world = running_world(LdmsVersion::V44, &yaml);
     let collected: usize = ["agg-1", "agg-2", "agg-3"].iter().map(|agg| world.collected_on(&name(agg)).len()).sum();
     assert_eq!(collected, 5);
     assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, "producers", "agg-[1-3]")]);

@@ -9,8 +9,8 @@ use maestro::report::status::{DaemonState, Verdict};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns since when a daemon has been down; `None` if it is up, or if the time of its failure is unknown.

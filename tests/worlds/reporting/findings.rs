@@ -15,12 +15,12 @@ use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
-use crate::plugins::stopped::{problem, problems};
 
 /// A finding is reported after it has lasted for ten seconds, and aggregators are probed every second.
 const REPORTED_WITHIN_US: u64 = 25 * SECOND_US;

@@ -15,17 +15,14 @@ use maestro::report::status::{Maestro, PeerStatus, Status, Uncollected, Uncollec
 use maestro::report::{ClusterEvent, Condition, LoggedEvent};
 use maestro::runtime::unconfigured_overview;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
+use maestro::simulation::testbed::golden::compare;
 use maestro::util::Interval;
 use serde_json::Value;
 
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, fixture, uneven};
+use crate::harness::scenarios::name;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
-
-#[path = "../../golden/compare.rs"]
-#[allow(unreachable_pub, reason = "other tests include it, too")]
-mod compare;
 
 /// Returns [`TREE`] with four samplers, after applying these replacements to its YAML.
 fn cluster(edits: &[(&str, &str)]) -> Cluster {
@@ -113,7 +110,7 @@ impl Scenario {
     }
 
     fn compare(self, file: &str) {
-        compare::compare(&format!("worlds/{file}"), self.transcript.trim_start());
+        compare(&format!("worlds/{file}"), self.transcript.trim_start());
     }
 }
 
@@ -268,7 +265,7 @@ fn keys() {
     });
     let mut json = serde_json::to_value(scenario.status().join(Vec::new(), &scenario.world.cluster)).unwrap();
     round_to_seconds(&mut json);
-    compare::compare("worlds/keys.txt", &serde_json::to_string_pretty(&json).unwrap());
+    compare("worlds/keys.txt", &serde_json::to_string_pretty(&json).unwrap());
 }
 
 #[test]

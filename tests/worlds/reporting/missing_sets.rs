@@ -6,10 +6,10 @@ use maestro::report::catalog::plugins::PluginTooSlow;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
-use crate::failover::single_faults::name;
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::name;
 use crate::harness::world::{MS_US, SECOND_US, World};
-use crate::plugins::stopped::{problem, problems};
 
 fn readable(yaml: &str, schema: &str) -> String {
     yaml.replace(&format!("[ {{ schema: {schema} }}"), &format!("[ {{ schema: {schema}, perm: '0444' }}"))

@@ -8,8 +8,8 @@ use maestro::report::status::{DaemonState, Uncollected, UncollectedReason};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{fixture, generated, read};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
@@ -254,7 +254,7 @@ fn check_status_under_random_faults(seed: u64) -> Vec<String> {
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
     not_in(&[Variant::Sets], "it follows one whole producer");
-    crate::failover::random_faults::run_seeds(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
+    crate::harness::seeds::run_seeds(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
 }
 
 /// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are

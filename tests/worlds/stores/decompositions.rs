@@ -5,9 +5,10 @@ use maestro::report::catalog::storage::DecompositionNoRows;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::{running, with_store};
+use crate::harness::clusters::with_store;
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::running_world;
 use crate::harness::world::SECOND_US;
-use crate::plugins::stopped::{problem, problems};
 
 /// The digest of a simulated set is its number of metrics.
 const MEMINFO_DIGEST: u64 = 57;
@@ -19,7 +20,7 @@ fn listing(digest: u64) -> Event {
 #[test]
 fn set_whose_digest_is_not_listed_is_critical() {
     let yaml = with_store("name: store_csv, config: { path: /data }", ", decomposition: /rows.json");
-    let mut world = running(LdmsVersion::V45, &yaml);
+    let mut world = running_world(LdmsVersion::V45, &yaml);
     world.deliver_event(listing(MEMINFO_DIGEST + 1));
     world.run_for(30 * SECOND_US);
     assert_eq!(problems(&world), [problem(DecompositionNoRows::CODE, "memory on top", "node-[1-6]")]);

@@ -5,9 +5,8 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 use serde_yaml::Mapping;
 
-use super::running;
-use crate::failover::single_faults::name;
-use crate::plugins::stopped::problems;
+use crate::harness::problems::problems;
+use crate::harness::scenarios::{name, running_world};
 
 /// Returns each example as a complete file: the page's first YAML block, merged with one of the later blocks.
 fn examples() -> Vec<String> {
@@ -38,7 +37,7 @@ fn examples_load_their_stores_and_are_ok() {
     let libraries = ["store_csv", "store_sos", "store_kafka", "blob_stream_writer"];
     assert_eq!(examples().len(), libraries.len());
     for (example, library) in examples().iter().zip(libraries) {
-        let mut world = running(LdmsVersion::V45, example);
+        let mut world = running_world(LdmsVersion::V45, example);
         let plugins = world.query(&name("top"), Verb::PlugnStatus).unwrap();
         assert!(plugins.contains(library), "{plugins}");
         assert_eq!((world.verdict().0, problems(&world)), (Verdict::Ok, vec![]), "{library}");

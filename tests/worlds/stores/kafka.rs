@@ -6,11 +6,11 @@ use maestro::report::catalog::storage::{StoreChangeBlocked, StoreNeedsRestart, S
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
-use super::{running, sent_to_top, with_store};
-use crate::failover::single_faults::name;
-use crate::harness::clusters::read;
+use super::sent_to_top;
+use crate::harness::clusters::{read, with_store};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{name, running_world};
 use crate::harness::world::{SECOND_US, World};
-use crate::plugins::stopped::{problem, problems};
 
 fn kafka(settings: &str) -> String {
     with_store(&format!("name: store_kafka, config: {{ path: {settings} }}"), ", decomposition: /rows.json")
@@ -40,7 +40,7 @@ fn policy_waits_until_store_kafka_has_read_its_settings() {
 
 #[test]
 fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it() {
-    let mut world = running(LdmsVersion::V45, &with_store("name: store_kafka", ""));
+    let mut world = running_world(LdmsVersion::V45, &with_store("name: store_kafka", ""));
     assert_eq!(problems(&world), [problem(StoreNotWriting::CODE, "memory on top", "node-[1-6]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
     world.skip_convergence_check();
@@ -48,7 +48,7 @@ fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it(
 
 #[test]
 fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
-    let mut world = running(LdmsVersion::V45, &kafka("/old.json"));
+    let mut world = running_world(LdmsVersion::V45, &kafka("/old.json"));
     let begin_us = world.now_us();
     world.configure(read(&kafka("/new.json")));
     world.run_for(20 * SECOND_US);
@@ -70,7 +70,7 @@ fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
 
 #[test]
 fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
-    let mut world = running(LdmsVersion::V44, &kafka("/old.json"));
+    let mut world = running_world(LdmsVersion::V44, &kafka("/old.json"));
     let begin_us = world.now_us();
     world.configure(read(&kafka("/new.json")));
     world.run_for(20 * SECOND_US);
@@ -80,7 +80,7 @@ fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
 
 #[test]
 fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
-    let mut world = running(LdmsVersion::V45, &kafka("/kafka.json"));
+    let mut world = running_world(LdmsVersion::V45, &kafka("/kafka.json"));
     world.configure(read(kafka("/kafka.json").split("stores:").next().unwrap()));
     world.run_for(20 * SECOND_US);
     world.configure(read(&kafka("/kafka.json")));
@@ -91,7 +91,7 @@ fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
 
 #[test]
 fn sender_without_a_broker_is_critical_until_it_sends_again() {
-    let mut world = running(LdmsVersion::Main, &avro_kafka("/kafka.conf"));
+    let mut world = running_world(LdmsVersion::Main, &avro_kafka("/kafka.conf"));
     assert_eq!(world.verdict().0, Verdict::Ok);
 
     world.set_conditions(&name("top"), Conditions { lacks_broker: true, ..Conditions::default() });
@@ -110,7 +110,7 @@ fn sender_without_a_broker_is_critical_until_it_sends_again() {
 fn change_that_blocks_the_ldmsd_names_the_broker_and_is_made_once() {
     let original = avro_kafka("/kafka.conf");
     for changed in [original.replace("/rows.json", "/other.json"), avro_kafka("/other.conf")] {
-        let mut world = running(LdmsVersion::Main, &original);
+        let mut world = running_world(LdmsVersion::Main, &original);
         // Between two probes, so that the change is the request that gets no response.
         world.run_for(SECOND_US / 2);
         let begin_us = world.now_us();

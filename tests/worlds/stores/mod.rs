@@ -11,24 +11,10 @@ use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::failover::single_faults::name;
-use crate::harness::clusters::{TREE, read};
+use crate::harness::clusters::{read, with_store};
+use crate::harness::problems::problems;
+use crate::harness::scenarios::{name, running_world};
 use crate::harness::world::{SECOND_US, World};
-use crate::plugins::stopped::problems;
-
-/// Returns [`TREE`] with another store plugin, and with more keys for its policy. Each node has a `component_id`.
-pub(crate) fn with_store(plugin: &str, policy_keys: &str) -> String {
-    TREE.replace("csv: { name: store_csv, config: [ { path: /data } ] }", &format!("store: {{ {plugin} }}"))
-        .replace("plugin: csv, container: all", &format!("plugin: store, container: all{policy_keys}"))
-        .replace("{ schema: meminfo }", "{ schema: meminfo, component_id: '[1-6]' }")
-}
-
-pub(crate) fn running(version: LdmsVersion, yaml: &str) -> World {
-    let mut world = World::new(1, version, read(yaml));
-    world.start_maestro();
-    world.run_for(40 * SECOND_US);
-    world
-}
 
 /// Counts the commands of one kind that `top` has received.
 fn sent_to_top(world: &World, verb: Verb, since_us: u64) -> usize {
@@ -44,7 +30,7 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
         ("name: store_kafka", ", decomposition: /rows.json", (true, true)),
     ];
     for (plugin, keys, expected) in cases {
-        let mut world = running(LdmsVersion::Main, &with_store(plugin, keys));
+        let mut world = running_world(LdmsVersion::Main, &with_store(plugin, keys));
         let status = world.status();
         let top = status.groups.iter().find(|group| group.name == "top").unwrap();
         assert_eq!((top.stores_unseen, top.sends_rows), expected, "{plugin}");
@@ -56,7 +42,7 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
 #[test]
 fn flush_is_not_sent_for_a_store_that_it_would_crash() {
     let mut world =
-        running(LdmsVersion::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
+        running_world(LdmsVersion::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
     let policies = world.query(&name("top"), Verb::StrgpStatus).unwrap();
     assert!(policies.contains("RUNNING") && policies.contains(r#""flush":"0.000000""#), "{policies}");
     world.assert_converges();
@@ -65,7 +51,7 @@ fn flush_is_not_sent_for_a_store_that_it_would_crash() {
 #[test]
 fn store_that_never_got_a_policy_is_not_unloaded_after_a_used_one() {
     let at = |path: &str| read(&with_store(&format!("name: store_csv, config: {{ path: {path} }}"), ""));
-    let mut world = running(LdmsVersion::V45, &with_store("name: store_csv, config: { path: /first }", ""));
+    let mut world = running_world(LdmsVersion::V45, &with_store("name: store_csv, config: { path: /first }", ""));
     let begin_us = world.now_us();
     world.refuse(&name("top"), Verb::StrgpAdd);
     world.configure(at("/second"));

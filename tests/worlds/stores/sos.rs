@@ -6,11 +6,11 @@ use maestro::report::catalog::storage::{RowsUnidentified, SchemaMismatch, StoreC
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::{running, sent_to_top, with_store};
-use crate::failover::single_faults::name;
-use crate::harness::clusters::read;
+use super::sent_to_top;
+use crate::harness::clusters::{read, with_store};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{name, running_world};
 use crate::harness::world::SECOND_US;
-use crate::plugins::stopped::{problem, problems};
 
 fn sos(policy_keys: &str) -> String {
     with_store("name: store_sos, config: { path: /data }", policy_keys)
@@ -24,7 +24,7 @@ fn with_other_metrics(yaml: &str) -> String {
 fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() {
     let changed = with_other_metrics(&sos(""));
     for version in [LdmsVersion::V45, LdmsVersion::Main] {
-        let mut world = running(version, &sos(""));
+        let mut world = running_world(version, &sos(""));
         world.configure(read(&changed));
         world.run_for(30 * SECOND_US);
         let expected = [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")];
@@ -52,7 +52,7 @@ fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() 
 #[test]
 fn changed_metrics_are_no_problem_with_a_decomposition() {
     let yaml = sos(", decomposition: /rows.json");
-    let mut world = running(LdmsVersion::V45, &yaml);
+    let mut world = running_world(LdmsVersion::V45, &yaml);
     world.configure(read(&with_other_metrics(&yaml)));
     world.run_for(40 * SECOND_US);
     assert_eq!(problems(&world), []);
@@ -65,7 +65,7 @@ fn changed_selection_of_metrics_is_predicted_and_reported() {
     let changes = predict_changes(read(&before), read(&after), None);
     assert_eq!((changes[0].loss, &changes[0].consequences[..]), (Loss::Data, &[Consequence::ColumnsKept][..]));
 
-    let mut world = running(LdmsVersion::V45, &before);
+    let mut world = running_world(LdmsVersion::V45, &before);
     world.configure(read(&after));
     world.run_for(30 * SECOND_US);
     assert_eq!(problems(&world), [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")]);
@@ -75,7 +75,7 @@ fn changed_selection_of_metrics_is_predicted_and_reported() {
 #[test]
 fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() {
     let top = name("top");
-    let mut world = running(LdmsVersion::V45, &sos(""));
+    let mut world = running_world(LdmsVersion::V45, &sos(""));
     for _ in 0..5 {
         world.kill(&top);
         world.restart(&top);
@@ -99,7 +99,7 @@ fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() 
 
 #[test]
 fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
-    let mut world = running(LdmsVersion::V45, &sos(""));
+    let mut world = running_world(LdmsVersion::V45, &sos(""));
     world.run_for(150 * SECOND_US);
     world.hang(&name("top"));
     world.run_for(30 * SECOND_US);
@@ -109,7 +109,7 @@ fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
 
 #[test]
 fn nodes_with_one_component_id_are_a_warning_that_leaves_the_result_ok() {
-    let mut world = running(LdmsVersion::V45, &sos("").replace(", component_id: '[1-6]'", ""));
+    let mut world = running_world(LdmsVersion::V45, &sos("").replace(", component_id: '[1-6]'", ""));
     assert_eq!(problems(&world), [problem(RowsUnidentified::CODE, "", "")]);
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.assert_converges();
@@ -130,7 +130,7 @@ plugins:
   store_sos: { config: { path: /data } }
 stores: { all: { daemons: top, plugin: store_sos, container: c, schema: vmstat } }
 ";
-    let mut world = running(LdmsVersion::V45, yaml);
+    let mut world = running_world(LdmsVersion::V45, yaml);
     assert_eq!(problems(&world), [problem(SchemaMismatch::CODE, "all on top", "node-[1-2]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
     world.skip_convergence_check();

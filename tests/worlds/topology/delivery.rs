@@ -10,11 +10,11 @@ use maestro::report::{EventFilter, LoggedEvent, Severity};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use super::{causes, reported_loss, rows};
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
-use crate::plugins::stopped::{problem, problems};
 
 const AGGREGATORS: [&str; 3] = ["agg-1", "agg-2", "agg-3"];
 

@@ -7,12 +7,12 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use super::rows;
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::without;
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{MS_US, SECOND_US, World};
-use crate::plugins::stopped::{problem, problems};
 
 fn without_node_6() -> Cluster {
     let mut cluster = read(TREE);

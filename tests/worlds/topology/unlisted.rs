@@ -5,9 +5,9 @@ use maestro::simulation::daemon::Conditions;
 use maestro::util::Name;
 
 use super::{causes, rows};
-use crate::failover::single_faults::{converged_world, name};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::without;
+use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
 

@@ -300,7 +300,7 @@ mod tests {
             producers: names("orion", 7..=8),
         }];
         status.groups[0].aggregators.truncate(4);
-        crate::golden::compare("status/uncollected.txt", &text(status, 100));
+        crate::simulation::testbed::golden::compare("status/uncollected.txt", &text(status, 100));
     }
 
     #[test]
@@ -379,6 +379,6 @@ mod tests {
                 daemons,
             });
         }
-        crate::golden::compare("status/folded.txt", &text(status, 100));
+        crate::simulation::testbed::golden::compare("status/folded.txt", &text(status, 100));
     }
 }

@@ -21,6 +21,7 @@ use proptest::prelude::*;
 use crate::harness::drift_check::{
     InspectedDaemon, misconfigured, objects_of_other_clients, wrong_unreported_attributes,
 };
+use crate::harness::seeds::proptest_config;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 use daemon_history::{InitialState, any_initial_state, maestro_only_state};
@@ -38,16 +39,6 @@ const CONVERGENCE_US: u64 = 10 * SECOND_US;
 const CONVERGENCE_AFTER_DRIFT_US: u64 = 70 * SECOND_US;
 /// Long enough for a full probe of every daemon, and for one more retry of rejected commands.
 const STEADY_STATE_US: u64 = 75 * SECOND_US;
-/// The default number of cases for each LDMS version.
-const DEFAULT_CASES: u32 = 7;
-
-/// Runs [`DEFAULT_CASES`] cases unless `PROPTEST_CASES` is set. Failures are not persisted, because proptest would
-/// write them into the source tree.
-pub(crate) fn proptest_config() -> ProptestConfig {
-    let default = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-    let is_overridden = std::env::var_os("PROPTEST_CASES").is_some();
-    if is_overridden { default } else { ProptestConfig { cases: DEFAULT_CASES, ..default } }
-}
 
 fn converges(state: &InitialState, version: LdmsVersion) -> Result<(), TestCaseError> {
     run_to_convergence(state, version, CONVERGENCE_AFTER_DRIFT_US).map(drop)

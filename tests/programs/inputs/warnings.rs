@@ -1,0 +1,135 @@
+//! `--check` on YAML that went through a word processor, or uses the notation of another tool.
+
+use maestro::simulation::testbed::Finished;
+use maestro::simulation::testbed::golden::compare;
+
+use super::CLUSTER;
+use crate::sandbox::{Sandbox, assert_no_control_characters};
+
+#[track_caller]
+fn check_with(old: &str, new: &str) -> Finished {
+    assert!(CLUSTER.contains(old), "{old}");
+    Sandbox::new().check(&CLUSTER.replacen(old, new, 1))
+}
+
+/// Each case replaces a text, and expects a diagnostic that starts with `c.yaml:{place}` and names a key or character.
+/// The wording is in `tests/golden/files/check/{golden}.txt`.
+#[track_caller]
+fn assert_diagnostics(golden: &str, code: i32, cases: &[(&str, &str, &str, &str)]) {
+    let mut wording = Vec::new();
+    for (old, new, place, name) in cases {
+        let outcome = check_with(old, new);
+        outcome.assert(code, &[&format!("c.yaml:{place}"), name]);
+        wording.push(outcome.stderr + &outcome.stdout);
+    }
+    compare(&format!("files/check/{golden}.txt"), &wording.join("\n"));
+}
+
+#[test]
+#[rustfmt::skip]
+fn typographic_characters_get_a_warning() {
+    assert_diagnostics("typography", 0, &[
+        ("/data", "“/data”", "14:45: warning: ", "`“`"),
+        ("container: site", "container: ‘site’", "16:51: warning: ", "`‘`"),
+        ("node-[1-4]", "„node-[1-4]“", "2:19: warning: ", "`„`"),
+        ("RACK: r1", "“RACK”: r1", "6:7: warning: ", "`“`"),
+        ("{ path: /data }", "'path=«/data»'", "14:43: warning: ", "`«`"),
+        ("{ path: /data }", "'path=/data\u{a0}buffer=0'", "14:48: warning: ", "U+00A0"),
+        ("/data", "/da\u{200b}ta", "14:48: warning: ", "U+200B"),
+        ("node-[1-4]", "node–[1-4]", "2:23: warning: ", "`–`"),
+    ]);
+}
+
+#[test]
+fn warning_does_not_show_a_password() {
+    let outcome = check_with("path: /data", "password: “hunter2”");
+    outcome.assert(0, &["c.yaml:14:49: warning: ", "`“`"]);
+    assert!(!outcome.stderr.contains("hunter2"), "{}", outcome.stderr);
+}
+
+#[test]
+#[rustfmt::skip]
+fn ranges_of_other_tools_get_a_warning() {
+    assert_diagnostics("ranges", 0, &[
+        ("node-[1-4]", "node-[1-4]!node-3", "2:29: warning: ", "`node-[1-2,4]`"),
+        ("r1", "'[2-8/2]'", "6:14: warning: ", "[2,4,6,8]"),
+        ("r1", "r{1..4}", "6:14: warning: ", "[1-4]"),
+        ("r1", "r[4-1]", "6:14: warning: ", "`[4-1]`"),
+        ("meminfo: { interval: 1s", "meminfo: { interval: 1s, config: { component_id: '[1:4]' }", "13:53: warning: ", "[1-4]"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn invalid_host_names_get_a_warning() {
+    assert_diagnostics("names", 0, &[
+        ("node-[1-4]", "n$(id)[1-4]", "2:20: warning: ", "`$`"),
+        ("node-[1-4]", "n[1-3],*", "2:26: warning: ", "`*`"),
+        ("node-[1-4]", "n[1-3],-rf", "2:26: warning: ", "`-`"),
+        ("node-[1-4]", "<!channel>[1-4]", "2:19: warning: ", "`<`"),
+        ("node-[1-4]", r#""n\e[1-4]""#, "2:12: warning: ", r"`\u{1b}`"),
+    ]);
+}
+
+#[test]
+fn store_without_a_required_container_gets_a_warning() {
+    assert_diagnostics("container", 0, &[("container: site, ", "", "16:48: warning: ", "`container`")]);
+}
+
+#[test]
+fn ordinary_values_get_no_warning() {
+    for (old, new) in [
+        ("r1", "l’étage"),
+        ("r1", "'[2001:470::1]:80'"),
+        ("r1", "cpu[a-z]+"),
+        ("r1", "r[1-2]"),
+        ("RACK: r1", "RACK:\tr1"),
+        ("node-[1-4]", "nœud_[1-4].site/x"),
+        ("daemons:", "x-notes: “unused”\ndaemons:"),
+    ] {
+        let outcome = check_with(old, new);
+        assert_eq!((outcome.code, outcome.stderr.as_str()), (Some(0), ""), "{new}");
+    }
+}
+
+#[test]
+fn many_warnings_do_not_hide_an_error() {
+    let unknown_keys: String = (0..1_100).map(|number| format!("unknown_{number}: 1\n")).collect();
+    let yaml = CLUSTER.replace("interval: 1s }\n", "interval: soon }\n") + &unknown_keys;
+    Sandbox::new().check(&yaml).assert(1, &["c.yaml:13:24: error: "]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn syntax_errors_name_the_fix() {
+    assert_diagnostics("syntax", 1, &[
+        ("[ meminfo ] }", "[ meminfo }", "11:33: error: ", "`]`"),
+        ("[ meminfo ] }", "&p [ meminfo }", "11:36: error: ", "`]`"),
+        ("411, maestro_comm: true }", "411, maestro_comm: true", "4:18: error: ", "`}`"),
+        ("ports: 411", "ports: [411-414]", "4:27: error: ", "\"[411-414]\""),
+        ("names: agg,", "names: “agg-[1-2]”,", "7:", "\""),
+    ]);
+}
+
+#[test]
+fn error_shows_its_line_in_a_file_with_carriage_returns() {
+    let yaml = CLUSTER.replace("ports: 411", "ports: none").replace('\n', "\r");
+    Sandbox::new().check(&yaml).assert(1, &["c.yaml:4:27: error: ", " 4 |     endpoints: [ { ports: none"]);
+}
+
+#[test]
+fn diagnostics_escape_control_characters() {
+    for (old, new) in [("plugin: csv", r#"plugin: "\e]0;x\a""#), ("schema: meminfo", r#"schema: x, "a\u009b\r": 1"#)] {
+        let outcome = check_with(old, new);
+        assert!(outcome.stderr.contains(r"\u{"), "{}", outcome.stderr);
+        assert_no_control_characters(&outcome.stderr);
+    }
+}
+
+#[test]
+fn invalid_hostlist_of_peers_is_the_only_error() {
+    let outcome =
+        Sandbox::new().check(&CLUSTER.replace("{ daemons: *nodes, updaters", "{ daemons: 'node-[1-', updaters"));
+    outcome.assert(1, &["unclosed `[`"]);
+    assert_eq!(outcome.stderr.matches("error:").count(), 1, "{}", outcome.stderr);
+}

@@ -1,0 +1,80 @@
+//! The invariants of groups that are balanced by metric sets.
+
+use std::collections::BTreeMap;
+
+use maestro::config::model::{AggregatorGroup, Producer};
+use maestro::controller::Rebalance;
+use maestro::placement::Weight;
+use maestro::util::Name;
+
+use super::world::{SECOND_US, World};
+
+/// The maximum load of an aggregator, in percent of the optimum. The margin is wide because small clusters can only be
+/// divided coarsely.
+const MAX_LOAD_PERCENT: f64 = 134.0;
+
+/// The weight of a set, and the aggregators on which the set is ready.
+pub(crate) struct FoundSet {
+    pub(crate) weight: Weight,
+    pub(crate) ready_on: Vec<Name>,
+}
+
+impl World {
+    /// Returns whether a group is balanced by sets. Groups that collect from aggregators are always balanced by
+    /// producers.
+    pub(crate) fn is_balanced_by_sets(&self, group: &AggregatorGroup) -> bool {
+        let aggregates = |daemon: &Name| self.cluster.groups.values().any(|group| group.aggregators.contains(daemon));
+        self.settings.rebalance == Rebalance::Sets && !group.producers.values().any(|p| aggregates(&p.daemon))
+    }
+
+    /// Every set of the samplers of a group, by its name.
+    pub(crate) fn sampler_sets(&mut self, group: &AggregatorGroup) -> BTreeMap<String, FoundSet> {
+        let mut found = BTreeMap::new();
+        for producer in group.producers.values() {
+            let Some(daemon) = self.network.daemon(self.host(&producer.daemon)) else { continue };
+            for set in self.weighed_sets(&producer.daemon, daemon) {
+                let interval_us = set.hint.as_ref().and_then(|hint| hint.split(':').next()?.parse().ok());
+                let weight = Weight::of(set.data_size_bytes.into(), interval_us.unwrap_or(SECOND_US));
+                found.insert(set.instance, FoundSet { weight, ready_on: Vec::new() });
+            }
+        }
+        let up: Vec<&Name> = group.aggregators.iter().filter(|aggregator| self.is_up(aggregator)).collect();
+        for aggregator in up {
+            for shown in self.producers_on(aggregator).into_values() {
+                for set in shown.ready_sets() {
+                    if let Some(found) = found.get_mut(set) {
+                        found.ready_on.push(aggregator.clone());
+                    }
+                }
+            }
+        }
+        found
+    }
+
+    /// Checks that each set is collected by exactly one aggregator, and that no load exceeds [`MAX_LOAD_PERCENT`].
+    pub(crate) fn check_sets(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
+        let sets = self.sampler_sets(group);
+        let mut loads: BTreeMap<&Name, Weight> = BTreeMap::new();
+        for (set, found) in &sets {
+            match found.ready_on.as_slice() {
+                [one] => {
+                    let load = loads.entry(one).or_default();
+                    *load = [*load, found.weight].into_iter().sum();
+                }
+                other => faults.push(format!("{set} is ready on {other:?}")),
+            }
+        }
+        let mean = sets.values().map(|set| set.weight).sum::<Weight>().scaled(1, group.aggregators.len());
+        // An advertising sampler cannot be split.
+        let whole = |producer: &Producer| {
+            let own = sets.iter().filter(|(set, _)| set.split('/').next() == Some(&producer.daemon));
+            own.map(|(_, set)| set.weight).sum::<Weight>()
+        };
+        let indivisible = sets.values().map(|set| set.weight).chain(group.advertised().map(whole));
+        let bound = indivisible.max().unwrap_or_default().max(mean);
+        let heaviest = loads.values().max().copied().unwrap_or_default();
+        if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MAX_LOAD_PERCENT {
+            faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
+        }
+    }
+}
