@@ -92,6 +92,11 @@ fn secret_value(mut word: &str, is_secret: fn(&str) -> bool) -> Option<&str> {
     }
 }
 
+/// Returns the value in `NAME=value`, or in a mistyped entry such as `password:value`.
+pub(crate) fn after_secret_name(text: &str) -> Option<&str> {
+    text.split_once([':', '=', ' ']).filter(|(name, _)| is_secret(name)).map(|(_, value)| value)
+}
+
 /// Finds the password in `user:password@host`, which may follow a scheme.
 fn password_of_url(word: &str) -> Option<Range<usize>> {
     let end = word.rfind('@')?;

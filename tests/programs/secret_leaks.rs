@@ -36,7 +36,7 @@ const SECRETS: [(&str, &str); 7] = [
 ];
 
 /// Mistakes in a secret, or on its line.
-const MISTAKES: [(&str, &str); 12] = [
+const MISTAKES: [(&str, &str); 13] = [
     ("interval: 200ms, config", "interval: 200xs, config"),
     ("interval: 1s, config", "interval: 1s config"),
     ("other: 1 }", "other: 1 ]"),
@@ -47,6 +47,7 @@ const MISTAKES: [(&str, &str); 12] = [
     ("hunter-option", "'hunter-with hunter-space'"),
     ("hunter-option", "\u{201c}hunter-typographic\u{201d}"),
     ("password: hunter-option", "password:hunter-option"),
+    ("pwd: hunter-amqp", "pwd=hunter-amqp"),
     ("pwd: hunter-amqp", "pwd hunter-amqp"),
     ("plugin: naive", "plugin: naiv"),
 ];

@@ -232,7 +232,7 @@ fn key_changes(difference: &Difference<'_>) -> Vec<KeyChange> {
     let added = difference.added.iter().map(|&(key, new)| (key, KeyEdit::Added { new: display_value(key, new) }));
     let mut keys: Vec<_> = removed.chain(changed).chain(added).collect();
     keys.sort_by_cached_key(|(key, _)| Name::from(*key));
-    keys.into_iter().map(|(key, edit)| KeyChange { key: key.to_owned(), edit }).collect()
+    keys.into_iter().map(|(key, edit)| KeyChange { key: hide(key, is_secret), edit }).collect()
 }
 
 impl KeyChange {

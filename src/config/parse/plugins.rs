@@ -15,6 +15,7 @@ use crate::config::yaml::record::{As, Form, Record};
 use crate::config::yaml::text::{mapping, scalar};
 use crate::config::yaml::tree::{Node, Value};
 use crate::ldmsd::PluginLibrary;
+use crate::util::secrets::after_secret_name;
 use crate::util::spread::{Spread, spread};
 use crate::util::{Interval, Name, Permission, Shared};
 
@@ -322,6 +323,11 @@ fn read_config(node: &Node, report: &Report) -> Option<PluginConfig> {
     let fields = Fields::of(node, "a plugin configuration", report)?;
     let mut attributes = BTreeMap::new();
     for entry in fields.others() {
+        // As a part of the option's name, the secret would be shown wherever the name is.
+        if !entry.key.contains('=') && after_secret_name(&entry.key).is_some() {
+            let help = "write a colon and a space between the name and the value";
+            report.new_error(entry.value.position, "the name of a secret option includes its value", help);
+        }
         let values = match entry.value.value() {
             Value::Absent => Vec::new(),
             Value::Text(text) if report.is_from_etcd && text.is_empty() => Vec::new(),

@@ -1,7 +1,7 @@
 //! Collects and formats the errors and warnings of a file, each with its position and a suggested fix.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -10,11 +10,12 @@ use super::hostlist_cache::HostlistCache;
 use super::lines::Lines;
 use super::places::ClusterPart;
 pub use super::position::Position;
-use super::redaction::{redact, secrets_of};
+use super::secret_values::secrets_of;
 use super::tree::Node;
 use crate::util::hostlist::MAX_BYTES;
 use crate::util::input::with_line_feeds;
 use crate::util::printable;
+use crate::util::secrets::{appear_in, hide_values};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum DiagnosticLevel {
@@ -354,6 +355,16 @@ fn distance_within(left: &str, right: &str, limit: usize) -> Option<usize> {
     }
     let distance = strsim::osa_distance(left, right);
     (distance <= limit).then_some(distance)
+}
+
+/// Hides `secrets` in the texts of a diagnostic. If its source `line` has one, that line is not quoted.
+fn redact(diagnostic: &mut Diagnostic, line: &str, secrets: &BTreeSet<&str>) {
+    let hidden = |text: &str| hide_values(text, secrets.iter().copied());
+    if appear_in(line) || hidden(line) != line {
+        diagnostic.excerpt.clear();
+    }
+    diagnostic.message = hidden(&diagnostic.message);
+    diagnostic.help = diagnostic.help.as_deref().map(hidden);
 }
 
 #[cfg(test)]

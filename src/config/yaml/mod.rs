@@ -9,7 +9,7 @@ mod lines;
 pub(crate) mod places;
 pub(crate) mod position;
 pub(crate) mod record;
-mod redaction;
+mod secret_values;
 mod syntax;
 pub(crate) mod text;
 pub(crate) mod tree;
