@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use snapshot::Snapshot;
 
 use self::problem::Problem;
+use crate::report::catalog::etcd::CertificateExpiring;
 use crate::report::catalog::instances::Unclassified;
 use crate::report::compatibility::{notification_key, without_codes};
 use crate::report::{Condition, Severity, in_ms};
@@ -49,12 +50,15 @@ pub struct Pending {
 }
 
 impl NotificationState {
-    /// Creates the state for the very first start, at which existing problems count as notified.
+    /// Creates the state for the very first start, at which existing problems count as notified. An expiring
+    /// certificate does not, because it has no effect that anybody could have noticed.
     pub(crate) fn assuming_notified(snapshot: &Snapshot<'_>) -> NotificationState {
         let mut state = NotificationState::default();
         let current = state.update(snapshot);
         for (key, problem) in &mut state.problems {
-            problem.assume_notified(&current[key]);
+            if problem.code() != CertificateExpiring::CODE {
+                problem.assume_notified(&current[key]);
+            }
         }
         state
     }
