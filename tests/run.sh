@@ -6,8 +6,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 step="preparation"
 background=""
+skipped=""
 finish() {
-    [ "$1" -eq 0 ] && echo "run.sh: all checks passed" && return
+    [ "$1" -eq 0 ] && echo "run.sh: all checks passed; skipped: ${skipped:-none}" && return
     echo "run.sh: FAILED at: $step" >&2
     [ -z "$background" ] || kill -- "-$background" 2>/dev/null
 }
@@ -18,6 +19,17 @@ check() {
     step="$*"
     echo "run.sh: $step"
     "$@"
+}
+
+# Records a check that cannot run on this machine, and why.
+skip() {
+    skipped+="${skipped:+, }$1 ($2)"
+}
+
+# Prints the options that select all of Cargo's targets of one kind, except one.
+targets_except() {
+    cargo metadata --locked --no-deps --format-version 1 | jq -r --arg kind "$1" --arg except "$2" \
+        '.packages[].targets[] | select(.kind == [$kind] and .name != $except) | "--\($kind)=\(.name)"'
 }
 
 step="finding or installing what is needed"
@@ -37,14 +49,14 @@ need fish fish
 check cargo fmt --all --check
 check tests/lint.sh
 if ! need_cargo_deny; then
-    echo "run.sh: dependencies were not checked: cargo-deny cannot be installed"
+    skip dependencies "cargo-deny cannot be installed"
 else
     check cargo deny --locked check bans licenses sources
     # The database of advisories is in a repository on the internet, which not every machine reaches.
     if timeout 60 cargo deny fetch db 2>/dev/null; then
         check cargo deny --locked check advisories
     else
-        echo "run.sh: advisories were not checked: the database of advisories cannot be reached"
+        skip advisories "their database cannot be reached"
     fi
 fi
 check cargo clippy --all-targets --locked -- -D warnings
@@ -57,7 +69,8 @@ set -m
 nice -n 19 cargo test --locked --test worlds >"$log" 2>&1 &
 background=$!
 set +m
-check cargo test --locked --lib --bins --test '[!w]*'
+tests="$(targets_except test worlds)"
+check cargo test --locked --lib --bins $tests
 if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     # Every test that needs an ldmsd has "real" in its path.
     selection=(--ignored real)
@@ -65,24 +78,28 @@ if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     if [[ "$("$MAESTRO_TEST_LDMSD" -h 2>&1)" == *" -F "* ]]; then selection+=(--skip since_4_5); fi
     check cargo test --locked --test daemons --test files --test guide --test programs -- "${selection[@]}"
 else
-    echo "run.sh: the tests that need an ldmsd were not run: MAESTRO_TEST_LDMSD is not set"
+    skip "real ldmsds" "MAESTRO_TEST_LDMSD is not set"
 fi
 if [ -n "${MAESTRO_TEST_YAML_PARSER:-}" ]; then
     check cargo test --locked --test files -- --ignored ldmsd_yaml_parser
 else
-    echo "run.sh: the files were not compared with those of LDMS's parser: MAESTRO_TEST_YAML_PARSER is not set"
+    skip "LDMS's parser" "MAESTRO_TEST_YAML_PARSER is not set"
 fi
 if [ "$(id -u)" -eq 0 ]; then
     check cargo test --locked --test programs -- --ignored other_users
 else
-    echo "run.sh: the tests with several users were not run: they need root"
+    skip "several users" "not root"
 fi
 if unshare --user --time true 2>/dev/null; then
     check cargo test --locked --lib -- --ignored config_store::etcd::lease_clock
+else
+    skip "the lease clock" "no time namespaces"
 fi
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 check cargo test --locked --doc
-check cargo test --locked --bench '[!s]*' --example '*'
+# tests/long_run.sh runs the scale benchmark, which needs an optimized build.
+benchmarks="$(targets_except bench scale)"
+check cargo test --locked $benchmarks --example '*'
 step="cargo test --locked --test worlds"
 wait "$background" || { cat "$log" && false; }
 echo "run.sh: $step" && grep '^test result' "$log"

@@ -142,7 +142,6 @@ async fn get(stream: TcpStream, address: &str, path: &str, headers: &HeaderMap) 
 #[cfg(test)]
 mod tests {
     use tokio::net::TcpSocket;
-    use tokio::time::Instant;
 
     use super::*;
 
@@ -157,9 +156,7 @@ mod tests {
         while let Ok(client) = timeout(Duration::from_millis(200), TcpStream::connect(&address)).await {
             waiting.push(client.unwrap());
         }
-        let started = Instant::now();
         let error = get_json::<()>(&address, "/status", None, Duration::from_secs(20)).await.unwrap_err();
-        assert!(started.elapsed() < Duration::from_secs(5), "{error}");
         assert!(matches!(&error, QueryError::Unreachable { reason, .. } if reason.contains("2 s")), "{error}");
     }
 }

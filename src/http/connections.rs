@@ -137,6 +137,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
+    use crate::simulation::testbed::{TIMEOUT, eventually};
 
     async fn server() -> SocketAddr {
         let slow = async || {
@@ -183,14 +184,17 @@ mod tests {
     #[tokio::test]
     async fn stalled_clients_are_evicted() {
         for request in ["", "GET /large HTTP/1.0\r\n\r\n"] {
-            let address = server().await;
-            let mut stalled = Vec::new();
-            for _ in 0..MAX_CONNECTIONS {
-                stalled.push(send(address, request).await);
-            }
-            let started = Instant::now();
-            assert!(is_answered(address).await, "{request}");
-            assert!(started.elapsed() < REQUEST_TIMEOUT - STALL_GRACE_PERIOD, "{request}: {:?}", started.elapsed());
+            // A busy machine delays some attempts. Without an eviction, each would wait for a request to time out.
+            eventually("a client is answered promptly", TIMEOUT, async || {
+                let address = server().await;
+                let mut stalled = Vec::new();
+                for _ in 0..MAX_CONNECTIONS {
+                    stalled.push(send(address, request).await);
+                }
+                let started = Instant::now();
+                (is_answered(address).await && started.elapsed() < REQUEST_TIMEOUT - STALL_GRACE_PERIOD).then_some(())
+            })
+            .await;
         }
     }
 }

@@ -1,18 +1,14 @@
 //! A scripted end of a connection: a mock daemon for the client, or a mock client for a simulated daemon.
 
-use std::time::Duration;
-
 use maestro::ldmsd::codec::record::MAX_RECORD_BYTES;
 use maestro::ldmsd::codec::transport::Rail;
 use maestro::ldmsd::codec::{
     ConnectMessage, Frame, FrameBody, FrameDecoder, LdmsMessage, RecordAssembler, Request, Response, WireAttribute,
 };
+pub(crate) use maestro::simulation::testbed::TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
-
-/// The timeout for any event that a test expects.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Peer {
     pub(crate) stream: TcpStream,

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use maestro::ldmsd::auth::{Auth, AuthError, AuthMethod, MungeError};
 use maestro::ldmsd::observation::{
@@ -17,10 +17,8 @@ use maestro::ldmsd::observation::{
 use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::status::{CollectedSet, DaemonVersion, ProducerCounts, SetState};
 use maestro::ldmsd::{Attribute, Client, ClientError, Command, ConnectOptions, Numbering, Response, Verb};
-use maestro::simulation::testbed::{FreePort, Munged, RealDaemon, eventually, real_ldmsd};
+use maestro::simulation::testbed::{FreePort, Munged, RealDaemon, TIMEOUT, eventually, real_ldmsd};
 use serde::de::DeserializeOwned;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn command(line: &str) -> Command {
     Command::from_words(line.split(' ')).unwrap()

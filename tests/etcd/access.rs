@@ -223,7 +223,7 @@ async fn instance_stays_alive_while_users_change() {
         alive @ Presence::Present { since_revision, .. } if alive.is_valid() => Some(*since_revision),
         _ => None,
     };
-    let alive = eventually("it is alive", DEADLINE, async || since()).await;
+    let alive = eventually("it is alive", TIMEOUT, async || since()).await;
     // Run for two lease durations.
     for changes in 1..=16 {
         change_users(&etcd).await;

@@ -23,13 +23,10 @@ use etcd_client::{Client, CompactionOptions, DeleteOptions, GetOptions, PutOptio
 use maestro::config_store::{
     Cause, EtcdOptions, EtcdStore, Lost, Progress, SaveOptions, SaveReport, Snapshot, StoreError, Tree, WatchEvent,
 };
-use maestro::simulation::testbed::{Etcd, FreePort, Proxy, eventually};
+use maestro::simulation::testbed::{Etcd, FreePort, Proxy, TIMEOUT, eventually};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-
-/// The timeout for any step of these tests, with a margin for busy machines.
-const DEADLINE: Duration = Duration::from_secs(30);
 
 fn store(endpoints: &[String]) -> EtcdStore {
     EtcdStore::new(&EtcdOptions { endpoints: endpoints.to_vec(), ..EtcdOptions::default() }).unwrap()
@@ -72,7 +69,7 @@ async fn mod_revision(client: &mut Client, key: &str) -> i64 {
 }
 
 async fn next(events: &mut mpsc::Receiver<WatchEvent>) -> WatchEvent {
-    timeout(DEADLINE, events.recv()).await.expect("an event in time").expect("the watch goes on")
+    timeout(TIMEOUT, events.recv()).await.expect("an event in time").expect("the watch goes on")
 }
 
 async fn next_change(events: &mut mpsc::Receiver<WatchEvent>) -> Snapshot {

@@ -119,7 +119,7 @@ async fn clusters_are_listed_when_they_are_saved() {
         client.put(key, "", None).await.unwrap();
     }
     client.put(b"/\xff/last_updated", "", None).await.unwrap();
-    let clusters = timeout(DEADLINE, store.clusters()).await.expect("an end of the list");
+    let clusters = timeout(TIMEOUT, store.clusters()).await.expect("an end of the list");
     assert_eq!(clusters.unwrap(), ["maestro", "orion", "orion2", "voltrino"]);
 }
 
@@ -150,7 +150,7 @@ async fn clusters_named_maestro_and_daemons_do_not_collide() {
     let mut changes = store.watch("maestro", store.load("maestro").await.unwrap()).unwrap();
     etcd.client().await.put(state_key, "{1}", None).await.unwrap();
     store.save("maestro", &other, |_| {}).await.unwrap();
-    let change = timeout(DEADLINE, changes.recv()).await.unwrap().unwrap();
+    let change = timeout(TIMEOUT, changes.recv()).await.unwrap().unwrap();
     assert!(matches!(&change, WatchEvent::Changed { snapshot, .. } if *snapshot.tree == other), "{change:?}");
     store.delete("daemons").await.unwrap();
     assert_eq!(
@@ -220,12 +220,10 @@ async fn dead_and_unresponsive_members_are_skipped() {
 async fn unreachable_etcd_is_reported_with_all_members() {
     let (first, second) = (FreePort::reserve(), FreePort::reserve());
     let store = store(&[first.endpoint(), second.endpoint()]);
-    let begin = Instant::now();
-    let error = store.load("orion").await.unwrap_err();
+    let error = timeout(TIMEOUT, store.load("orion")).await.unwrap().unwrap_err();
     let StoreError::Unreachable { members, cause } = error else { panic!("{error:?}") };
     assert_eq!(members, format!("{}, {}", first.endpoint(), second.endpoint()));
     assert_eq!(cause.to_string(), ErrorKind::ConnectionRefused.to_string());
-    assert!(begin.elapsed() < DEADLINE);
 }
 
 #[tokio::test]

@@ -91,7 +91,7 @@ async fn waiting_save_reports_lock_holder() {
     let tree = samplers("node-2");
     let (saved, ()) = tokio::join!(store.save("orion", &tree, |progress| sender.send(progress).unwrap()), async {
         let owner = "process 4711 on node-9".to_owned();
-        let first = timeout(DEADLINE, receiver.recv()).await.expect("progress in time");
+        let first = timeout(TIMEOUT, receiver.recv()).await.expect("progress in time");
         assert_eq!(first, Some(Progress::Waiting { owner }));
         client.delete("/maestro/orion/save-lock", None).await.unwrap();
     });

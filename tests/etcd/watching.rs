@@ -178,7 +178,7 @@ async fn watch_survives_the_loss_of_any_member() {
     for (lost, member) in members.iter_mut().enumerate() {
         member.stop();
         let host = format!("without-{lost}");
-        eventually("two members elect a leader", DEADLINE, async || {
+        eventually("two members elect a leader", TIMEOUT, async || {
             store.save("orion", &samplers(&host), |_| {}).await.ok()
         })
         .await;
@@ -213,7 +213,7 @@ async fn watch_ends_with_its_receiver() {
     let mut events = store.watch("orion", None).unwrap();
     next_change(&mut events).await;
     drop(events);
-    eventually("the watch's task has ended", DEADLINE, async || {
+    eventually("the watch's task has ended", TIMEOUT, async || {
         (tokio::runtime::Handle::current().metrics().num_alive_tasks() <= before).then_some(())
     })
     .await;

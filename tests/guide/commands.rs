@@ -70,7 +70,7 @@ pub(crate) fn run_script(ldmsd: Ldmsd, page: &str, script: &str) -> String {
     directory.write("page.sh", script);
     let mut machine = directory.command("timeout");
     // When the first process of the PID namespace exits, the kernel kills all other processes in it.
-    machine.args(["180", "unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]);
+    machine.args(["600", "unshare", "--user", "--map-root-user", "--net", "--pid", "--fork", "--kill-child"]);
     machine.args(["--mount-proc", "bash", "-e", "page.sh"]);
     machine.env("PROJECT", root()).env("PROGRAMS", Path::new(env!("CARGO_BIN_EXE_maestro")).parent().unwrap());
     match ldmsd {

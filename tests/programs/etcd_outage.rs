@@ -120,11 +120,9 @@ async fn maestro_ctrl_discovers_maestro_through_etcd_and_during_outage() {
     let status = || site.maestro_ctrl(&["status", "--cluster", "etcd.yaml"]);
     eventually("all is well", TIMEOUT, async || (status().code == Some(0)).then_some(())).await;
     etcd.stop();
-    let finished = status();
-    assert!(
-        finished.code == Some(0) && finished.stdout.starts_with("OK: All 8 producers are collected\n"),
-        "{finished:?}"
-    );
+    let finished =
+        eventually("all is still well", TIMEOUT, async || Some(status()).filter(|it| it.code == Some(0))).await;
+    assert!(finished.stdout.starts_with("OK: All 8 producers are collected\n"), "{finished:?}");
     let last_line = finished.stdout.lines().last().unwrap();
     assert!(has_line_with(last_line, &[&etcd.endpoint(), &maestro.address]), "{finished:?}");
 }

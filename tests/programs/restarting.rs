@@ -2,9 +2,9 @@
 
 use std::net::TcpListener;
 
-use maestro::simulation::testbed::FreePort;
+use maestro::simulation::testbed::{FreePort, eventually};
 
-use crate::site::{AGGREGATORS, DEFAULT_PLACEMENT, Maestro, Site, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
+use crate::site::{AGGREGATORS, DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND};
 
 /// Restarts maestro with the same configuration, and then with one that has changed while no maestro ran.
 async fn restart(with: [&str; 2]) {
@@ -115,10 +115,13 @@ async fn maestro_runs_without_port_and_state_directory_and_warns_once() {
 async fn maestro_stops_immediately_even_while_daemons_hang() {
     let site = Site::start().await;
     site.sim_command("pause", &["agg-1", "sampler-[1-4]"]);
-    let mut maestro = site.maestro(&WITH_FILE);
-    maestro.until("it is at work", |status| !status.groups.is_empty()).await;
-    let begin = std::time::Instant::now();
-    assert_eq!(maestro.end("TERM").await, Some(0));
-    // Well below the connection timeout of 15 s.
-    assert!(begin.elapsed().as_secs() < 5, "{:?}", begin.elapsed());
+    // A busy machine delays some exits. A wait for the connection timeout of 15 s would delay all.
+    eventually("maestro exits promptly", TIMEOUT, async || {
+        let mut maestro = site.maestro(&WITH_FILE);
+        maestro.until("it is at work", |status| !status.groups.is_empty()).await;
+        let begin = std::time::Instant::now();
+        assert_eq!(maestro.end("TERM").await, Some(0));
+        (begin.elapsed().as_secs() < 5).then_some(())
+    })
+    .await;
 }

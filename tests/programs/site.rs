@@ -13,15 +13,13 @@ use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
 use maestro::ldmsd::{self, Verb};
 use maestro::report::status::{Status, Verdict};
 use maestro::report::{Condition, LoggedEvent};
+pub(crate) use maestro::simulation::testbed::TIMEOUT;
 use maestro::simulation::testbed::{
     Etcd, Finished, FreePort, LoopbackNetwork, Process, Workspace, eventually, example,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-
-/// The timeout for every wait. Long enough for any step on a busy machine.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
 pub(crate) const AGGREGATORS: [&str; 3] = ["agg-1", "agg-2", "agg-3"];
 

@@ -11,10 +11,8 @@ use etcd_client::{
 };
 use tempfile::TempDir;
 
-use super::{FreePort, Process, eventually};
+use super::{FreePort, Process, TIMEOUT, eventually};
 use crate::config_store::{EtcdStore, Progress, SaveOptions, SaveReport, StoreError, Tree};
-
-const START_DEADLINE: Duration = Duration::from_secs(30);
 
 /// One member of an etcd cluster, which can be stopped and started again with its ports and data.
 pub struct Etcd {
@@ -180,9 +178,9 @@ impl Etcd {
         let options = ConnectOptions::new().with_timeout(Duration::from_secs(5));
         let mut client = Client::connect([other.endpoint()], Some(options)).await.unwrap();
         self.erase();
-        eventually("the member is removed", START_DEADLINE, async || client.member_remove(id).await.ok()).await;
+        eventually("the member is removed", TIMEOUT, async || client.member_remove(id).await.ok()).await;
         let urls = [self.peer_url()];
-        eventually("a member is added", START_DEADLINE, async || client.member_add(&urls[..], None).await.ok()).await;
+        eventually("a member is added", TIMEOUT, async || client.member_add(&urls[..], None).await.ok()).await;
         self.arguments.push("--initial-cluster-state=existing".to_owned());
         self.restart().await;
     }
@@ -246,7 +244,7 @@ impl Etcd {
 
     async fn wait_until_ready(&mut self) {
         let mut process = self.process.take().expect("etcd was started");
-        eventually("etcd is ready", START_DEADLINE, async || {
+        eventually("etcd is ready", TIMEOUT, async || {
             let log = self.directory.path().join("log");
             assert!(process.is_running(), "etcd ended: {}", std::fs::read_to_string(log).unwrap_or_default());
             let mut client = self.connect().await.ok()?;

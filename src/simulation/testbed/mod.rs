@@ -27,5 +27,5 @@ pub use munged::Munged;
 pub use process::Process;
 pub use proxy::Proxy;
 pub use real_ldmsd::{RealDaemon, real_ldmsd};
-pub use waiting::eventually;
+pub use waiting::{TIMEOUT, eventually};
 pub use workspace::{Finished, Workspace};

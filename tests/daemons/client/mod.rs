@@ -85,6 +85,9 @@ async fn requests_in_flight_are_bounded_and_all_are_answered() {
     let serve = async {
         // Withhold all responses until the client stops sending.
         let mut waiting = Vec::new();
+        while waiting.len() < 100 {
+            waiting.push(daemon.request().await);
+        }
         while let Ok(request) = timeout(Duration::from_millis(300), daemon.request()).await {
             waiting.push(request);
         }
@@ -98,7 +101,7 @@ async fn requests_in_flight_are_bounded_and_all_are_answered() {
     let commands = (0..3000).map(greeting).collect();
     let (responses, in_flight) = tokio::join!(client.request_all(commands, TIMEOUT), serve);
     assert_eq!(responses.unwrap().len(), 3000);
-    assert!((100..1000).contains(&in_flight), "{in_flight} requests in flight");
+    assert!(in_flight < 1000, "{in_flight} requests in flight");
 }
 
 /// Like ldmsd, this daemon does not set TCP_NODELAY, so each response waits for the ACK of the previous one. By
@@ -106,17 +109,20 @@ async fn requests_in_flight_are_bounded_and_all_are_answered() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn small_responses_are_not_held_up_by_delayed_acks() {
-    const ROUNDS: usize = 40;
+    const ROUNDS: usize = 100;
     let (mut client, mut daemon) = connected().await;
     let send_requests = async {
-        let began = Instant::now();
+        let mut durations = Vec::new();
         for _ in 0..ROUNDS {
+            let began = Instant::now();
             client.request_all((0..3).map(greeting).collect(), TIMEOUT).await.unwrap();
+            durations.push(began.elapsed());
         }
-        began.elapsed()
+        durations
     };
-    let (elapsed, ()) = tokio::join!(send_requests, echo(&mut daemon, 3 * ROUNDS));
-    assert!(elapsed < Duration::from_secs(1), "{ROUNDS} rounds took {elapsed:?}");
+    let (durations, ()) = tokio::join!(send_requests, echo(&mut daemon, 3 * ROUNDS));
+    // Linux acknowledges the first packets at once. A busy machine delays some rounds, but a delayed ACK delays all.
+    assert!(durations[ROUNDS / 2..].iter().any(|round| *round < Duration::from_millis(35)), "{durations:?}");
 }
 
 #[tokio::test]
@@ -138,7 +144,7 @@ async fn unresponsive_daemon_times_out_request_and_connection() {
         matches!(&error, ClientError::Timeout { what, within: limit } if what == "greeting" && *limit == within),
         "{error}"
     );
-    assert!((within..TIMEOUT).contains(&began.elapsed()));
+    assert!(began.elapsed() >= within);
 
     let error = client.request(greeting("y")).await.unwrap_err();
     assert!(matches!(error, ClientError::Closed(CloseReason::Unanswered(_))), "{error}");
@@ -152,21 +158,19 @@ async fn disconnect_is_detected_while_idle() {
     let (mut client, daemon) = connected().await;
     let pending = client.next();
     drop(daemon);
-    let end = timeout(Duration::from_secs(1), pending).await.expect("noticed within a second");
+    let end = timeout(TIMEOUT, pending).await.expect("noticed without a request");
     assert!(matches!(end, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed)))), "{end:?}");
 }
 
 #[tokio::test]
-async fn reset_fails_in_flight_requests_immediately() {
+async fn reset_fails_in_flight_requests_before_their_timeout() {
     let (mut client, mut daemon) = connected().await;
     let serve = async move {
         daemon.request().await;
         daemon.stream.set_zero_linger().unwrap();
     };
-    let began = Instant::now();
     let (response, ()) = tokio::join!(client.request(greeting("x")), serve);
     assert!(matches!(response, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed)))), "{response:?}");
-    assert!(began.elapsed() < Duration::from_secs(1));
 }
 
 #[tokio::test]

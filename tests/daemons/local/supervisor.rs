@@ -4,18 +4,15 @@ use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
-use std::time::Duration;
 use std::{env, fs};
 
 use maestro::report::{ClusterEvent, Code};
-use maestro::simulation::testbed::{Process, Workspace, eventually};
+use maestro::simulation::testbed::{Process, TIMEOUT, Workspace, eventually};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 
 const MAESTRO_CTRL: &str = env!("CARGO_BIN_EXE_maestro_ctrl");
 const MAESTRO: &str = env!("CARGO_BIN_EXE_maestro");
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 const MEMORY: &str = "env LDMSD_MEM_SZ=1G\n";
 

@@ -6,13 +6,10 @@ use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
 use maestro::ldmsd::observation::ObservedListener;
 use maestro::ldmsd::{Command, Response};
-use maestro::simulation::testbed::{FreePort, eventually};
+use maestro::simulation::testbed::{FreePort, TIMEOUT, eventually};
 use serde_json::Value;
 
 use super::simulation::Simulation;
-
-/// The timeout for steps that take a few seconds: connecting at the next full second, lookup, and the first update.
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 async fn connect(port: &FreePort) -> Client {
     let auth = Auth { domain: "test".into(), method: AuthMethod::None };

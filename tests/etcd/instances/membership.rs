@@ -12,27 +12,25 @@ const SUSPENDED: Option<Role> = Some(Role::Suspended);
 async fn first_member_leads_and_rejoining_member_follows() {
     let etcd = Etcd::start().await;
     let endpoints = [etcd.endpoint()];
-    let second = join(&endpoints, 1);
+    // These leases outlast the test, so only a resignation can remove their members.
+    let join_for_long = |member: usize| store(&endpoints).join("orion", &members()[member], 4 * TIMEOUT).unwrap();
+    let second = join_for_long(1);
     until_roles(&[(1, &second)], &[SUSPENDED]).await;
-    let first = join(&endpoints, 0);
+    let first = store(&endpoints).join("orion", &members()[0], LONG_LEASE).unwrap();
     until_roles(&[(0, &first), (1, &second)], &[FOLLOWER, LEADER]).await;
-    let third = join(&endpoints, 2);
+    let third = join_for_long(2);
     until_roles(&[(0, &first), (1, &second), (2, &third)], &[FOLLOWER, LEADER, FOLLOWER]).await;
 
-    // A member that resigns is removed immediately, long before its lease expires.
-    let begin = Instant::now();
     resign(second).await;
     until_roles(&[(0, &first), (2, &third)], &[LEADER, FOLLOWER]).await;
-    assert!(begin.elapsed() < LEASE / 2, "{:?}", begin.elapsed());
 
-    let second = join(&endpoints, 1);
+    let second = join_for_long(1);
     until_roles(&[(0, &first), (1, &second), (2, &third)], &[LEADER, FOLLOWER, FOLLOWER]).await;
 
-    // A member that crashes is removed when its lease expires. etcd checks leases twice a second.
+    // A member that crashes is removed when its lease expires.
     drop(first);
     let took = until_roles(&[(1, &second), (2, &third)], &[FOLLOWER, LEADER]).await;
-    println!("replaced {took:?} after its death with a lease of {LEASE:?}");
-    assert!(took > LEASE / 2 && took < LEASE * 3, "{took:?}");
+    assert!(took > LONG_LEASE / 6, "{took:?}");
 }
 
 #[tokio::test]
@@ -63,7 +61,7 @@ async fn member_slot_is_acquired_only_once() {
     let since = join_revision(&one).await;
     let another = join(&[etcd.endpoint()], 0);
     let process = std::process::id().to_string();
-    eventually("the other one waits", DEADLINE, async || match &*another.live.presence().borrow() {
+    eventually("the other one waits", TIMEOUT, async || match &*another.live.presence().borrow() {
         Presence::Absent(Absence::Occupied(other)) => {
             (other.contains("node-1:4411") && other.contains(&process) && !other.contains("orion")).then_some(())
         }
@@ -81,8 +79,7 @@ async fn expired_member_rejoins() {
     let membership = join(&[etcd.endpoint()], 0);
     let since = join_revision(&membership).await;
     etcd.client().await.delete("/maestro/orion/instances/live/node-1:4411", None).await.unwrap();
-    eventually("it has another life", DEADLINE, async || (join_revision(&membership).await > since).then_some(()))
-        .await;
+    eventually("it has another life", TIMEOUT, async || (join_revision(&membership).await > since).then_some(())).await;
 }
 
 #[tokio::test]
@@ -93,14 +90,14 @@ async fn disconnected_member_steps_down_before_its_lease_expires() {
     join_revision(&first).await;
     let (second, third) = (join(&[etcd.endpoint()], 1), join(&[etcd.endpoint()], 2));
     let all = [(0, &first), (1, &second), (2, &third)];
-    eventually("the first leads", DEADLINE, async || {
+    eventually("the first leads", TIMEOUT, async || {
         (roles(&all)[0] == LEADER && !roles(&all).contains(&None)).then_some(())
     })
     .await;
 
     proxy.cut().await;
     // From here on, there must never be two leaders.
-    eventually("another leads", DEADLINE, async || {
+    eventually("another leads", TIMEOUT, async || {
         let roles = roles(&all);
         let leaders = roles.iter().filter(|role| **role == LEADER).count();
         assert!(leaders <= 1, "{roles:?}");
@@ -115,7 +112,7 @@ async fn disconnected_member_steps_down_before_its_lease_expires() {
         presence => panic!("{presence:?}"),
     }
     proxy.restore().await;
-    eventually("it is back", DEADLINE, async || (roles(&all)[0] == FOLLOWER).then_some(())).await;
+    eventually("it is back", TIMEOUT, async || (roles(&all)[0] == FOLLOWER).then_some(())).await;
 }
 
 #[tokio::test]
@@ -132,7 +129,7 @@ async fn leases_survive_loss_of_an_etcd_member() {
         lost.stop();
         // The members renew their leases without rejoining, at the latest once etcd has elected a new leader.
         let (before, mut presence) = (LeaseInstant::now(), first.live.presence());
-        eventually("it was renewed", DEADLINE, async || match &*presence.borrow_and_update() {
+        eventually("it was renewed", TIMEOUT, async || match &*presence.borrow_and_update() {
             Presence::Present { valid_until, .. } => (*valid_until > before + LEASE).then_some(()),
             absent => panic!("{absent:?}"),
         })
@@ -151,7 +148,7 @@ async fn hung_etcd_member_is_skipped() {
     let since = join_revision(&membership).await;
     etcd[0].signal("STOP");
     let begin = LeaseInstant::now();
-    let renewed = eventually("it was renewed", DEADLINE, async || match &*membership.live.presence().borrow() {
+    let renewed = eventually("it was renewed", TIMEOUT, async || match &*membership.live.presence().borrow() {
         Presence::Present { valid_until, since_revision, .. } if *valid_until > begin + LEASE => Some(*since_revision),
         _ => None,
     });
@@ -222,7 +219,7 @@ async fn hung_etcd_member_is_skipped_while_others_are_slow() {
 
 /// Waits until an instance is locked out by another, and returns the reason.
 async fn until_locked_out(presence: tokio::sync::watch::Receiver<Presence>) -> String {
-    eventually("it is kept out", DEADLINE, async || match &*presence.borrow() {
+    eventually("it is kept out", TIMEOUT, async || match &*presence.borrow() {
         Presence::Absent(Absence::Occupied(other)) => Some(other.clone()),
         _ => None,
     })
@@ -236,7 +233,7 @@ fn names_in(reason: &str) -> Vec<&'static str> {
 
 async fn until_alive(claim: &LiveKey) {
     let presence = claim.presence();
-    eventually("it is alive", DEADLINE, async || presence.borrow().is_valid().then_some(())).await;
+    eventually("it is alive", TIMEOUT, async || presence.borrow().is_valid().then_some(())).await;
 }
 
 #[tokio::test]

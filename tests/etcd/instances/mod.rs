@@ -41,13 +41,13 @@ fn roles(memberships: &[(usize, &Membership)]) -> Vec<Option<Role>> {
 /// Waits until the members have these roles, and returns the elapsed time.
 async fn until_roles(memberships: &[(usize, &Membership)], wanted: &[Option<Role>]) -> Duration {
     let begin = Instant::now();
-    eventually(&format!("roles are {wanted:?}"), DEADLINE, async || (roles(memberships) == wanted).then_some(())).await;
+    eventually(&format!("roles are {wanted:?}"), TIMEOUT, async || (roles(memberships) == wanted).then_some(())).await;
     begin.elapsed()
 }
 
 /// Waits until the member has joined, and returns the etcd revision at which it joined.
 async fn join_revision(membership: &Membership) -> i64 {
-    eventually("it is alive", DEADLINE, async || match &*membership.live.presence().borrow() {
+    eventually("it is alive", TIMEOUT, async || match &*membership.live.presence().borrow() {
         Presence::Present { since_revision, .. } => Some(*since_revision),
         Presence::Absent(_) => None,
     })
@@ -60,7 +60,7 @@ async fn resign(mut membership: Membership) {
 }
 
 async fn next(membership: &mut Membership) -> Publication {
-    timeout(DEADLINE, membership.next_publication())
+    timeout(TIMEOUT, membership.next_publication())
         .await
         .expect("a publication in time")
         .expect("the membership is still running")

@@ -50,7 +50,7 @@ async fn expired_member_writes_nothing() {
     etcd.client().await.delete("/maestro/orion/instances/live/node-1:4411", None).await.unwrap();
     // etcd rejects the write until the member notices the expiry. After that, the member does not attempt it.
     deposed.publish(since, sampler("a"), Some(json!({ "n": 2 })));
-    let again = eventually("it lives again", DEADLINE, async || {
+    let again = eventually("it lives again", TIMEOUT, async || {
         let revision = join_revision(&deposed).await;
         (revision != since).then_some(revision)
     });
@@ -102,7 +102,7 @@ async fn changes_during_outage_are_delivered_afterwards() {
     writer.publish(since, sampler("a"), Some(json!({ "n": 2 })));
     writer.publish(since, sampler("b"), None);
     let mut client = etcd.client().await;
-    eventually("it is written", DEADLINE, async || {
+    eventually("it is written", TIMEOUT, async || {
         let b = client.get("/maestro/orion/instances/samplers/node-1:4411/b", None).await.unwrap();
         b.kvs().is_empty().then_some(())
     })
@@ -174,14 +174,14 @@ async fn members_see_current_values_and_departures_after_a_snapshot_is_restored(
     etcd.restore_snapshot().await;
 
     let mut client = etcd.client().await;
-    eventually("the values are current", DEADLINE, async || {
+    eventually("the values are current", TIMEOUT, async || {
         let all = Some(etcd_client::GetOptions::new().with_prefix());
         let found = client.get("/maestro/orion/instances/samplers/", all).await.unwrap();
         matches!(found.kvs(), [only] if only.value() == b"50").then_some(())
     })
     .await;
     resign(first).await;
-    eventually("the second member leads", DEADLINE, async || {
+    eventually("the second member leads", TIMEOUT, async || {
         (roles(&[(1, &second)]) == [Some(Role::Leader)]).then_some(())
     })
     .await;
