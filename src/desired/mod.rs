@@ -37,6 +37,7 @@ mod updaters;
 mod withholding;
 mod write_only;
 
+pub(crate) use advertising::advertiser_in_use;
 pub use change::{AppliedEntry, Change, Step, Subject};
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
@@ -44,10 +45,11 @@ pub use config::{
 };
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
-pub(crate) use omitted_auth::{ListenerAuth, Peering, advertiser_in_use};
+pub(crate) use omitted_auth::{ListenerAuth, Peering};
 pub(crate) use plugins::DaemonPlugins;
 pub use plugins::{SamplerPlugin, samplers};
 pub(crate) use producers::invalidate_message_subscriptions;
+pub(crate) use producers::to_delete as producers_to_delete;
 pub use producers::undeletable;
 pub(crate) use pruning::record_removed_objects;
 pub use renamed::Renamed;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::advertising::advertiser_entry;
+use super::advertising::{advertiser_entry, advertiser_in_use, opened, second_name};
 use super::{AdvertiserWanted, DaemonConfig, IndexedCluster, LastApplied, Subject};
 use crate::config::model::AuthDomain;
 use crate::ldmsd::Observation;
@@ -116,24 +116,4 @@ fn state_and_auth(
     let found = observed.producers.get(name)?;
     let is_open = found.auth.as_ref().map_or_else(was_sent_open, |domain| domain == OPEN_DOMAIN);
     Some((found.state, if is_open { ListenerAuth::Open } else { ListenerAuth::Default }))
-}
-
-fn opened(mut advertiser: AdvertiserWanted) -> AdvertiserWanted {
-    advertiser.target.auth = AuthDomain::none();
-    advertiser
-}
-
-/// An advertiser can be neither changed nor deleted, so the other authentication needs a second advertiser.
-fn second_name(advertiser: &Name) -> Name {
-    format!("{advertiser}.auth").into()
-}
-
-/// Returns the name under which a configured advertiser runs on its daemon.
-pub(crate) fn advertiser_in_use<'a>(configured: &'a Name, observed: &'a Observation) -> &'a Name {
-    if observed.producers.get(configured).is_some_and(|found| found.state == ProducerState::Stopped)
-        && let Some((second, _)) = observed.producers.get_key_value(&second_name(configured))
-    {
-        return second;
-    }
-    configured
 }
