@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::config::model::AggregatorGroup;
 use crate::util::{Name, WallTime};
 
 /// The schemas of some metric sets, by set name.
@@ -21,6 +22,35 @@ pub(super) struct BoostRequest {
     /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
     /// were no old copies ([`super::served_ticks`]).
     pub(super) served_until: Option<WallTime>,
+}
+
+impl BoostRequest {
+    /// Divides the request into one for the whole producers and one for each share of a split sampler. A share is
+    /// offered all sets of its sampler, and would keep any that it has looked up, so its request names its own sets.
+    pub(super) fn within_shares(&self, group: &AggregatorGroup) -> Vec<BoostRequest> {
+        let part = |producers, sets, offered| BoostRequest {
+            aggregator: self.aggregator.clone(),
+            producers,
+            sets,
+            offered,
+            ..*self
+        };
+        let mut whole = BTreeSet::new();
+        let mut of_shares = Vec::new();
+        for producer in &self.producers {
+            let Some(share) = group.producers.get(producer).and_then(|config| config.share.as_ref()) else {
+                whole.insert(producer.clone());
+                continue;
+            };
+            let mut sets = SchemasBySet::clone(&share.sets);
+            sets.retain(|set, _| self.sets.is_empty() || self.sets.contains_key(set));
+            if !sets.is_empty() {
+                of_shares.push(part([producer.clone()].into(), Arc::new(sets), Some(share.sets.len())));
+            }
+        }
+        let of_whole = (!whole.is_empty()).then(|| part(whole, Arc::clone(&self.sets), self.offered));
+        of_whole.into_iter().chain(of_shares).collect()
+    }
 }
 
 /// The reason for a boost.

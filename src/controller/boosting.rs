@@ -28,7 +28,7 @@ pub(super) fn for_move(
     // A share (part of a split sampler) that stays on the aggregator of its whole producer can be fetched only once the
     // whole producer has stopped.
     if matches!(phase, MovePhase::Lost | MovePhase::Starting) || moving.from == moving.to {
-        requests.extend(for_new_owner(state, group, phase, moving, served_until));
+        requests.push(for_new_owner(state, group, phase, moving, served_until));
     }
     if phase != MovePhase::Starting {
         requests.extend(for_downstream(state, &moving.to, &Arc::new(moved_sets(state, group, moving)), served_until));
@@ -155,38 +155,17 @@ fn for_new_owner(
     phase: MovePhase,
     moving: &Moving,
     served_until: Option<WallTime>,
-) -> Vec<BoostRequest> {
+) -> BoostRequest {
     let Moving { from, to, producers } = moving;
-    let mut whole = BTreeSet::new();
-    let mut requests = Vec::new();
-    for producer in producers {
-        // Each share has its own boost, because only the sets of the share may be fetched.
-        if let Some(sets) = sets_of_share(group, producer) {
-            let producers = [producer.clone()].into();
-            requests.push(BoostRequest {
-                aggregator: to.clone(),
-                producers,
-                sets: Arc::clone(sets),
-                offered: Some(sets.len()),
-                kind: BoostKind::Move,
-                served_until,
-            });
-        } else {
-            whole.insert(producer.clone());
-        }
-    }
-    if !whole.is_empty() {
-        let offered = match observed_sets(state, from, producers.iter()).len() {
-            0 if phase == MovePhase::Starting && from == to => None,
-            0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
-            known => Some(known),
-        };
-        let kind = if offered.is_some() { BoostKind::Move } else { BoostKind::Start };
-        let sets = Arc::default();
-        requests
-            .insert(0, BoostRequest { aggregator: to.clone(), producers: whole, sets, offered, kind, served_until });
-    }
-    requests
+    let is_whole = |producer| sets_of_share(group, producer).is_none();
+    let offered = match observed_sets(state, from, producers.iter()).len() {
+        0 if phase == MovePhase::Starting && from == to && producers.iter().any(is_whole) => None,
+        0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
+        known => Some(known),
+    };
+    let kind = if offered.is_some() { BoostKind::Move } else { BoostKind::Start };
+    let producers = producers.iter().cloned().collect();
+    BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), offered, kind, served_until }
 }
 
 /// Returns a boost (temporary fast updater) of `sets` for each aggregator on the path from `aggregator` to the stores.

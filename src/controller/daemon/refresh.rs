@@ -1,10 +1,11 @@
 //! Schedules one-off queries for a daemon's metric sets, its producers and its command counter.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::agent::Scope;
-use crate::util::MonoTime;
 use crate::util::time::earlier;
+use crate::util::{MonoTime, Name};
 
 /// The shortest time between two requested polls of a sampler's metric sets.
 const MIN_SET_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -15,6 +16,8 @@ pub(super) struct RefreshRequests {
     set_poll_at: Option<MonoTime>,
     last_set_poll_at: Option<MonoTime>,
     producer_poll_at: Option<MonoTime>,
+    /// The producers to poll at once.
+    producers: BTreeSet<Name>,
     counter_read_at: Option<MonoTime>,
 }
 
@@ -27,6 +30,10 @@ impl RefreshRequests {
 
     pub(super) fn request_producer_poll(&mut self, now: MonoTime) {
         self.producer_poll_at = Some(now);
+    }
+
+    pub(super) fn request_poll_of(&mut self, producer: Name) {
+        self.producers.insert(producer);
     }
 
     pub(super) fn is_producer_poll_pending(&self) -> bool {
@@ -43,7 +50,9 @@ impl RefreshRequests {
 
     /// Removes one request that is due, and returns its scope.
     pub(super) fn take_due(&mut self, now: MonoTime) -> Option<Scope> {
-        if self.set_poll_at.is_some_and(|deadline| deadline <= now) {
+        if !self.producers.is_empty() {
+            Some(Scope { producers: std::mem::take(&mut self.producers).into_iter().collect(), ..Scope::default() })
+        } else if self.set_poll_at.is_some_and(|deadline| deadline <= now) {
             self.set_poll_at = None;
             self.last_set_poll_at = Some(now);
             Some(Scope { plugins: true, ..Scope::default() })

@@ -133,7 +133,9 @@ impl Reconciler {
             && let Some(name) = site.relations.group_of(self.name())
             && let Some(group) = site.cluster.groups.get(name)
         {
-            self.boosts.add(&group.updaters, schedule.exact(name), request, now);
+            for request in request.within_shares(group) {
+                self.boosts.add(&group.updaters, schedule.exact(name), &request, now);
+            }
         }
     }
 
@@ -155,6 +157,10 @@ impl Reconciler {
     /// Requests a read of the command counter at `time`, because the daemon counts subscriptions as commands.
     pub(in crate::controller) fn request_counter_read(&mut self, time: MonoTime) {
         self.refresh.request_counter_read(time);
+    }
+
+    pub(in crate::controller) fn request_poll_of(&mut self, producer: Name) {
+        self.refresh.request_poll_of(producer);
     }
 
     /// Marks the daemon as being in its desired state, for tests of other components.

@@ -116,25 +116,21 @@ impl Reconciler {
             outcome.returned_sets = Some(named);
         }
 
-        let mut whole: BTreeMap<Option<WallTime>, BTreeSet<Name>> = BTreeMap::new();
+        let mut batches: BTreeMap<Option<WallTime>, BTreeSet<Name>> = BTreeMap::new();
         for producer in returned {
             let expected = self.returns.expected.remove(&producer).unwrap_or_default();
             // The sets are new because of the later of the two failures.
             let served_until = expected.served_until.max(self.view.served_until);
             let sets = if let Some(share) = group.producers.get(&producer).and_then(|config| config.share.as_ref()) {
-                // The sampler is split, and only the sets of this part may be fetched.
-                let sets = SchemasBySet::clone(&share.sets);
-                self.boost(site, schedule, &self.request([producer].into(), sets.clone(), served_until), now);
-                sets
+                SchemasBySet::clone(&share.sets)
             } else {
                 let offered = self.observed.producers.get(&producer).into_iter().flat_map(|observed| &observed.sets);
-                let sets = offered.map(|set| (set.instance.clone(), set.schema.to_string())).collect();
-                whole.entry(served_until).or_default().insert(producer);
-                sets
+                offered.map(|set| (set.instance.clone(), set.schema.to_string())).collect()
             };
+            batches.entry(served_until).or_default().insert(producer);
             ReturnedSets { sets, served_until }.add_to(&mut outcome.returned_sets);
         }
-        for (served_until, producers) in whole {
+        for (served_until, producers) in batches {
             self.boost(site, schedule, &self.request(producers, SchemasBySet::new(), served_until), now);
         }
     }
