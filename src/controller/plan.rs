@@ -9,7 +9,8 @@ use super::drains::Drains;
 use super::settings::Settings;
 use super::update_schedule::{ExactTiming, UpdateSchedule};
 use super::view::{CollectionState, DaemonView, DaemonViews, Health};
-use crate::config::model::{AggregatorGroup, Daemon, Share};
+use crate::agent::DownReason;
+use crate::config::model::{AggregatorGroup, Coverage, Daemon, Share};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::report::{ClusterEvent, Moving};
 use crate::util::time::earlier;
@@ -62,7 +63,18 @@ impl<'a> PlanContext<'a> {
             !self.replaced.contains(aggregator)
                 && !self.views.is_starting(downstream, producer)
                 && view.is_none_or(|view| view.state() != CollectionState::Connecting)
+                && !self.is_left_stopped(downstream, producer)
         })
+    }
+
+    /// Returns whether a producer is stopped on an aggregator that may be working, in a group that maestro cannot reach.
+    fn is_left_stopped(self, aggregator: &Name, producer: &Name) -> bool {
+        let reason = self.views.of(aggregator).and_then(|view| view.source.down.as_ref());
+        let found = || self.views.observed(aggregator)?.producers.get(producer);
+        let mut members = self.site.group_of(aggregator).into_iter().flat_map(|group| &group.aggregators);
+        reason.is_some_and(DownReason::may_be_alive)
+            && found().is_some_and(|found| !found.state.is_started())
+            && !members.any(|member| self.views.is_up(member))
     }
 
     /// Returns the paused aggregators, on any level, through which the samples of an aggregator flow. They would lose
@@ -109,6 +121,24 @@ impl<'a> PlanContext<'a> {
     /// and a boost has yet to finish with them.
     pub(super) fn awaits_missed_tick(self, aggregator: &Name, producer: &Name) -> bool {
         self.views.boosts(aggregator).is_some_and(|boosts| boosts.is_deferred(producer))
+    }
+
+    /// Returns whether an updater matches any set that a producer offers to an aggregator. Sets that no updater matches
+    /// are expected never to become ready, or never to change.
+    pub(super) fn is_matched_by_updater(
+        self,
+        updaters: &[Option<Coverage>],
+        aggregator: &Name,
+        producer: &Name,
+    ) -> bool {
+        let observed = self.views.observed(aggregator).and_then(|daemon| daemon.producers.get(producer));
+        let share = self.share(producer);
+        let matches = |coverage: &Coverage| {
+            let offered = observed.into_iter().flat_map(|observed| &observed.sets);
+            let mut offered = offered.filter(|set| share.is_none_or(|share| share.sets.contains_key(&set.instance)));
+            coverage.has(producer) && offered.any(|set| coverage.fetches(set))
+        };
+        updaters.iter().any(|coverage| coverage.as_ref().is_none_or(matches))
     }
 
     pub(super) fn exact_timing(self) -> &'a ExactTiming {
@@ -158,8 +188,10 @@ pub(super) struct PlanOutcome {
     /// Events for operators.
     pub(super) events: Vec<ClusterEvent>,
     pub(super) taken_over: Vec<CompletedTakeover>,
-    /// The aggregators from which the downstream level must disconnect while they give up producers.
-    pub(super) to_disconnect: BTreeSet<Name>,
+    /// The daemons from which all aggregators must disconnect, each with the aggregator that then gives up producers.
+    pub(super) to_disconnect: BTreeSet<(Name, Name)>,
+    /// The downstream aggregators to query at once, each with a producer.
+    pub(super) to_poll: BTreeSet<(Name, Name)>,
     /// Whether the group is waiting for metric sets that its aggregators do not have yet.
     pub(super) awaits_sets: bool,
     /// When to plan again even if nothing changes.
@@ -208,4 +240,13 @@ pub(super) struct Disconnection {
     pub(super) is_complete: bool,
     /// The daemons that are waiting to delete sets, and whether their commands have been sent.
     pub(super) waiting: BTreeMap<Name, bool>,
+}
+
+impl Disconnection {
+    /// Returns a disconnection from `aggregator`, or one further downstream for which it waits. An incomplete one comes
+    /// first.
+    pub(super) fn downstream_of<'a>(all: &'a BTreeMap<Name, Disconnection>, aggregator: &Name) -> Option<&'a Self> {
+        let awaited = all.values().filter(|disconnection| disconnection.waiting.contains_key(aggregator));
+        all.get(aggregator).into_iter().chain(awaited).min_by_key(|disconnection| disconnection.is_complete)
+    }
 }

@@ -34,7 +34,7 @@ pub(super) fn at_move(
 ) -> Option<WallTime> {
     match phase {
         MovePhase::Lost => state.daemons.of(from)?.served_until,
-        MovePhase::TakenOver => match disconnections.get(from) {
+        MovePhase::TakenOver => match Disconnection::downstream_of(disconnections, from) {
             Some(disconnection) => at_disconnection(state, from, disconnection.since, now),
             None => Some(at_stop(state, from, now.mono, now)),
         },
@@ -91,4 +91,33 @@ fn before_hang(state: &ClusterState, aggregator: &Name, now: Now) -> Option<Wall
         missed_ticks.extend(copies.map(|(_, copy)| next_tick(fetched_at(copy)?)));
     }
     Some(missed_ticks.into_iter().min().flatten()? - Duration::from_micros(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::boost_request::{BoostKind, BoostRequest};
+    use crate::controller::fakes::{at, collecting, name};
+
+    #[test]
+    fn tick_that_a_crash_may_have_interrupted_is_not_served() {
+        let tick = at(10);
+        let crash = Now::from_micros(10_020_000, 10_020_000);
+        assert!(at_failure(&collecting(), &name("a-1"), crash.mono, crash).unwrap() < tick.wall);
+    }
+
+    #[test]
+    fn no_tick_is_known_to_be_served_while_an_earlier_move_owes_a_sample() {
+        let mut state = collecting();
+        let request = BoostRequest {
+            aggregator: name("top"),
+            producers: [name("a-1-ep")].into(),
+            sets: Default::default(),
+            offered: Some(1),
+            kind: BoostKind::Move,
+            served_until: None,
+        };
+        state.daemons.get_mut(&name("top")).unwrap().boost(&state.site, &state.schedule, &request, at(9));
+        assert_eq!(at_failure(&state, &name("a-1"), at(10).mono, at(10)), None);
+    }
 }

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use super::balancer::load_of;
 use super::handover::{awaits_paused_downstream, needs_boost};
+use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
-use crate::controller::daemons::collectors;
-use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
+use crate::controller::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval, until_best_handover};
 use crate::controller::view::{CollectionState, ProducerView, offered_sets};
-use crate::ldmsd::observation::ObservedProducer;
+use crate::ldmsd::observation::ObservedProducerSet;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};
 use crate::util::{MonoTime, Name};
@@ -20,8 +20,10 @@ use crate::util::{MonoTime, Name};
 /// How long a temporary updater takes to update a set that has just become ready: the rest of its own interval, the
 /// second after the lookup, and the tick itself.
 const BOOSTED_UPDATE_DELAY: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(4));
-/// The longest time until a new connection or a ready set shows in the views.
-const MAX_OBSERVATION_DELAY: Duration = Duration::from_secs(1);
+/// How long before a stop the downstream aggregators are asked for their sets. Their last tick is over by then.
+const REPORT_LEAD: Duration = Duration::from_millis(50);
+/// If a downstream aggregator takes longer to respond, its previous report decides.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A new owner that is not ready after this time is considered unable to collect the producer. Long
 /// intervals extend it.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -32,8 +34,10 @@ const PIN_DURATION: Duration = Duration::from_secs(300);
 enum Step {
     /// Check again at this time, at the latest.
     WaitUntil(MonoTime),
-    /// Disconnect the downstream aggregators from the previous owner, so that it can stop the producer safely.
-    DisconnectDownstream,
+    /// Ask each of these downstream aggregators for the sets of one of its producers.
+    Ask(Vec<(Name, Name)>),
+    /// Disconnect all aggregators from these daemons, so that the previous owner can stop the producer safely.
+    Disconnect(Vec<Name>),
     /// Stop the producer on the previous owner.
     Stop,
     /// Stop a producer that only stands by there. No set moves.
@@ -61,7 +65,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     let mut to_report = Moves::default();
     for (key, step) in steps {
         let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
-        let is_ending = matches!(step, Step::DisconnectDownstream | Step::Stop | Step::StopStandby);
+        let is_ending = matches!(step, Step::Ask(_) | Step::Disconnect(_) | Step::Stop | Step::StopStandby);
         // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
         if is_ending && context.drains.is_paused(&key.from) {
             continue;
@@ -71,8 +75,15 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
         }
         match step {
             Step::WaitUntil(deadline) => outcome.requeue_by(deadline),
-            Step::DisconnectDownstream => {
-                outcome.to_disconnect.insert(key.from);
+            Step::Ask(links) => {
+                if let Some(handover) = state.handovers.get_mut(&key) {
+                    handover.asked_downstream_at = Some(context.now.mono);
+                }
+                outcome.to_poll.extend(links);
+                outcome.requeue_by(context.now.mono + REPORT_LEAD);
+            }
+            Step::Disconnect(daemons) => {
+                outcome.to_disconnect.extend(daemons.into_iter().map(|daemon| (daemon, key.from.clone())));
             }
             Step::Stop => {
                 let Some(handover) = state.handovers.get_mut(&key) else { continue };
@@ -236,8 +247,24 @@ impl PendingHandover<'_> {
             Some(_) => {
                 (view.ready >= load_of(context, [successor]).unwrap_or_default().sets).then_some(view.ready_since)
             }
-            None => (view.ready >= self.previous.ready).then_some(view.ready_since),
+            None => {
+                (view.ready >= self.previous.ready && !self.lacks_sets(successor, owner)).then_some(view.ready_since)
+            }
         }
+    }
+
+    /// Returns whether `owner` has yet to look up a set that is ready on the previous owner. The numbers of ready sets
+    /// do not show that if it has others instead.
+    fn lacks_sets(&self, successor: &Name, owner: &Name) -> bool {
+        let unready = self.sets_on(owner, successor).filter(|set| !set.state.is_ready());
+        let unready: HashSet<&str> = unready.map(|set| &*set.instance).collect();
+        self.sets_on(&self.key.from, &self.key.producer)
+            .any(|set| set.state.is_ready() && unready.contains(&*set.instance))
+    }
+
+    fn sets_on(&self, aggregator: &Name, producer: &Name) -> impl Iterator<Item = &ObservedProducerSet> {
+        let found = self.context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+        found.into_iter().flat_map(|found| &found.sets)
     }
 
     /// Waits for the new owner until the deadline, and then gives up.
@@ -258,28 +285,29 @@ impl PendingHandover<'_> {
         // No moment is far enough from the ticks of a temporary updater. The group is planned again when it ends.
         let is_boosted =
             context.first_fetch_start(&self.key.from, &self.key.producer).is_some_and(|start| start <= now.mono);
-        if is_boosted && !context.disconnections.contains_key(&self.key.from) {
+        let disconnection = Disconnection::downstream_of(context.disconnections, &self.key.from);
+        if is_boosted && disconnection.is_none() {
             return Step::WaitUntil(self.deadline().max(now.mono + MAX_OBSERVATION_DELAY));
         }
         let earliest = self.earliest_stop(ready_since).max(now.mono);
-        let needs_disconnection = || now.mono < self.deadline() && self.may_lose_sets_downstream(ready_since);
-        if let Some(disconnection) = context.disconnections.get(&self.key.from) {
+        let links = if now.mono < self.deadline() { self.contested_links() } else { Vec::new() };
+        if let Some(disconnection) = disconnection {
             if !disconnection.is_complete {
                 return Step::WaitUntil(disconnection.until);
             }
-            // Nothing is fetching from the previous owner, so the ticks of the updaters do not matter.
-            if earliest <= now.mono && !needs_disconnection() {
-                return Step::Stop;
+            // No samples of the previous owner get through, so the ticks of the updaters do not matter.
+            if earliest <= now.mono {
+                return self.last_step(&links);
             }
         }
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
         let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick);
-        if stop_at > now.mono {
+        if let Some(step) = self.step_to_report(&links, stop_at) {
+            step
+        } else if stop_at > now.mono {
             Step::WaitUntil(stop_at)
-        } else if needs_disconnection() {
-            Step::DisconnectDownstream
         } else {
-            Step::Stop
+            self.last_step(&links)
         }
     }
 
@@ -310,26 +338,39 @@ impl PendingHandover<'_> {
         views.all(|view| view.is_some_and(&condition))
     }
 
-    /// Returns whether a downstream aggregator may have looked up the producer's sets on both owners at the same time.
-    /// It would lose them permanently when the previous owner deletes them ([`crate::ldmsd::operations::moving`]).
-    fn may_lose_sets_downstream(&self, ready_since: MonoTime) -> bool {
-        let context = self.context;
-        let both_ready_since = ready_since.max(self.previous.ready_since);
-        let observed = |daemon: &Name, producer: &Name| context.views.observed(daemon)?.producers.get(producer);
-        let Some(leaving) = observed(&self.key.from, &self.key.producer) else { return false };
-        collectors(context.site, &self.key.from).any(|(downstream, producer)| {
-            let Some(view) = context.views.running(downstream, producer).filter(|view| !view.is_idle) else {
-                return false;
-            };
-            let updaters = context.site.group_of(downstream).map_or(&[][..], |group| &group.updaters);
-            let looked_up_by =
-                view.connection_since.unwrap_or_default() + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
-            if view.is_connected && looked_up_by <= both_ready_since {
-                return false;
-            }
-            let fetched: HashSet<&str> =
-                observed(downstream, producer).into_iter().flat_map(ObservedProducer::ready_sets).collect();
-            !leaving.ready_sets().all(|set| fetched.contains(set))
-        })
+    fn contested_links(&self) -> Vec<Link<'_>> {
+        let successors = self.state.successors(self.context.group, &self.key.producer);
+        let owners = successors.into_iter().filter_map(|(successor, name)| {
+            Some(Owner { name, ready_since: self.context.views.running(name, successor)?.ready_since })
+        });
+        contested_links(self.context, Owner { name: &self.key.from, ready_since: self.previous.ready_since }, owners)
+    }
+
+    /// Returns the step that obtains a current report about `links`; `None` if there is one, or if it is overdue.
+    fn step_to_report(&self, links: &[Link<'_>], stop_at: MonoTime) -> Option<Step> {
+        let now = self.context.now.mono;
+        if links.is_empty() {
+            return None;
+        }
+        if now + REPORT_LEAD < stop_at {
+            return Some(Step::WaitUntil(stop_at - REPORT_LEAD));
+        }
+        // A report that came too late for one safe moment serves the next.
+        let lifetime = REPORT_TIMEOUT + self.context.schedule.longest_interval(self.context.name);
+        let Some(asked_at) = self.handover.asked_downstream_at.filter(|time| now <= *time + lifetime) else {
+            return Some(Step::Ask(
+                links.iter().map(|link| (link.aggregator.clone(), link.producer.clone())).collect(),
+            ));
+        };
+        let is_awaited = now < asked_at + REPORT_TIMEOUT && links.iter().any(|link| link.view.seen_at < Some(asked_at));
+        is_awaited.then(|| Step::WaitUntil(now + REPORT_LEAD))
+    }
+
+    /// Stops the producer, unless one of `links` must be closed first.
+    fn last_step(&self, links: &[Link<'_>]) -> Step {
+        let moving = self.sets_on(&self.key.from, &self.key.producer).map(|set| &*set.instance).collect();
+        let endangered = links.iter().filter(|link| link.may_have_lost(self.context, &moving));
+        let daemons: Vec<Name> = endangered.map(|link| link.upstream.clone()).collect();
+        if daemons.is_empty() { Step::Stop } else { Step::Disconnect(daemons) }
     }
 }

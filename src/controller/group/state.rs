@@ -60,11 +60,13 @@ pub(super) struct Handover {
     /// The owner has taken over, and the previous aggregator is stopping the producer. The handover is kept until the
     /// stop succeeds. Otherwise a producer whose stop fails would be mistaken for a misplaced one.
     pub(super) is_stopping: bool,
+    /// When the downstream aggregators were last asked over which path they have the sets.
+    pub(super) asked_downstream_at: Option<MonoTime>,
 }
 
 impl Handover {
     pub(super) fn unplanned(now: Now) -> Handover {
-        Handover { since: now.mono, is_planned: false, is_stopping: false }
+        Handover { since: now.mono, is_planned: false, is_stopping: false, asked_downstream_at: None }
     }
 }
 

@@ -162,11 +162,17 @@ fn handover_keeps_the_producer_on_the_previous_owner_until_the_new_one_is_ready(
 
     // The new owner is ready, but has not updated the sets yet.
     bring_up(&mut state, "a-1", &FIRST_HALF, 40);
-    let stop_at = plan(&mut state, GROUP, 40).requeue_at.unwrap();
+    let ask_at = plan(&mut state, GROUP, 40).requeue_at.unwrap();
     assert_eq!(assignment(&state, "a-2").kept, names(&FIRST_HALF));
-    assert!(stop_at < at(45).mono);
+    assert!(ask_at < at(45).mono);
 
-    plan_with(&mut state, GROUP, stop_at, &[]);
+    // The downstream aggregator must report first that it has the sets from the previous owner.
+    let asked = plan_with(&mut state, GROUP, ask_at, &[]);
+    assert_eq!(asked.to_poll, [(name("top"), name("a-2-ep"))].into());
+    assert_eq!(assignment(&state, "a-2").kept, names(&FIRST_HALF));
+
+    bring_up(&mut state, "top", &["a-1-ep", "a-2-ep"], 43);
+    plan_with(&mut state, GROUP, asked.requeue_at.unwrap() + std::time::Duration::from_secs(1), &[]);
     assert!(assignment(&state, "a-2").kept.is_empty());
     assert_eq!(assignment(&state, "a-2").stopped, names(&FIRST_HALF));
 }

@@ -6,13 +6,14 @@ use std::time::Duration;
 use crate::agent::Message;
 use crate::controller::advertisements::Reception;
 use crate::controller::boost_request::{BoostKind, BoostRequest, ReturnedSets};
-use crate::controller::boosting;
 use crate::controller::connection_repair::Repair;
 use crate::controller::daemons::collectors;
 use crate::controller::deletion_guard::Transition;
 use crate::controller::state::Connection;
 use crate::controller::view::DaemonViews;
-use crate::controller::{Action, Controller, advertisements, plan_context, sample_flow, served_ticks, subscriptions};
+use crate::controller::{
+    Action, Controller, advertisements, boosting, plan_context, sample_flow, served_ticks, subscriptions,
+};
 use crate::util::{Name, Now};
 
 /// How long an aggregator's reconciliation waits after a daemon has returned, so that it handles many returns at once.
@@ -204,6 +205,7 @@ impl Controller {
             Transition::Disconnected { daemon, waiting } => {
                 for waiting in &waiting {
                     self.scheduler.reconcile_by(waiting, now.mono, (&daemon, "is disconnected"));
+                    self.scheduler.plan_group_now(&self.state, waiting, "may delete sets", now.mono);
                 }
                 self.scheduler.plan_group_now(&self.state, &daemon, "is disconnected", now.mono);
             }

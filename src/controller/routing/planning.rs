@@ -145,8 +145,14 @@ impl Controller {
                 served_ticks::at_move(&self.state, self.deletion_guard.disconnections(), *phase, &moving.from, now);
             self.apply_boosts(boosting::for_move(&self.state, *phase, moving, served_until), now);
         }
-        for aggregator in &outcome.to_disconnect {
-            let transition = self.deletion_guard.disconnect(aggregator, Some(aggregator), now.mono);
+        for (aggregator, producer) in outcome.to_poll {
+            if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
+                reconciler.request_poll_of(producer);
+                self.scheduler.reconcile_first(&aggregator, (group, "is about to end a handover"));
+            }
+        }
+        for (daemon, waiting) in &outcome.to_disconnect {
+            let transition = self.deletion_guard.disconnect(daemon, Some(waiting), now.mono);
             self.apply_disconnection(transition, now);
         }
     }

@@ -1,0 +1,89 @@
+//! Finds the downstream aggregators that would lose metric sets permanently if a handover ended now.
+//!
+//! While two owners collect a producer, its sets travel on two paths, which meet on some level. Normally the old path
+//! holds the names there. If the sets were looked up anew meanwhile, for whatever reason, the new path may have won.
+//! The old connection must then be closed before its sets are deleted ([`crate::ldmsd::operations::moving`]).
+
+use std::cell::LazyCell;
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use crate::config::model::{Coverage, Updater};
+use crate::controller::daemons::collectors;
+use crate::controller::plan::PlanContext;
+use crate::controller::update_schedule::slowest_interval;
+use crate::controller::view::ProducerView;
+use crate::util::{MonoTime, Name};
+
+/// The longest time until a new connection or a ready set shows in the views.
+pub(super) const MAX_OBSERVATION_DELAY: Duration = Duration::from_secs(1);
+
+/// A connection over which `aggregator` collects from `upstream`.
+pub(super) struct Link<'a> {
+    pub(super) upstream: &'a Name,
+    pub(super) aggregator: &'a Name,
+    pub(super) producer: &'a Name,
+    pub(super) view: &'a ProducerView,
+    updaters: &'a [Updater],
+    /// When the aggregator had looked the moving sets up on this path, unless their names were taken.
+    looked_up_by: MonoTime,
+}
+
+/// An aggregator that collects the moving sets.
+#[derive(Clone, Copy)]
+pub(super) struct Owner<'a> {
+    pub(super) name: &'a Name,
+    pub(super) ready_since: MonoTime,
+}
+
+/// Returns the links on which the path from the `previous` owner meets that of a successor. There is no race where the
+/// successor's sets had been looked up before the previous owner had any.
+pub(super) fn contested_links<'a>(
+    context: PlanContext<'a>,
+    previous: Owner<'a>,
+    successors: impl Iterator<Item = Owner<'a>>,
+) -> Vec<Link<'a>> {
+    // An aggregator that maestro could not reach may have had its sets for much longer than the view shows.
+    let returned_at = context.views.up(previous.name).and_then(|view| view.since);
+    let offered_since = Some(previous.ready_since).filter(|since| Some(*since) > returned_at);
+    let rivals = successors.flat_map(|owner| links_from(context, owner));
+    let rivals: Vec<Link<'_>> = rivals.filter(|link| Some(link.looked_up_by) > offered_since).collect();
+    let mut links = links_from(context, previous);
+    links.retain(|old| rivals.iter().any(|new| new.aggregator == old.aggregator && new.producer != old.producer));
+    links
+}
+
+/// Returns the links of all levels downstream of an owner.
+fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
+    let mut links = Vec::new();
+    let mut reached = BTreeSet::new();
+    let mut pending = vec![owner];
+    while let Some(Owner { name: upstream, ready_since }) = pending.pop() {
+        for (aggregator, producer) in collectors(context.site, upstream) {
+            let Some(view) = context.views.running(aggregator, producer).filter(|view| !view.is_idle) else { continue };
+            let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
+            let connected_at = view.connection_since.filter(|_| view.is_connected).unwrap_or(context.now.mono);
+            let looked_up_by = ready_since.max(connected_at) + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
+            links.push(Link { upstream, aggregator, producer, view, updaters, looked_up_by });
+            if reached.insert(aggregator) {
+                pending.push(Owner { name: aggregator, ready_since: looked_up_by });
+            }
+        }
+    }
+    links
+}
+
+impl Link<'_> {
+    /// Returns whether the lookup of one of the `moving` sets over this link may have lost, or still can.
+    pub(super) fn may_have_lost(&self, context: PlanContext<'_>, moving: &HashSet<&str>) -> bool {
+        let found = context.views.observed(self.aggregator).and_then(|observed| observed.producers.get(self.producer));
+        let coverages = LazyCell::new(|| self.updaters.iter().map(Coverage::of).collect::<Vec<_>>());
+        let is_fetched = |instance: &str, schema: &str| {
+            let covers = |coverage: &Coverage| coverage.has(self.producer) && coverage.may_fetch(instance, schema);
+            coverages.iter().any(|coverage| coverage.as_ref().is_none_or(covers))
+        };
+        let mut unready = found.into_iter().flat_map(|found| &found.sets).filter(|set| !set.state.is_ready());
+        !self.view.is_connected
+            || unready.any(|set| moving.contains(&*set.instance) && is_fetched(&set.instance, &set.schema))
+    }
+}
