@@ -46,7 +46,8 @@ fn common_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignmen
     let has_shares = context.group.producers.values().any(|producer| producer.share.is_some());
     // Standbys that are no longer wanted must be gone before the updaters may match all producers again.
     let has_leftover_standbys = || {
-        !state.standbys.is_empty()
+        // After a restart without `--standby`, they are known only as misplaced producers.
+        (!state.standbys.is_empty() || state.handovers.values().any(|handover| !handover.is_planned))
             && context.up().flat_map(|(_, view)| view.producers.values()).any(|view| view.is_idle)
     };
     let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();

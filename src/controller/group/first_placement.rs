@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use super::{GroupPlanner, adoption, balancer};
 use crate::config::model::Producer;
+use crate::controller::daemons::collectors;
 use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::controller::view::Health;
+use crate::controller::view::{CollectionState, Health};
 use crate::util::{MonoTime, Name};
 
 /// A group that collects nothing yet is placed when at most one in this many samplers is unconfigured. Some hosts are
@@ -59,11 +60,19 @@ impl GroupPlanner {
     ///
     /// Every aggregator must respond or refuse the connection, so that a slow one keeps what it already collects. In a
     /// group that is balanced by metric sets, the samplers must also report theirs. `settle_timeout` limits the wait.
+    /// It applies twice if the samples of all missing aggregators are arriving downstream.
     fn settle_deadline(&self, context: PlanContext<'_>) -> Option<MonoTime> {
         let is_unknown = |aggregator| context.views.health(aggregator) == Health::Unknown;
         let is_incomplete = context.group.aggregators.iter().any(is_unknown) || !balancer::are_weights_known(context);
         let deadline = self.known_since + context.settings.settle_timeout;
-        (is_incomplete && context.now.mono < deadline).then_some(deadline)
+        if context.now.mono < deadline {
+            return is_incomplete.then_some(deadline);
+        }
+        let mut missing = context.group.aggregators.iter().filter(|name| !context.views.is_up(name)).peekable();
+        let are_only_slow =
+            missing.peek().is_some() && missing.all(|name| is_unknown(name) && is_delivering(context, name));
+        let extended = deadline + context.settings.settle_timeout;
+        (are_only_slow && context.now.mono < extended).then_some(extended)
     }
 
     /// Returns whether the first placement waits because many samplers are unconfigured. An aggregator that connects
@@ -82,4 +91,10 @@ impl GroupPlanner {
             && context.up().all(|(_, view)| view.producers.is_empty())
             && unconfigured.nth(tolerated).is_some()
     }
+}
+
+fn is_delivering(context: PlanContext<'_>, aggregator: &Name) -> bool {
+    let mut views =
+        collectors(context.site, aggregator).filter_map(|(name, producer)| context.views.running(name, producer));
+    views.any(|view| view.state() == CollectionState::Fresh && view.flow.fetched_after.is_some())
 }
