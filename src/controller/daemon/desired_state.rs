@@ -10,7 +10,8 @@ use crate::controller::update_schedule::UpdateSchedule;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, ListenerAuth, Peering, PluginWanted, Roles,
-    Schedule, SetNaming, Withheld, has_per_log_levels, ports_sent_open, removed_items_needing_restart, review,
+    Schedule, SetNaming, Withheld, has_per_log_levels, ports_sent_open, producers_to_delete,
+    removed_items_needing_restart, review,
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
@@ -31,11 +32,15 @@ impl Reconciler {
         let mut roles = self.roles(site, assignment, now);
         outcome.has_ended_boosts = self.boosts.len() < boost_count;
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
-        if let Some(until) = self.boosts_suspended_until(site, schedule, &roles.assignment, now) {
+        let mut config = site.daemon_config(self.name(), &roles, &self.observed);
+        let to_delete =
+            (!roles.boosts.is_empty()).then(|| producers_to_delete(&config, &self.observed, &self.last_applied));
+        let to_stop = roles.assignment.stopped.iter().chain(to_delete.into_iter().flatten());
+        if let Some(until) = self.boosts_suspended_until(site, schedule, to_stop, now) {
             roles.boosts.clear();
+            config = site.daemon_config(self.name(), &roles, &self.observed);
             outcome.requeue_by(until);
         }
-        let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         let idle =
             self.view.producers.iter().filter(|(name, view)| view.is_idle && assignment.advertised.contains(*name));
         config.unfetched = idle.map(|(name, _)| name.clone()).collect();

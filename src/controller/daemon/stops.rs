@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Reconciler;
 use crate::controller::update_schedule::{UpdateSchedule, tick_duration};
 use crate::controller::view::CollectionState;
-use crate::desired::{Assignment, IndexedCluster};
+use crate::desired::IndexedCluster;
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{MonoTime, Name, Now};
 
@@ -28,24 +28,27 @@ pub(super) struct StopPriority {
 impl Reconciler {
     /// Returns whether stopping a producer deletes sets that may be on their way to a store. A stuck producer has none.
     pub(super) fn is_storing(&self, producer: &Name) -> bool {
-        let is_updated =
-            |state: CollectionState| state.is_ready() && state != CollectionState::Stuck { is_confirmed: true };
+        // A boost may have readied sets since the last report.
+        let is_boosted = || self.observed_boosts().any(|boost| boost.running && boost.producers.contains(producer));
+        let is_updated = |state: CollectionState| {
+            (state.is_ready() || is_boosted()) && state != CollectionState::Stuck { is_confirmed: true }
+        };
         !self.observed.policies.is_empty()
             && self.view.producers.get(producer).is_some_and(|view| is_updated(view.state()))
     }
 
-    /// Returns until when boosts must not run, because `assignment` stops a producer that can be stopped now.
-    pub(super) fn boosts_suspended_until(
+    /// Returns until when boosts must not run, because one of the producers `to_stop` can be stopped now.
+    pub(super) fn boosts_suspended_until<'a>(
         &mut self,
         site: &IndexedCluster,
         schedule: &UpdateSchedule,
-        assignment: &Assignment,
+        mut to_stop: impl Iterator<Item = &'a Name>,
         now: Now,
     ) -> Option<MonoTime> {
         if self.observed_boosts().any(|boost| boost.running) {
             self.stop_priority.boost_ran_at = now.mono;
         }
-        let is_due = assignment.stopped.iter().any(|producer| self.is_storing(producer))
+        let is_due = to_stop.any(|producer| self.is_storing(producer))
             && self.deletion_delay(site, schedule, self.ready_set_count(), now).is_zero();
         self.stop_priority.since = is_due.then(|| self.stop_priority.since.unwrap_or(now.mono));
         self.stop_priority.since.map(|since| since + MAX_PRIORITY).filter(|until| now.mono < *until)
