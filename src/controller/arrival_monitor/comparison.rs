@@ -40,11 +40,20 @@ pub(super) fn compare_with_upstream(
         .flatten()
         .map(|(set, arrived)| (Arc::clone(set), arrived.clone()))
         .collect();
+    // The sets of a former standby have been unready for long, and rightly stay so until their missed tick.
+    let awaits_tick = |aggregator: &Name, producer: &Name| {
+        state.daemons.get(aggregator).is_some_and(|daemon| {
+            daemon.boosts().is_deferred(producer)
+                && daemon.view().producers.get(producer).is_some_and(|view| view.ready == 0)
+        })
+    };
     let level = Level {
         cluster: &state.site.cluster,
         group,
         aggregators: surveyed_copies(state, name),
-        collects: &|aggregator, producer| planner.owners().get(producer).is_none_or(|owner| owner == aggregator),
+        collects: &|aggregator, producer| {
+            planner.owners().get(producer).is_none_or(|owner| owner == aggregator) && !awaits_tick(aggregator, producer)
+        },
         upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
         upstream_sets: &upstream_sets,
         fetch_interval: fetch_interval(group),

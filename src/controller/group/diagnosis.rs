@@ -132,11 +132,15 @@ impl<'a> Diagnosis<'a> {
         };
         match state {
             CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false } => None,
+            CollectionState::NoSets | CollectionState::NotReady if self.context.awaits_missed_tick(owner, name) => None,
             CollectionState::NoSets => {
                 self.should_have_sets(self.context.daemon_of(name)?).then_some(UncollectedReason::NoSets)
             }
-            CollectionState::NotReady | CollectionState::StandsBy if !self.is_matched_by_updater(owner, name) => None,
-            CollectionState::NotReady if self.context.awaits_missed_tick(owner, name) => None,
+            CollectionState::NotReady | CollectionState::StandsBy
+                if !self.context.is_matched_by_updater(&self.coverage, owner, name) =>
+            {
+                None
+            }
             CollectionState::NotReady => Some(UncollectedReason::NotReady),
             CollectionState::StandsBy => Some(down_or(UncollectedReason::NotReady)),
             CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => {
@@ -303,19 +307,6 @@ impl<'a> Diagnosis<'a> {
     fn available_since(&self, daemon: &Name) -> Option<MonoTime> {
         let up_since = self.context.views.up(daemon).and_then(|view| view.since);
         self.works_since(daemon).max(up_since)
-    }
-
-    /// Returns whether an updater matches any set that a producer offers to an aggregator. Sets that no updater matches
-    /// are expected never to become ready, or never to change.
-    fn is_matched_by_updater(&self, aggregator: &Name, producer: &Name) -> bool {
-        let observed = self.context.views.observed(aggregator).and_then(|daemon| daemon.producers.get(producer));
-        let share = self.context.share(producer);
-        let matches = |coverage: &Coverage| {
-            let offered = observed.into_iter().flat_map(|observed| &observed.sets);
-            let mut offered = offered.filter(|set| share.is_none_or(|share| share.sets.contains_key(&set.instance)));
-            coverage.has(producer) && offered.any(|set| coverage.fetches(set))
-        };
-        self.coverage.iter().any(|coverage| coverage.as_ref().is_none_or(matches))
     }
 
     /// Returns the group's producers for a daemon.

@@ -3,11 +3,13 @@
 //! Only the owner's own view counts, so a fault downstream never moves a producer. Each aggregator is tried once. If
 //! all of them fail, the fault is probably the producer's, and it stays where it is.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::reach::can_connect;
 use super::state::{GroupState, Handover, HandoverKey, Moves};
+use crate::config::model::Coverage;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::CollectionState;
@@ -98,9 +100,14 @@ impl Attempts {
     }
 
     fn record_progress(&mut self, expected: &BTreeSet<Name>, state: &GroupState, context: PlanContext<'_>) {
+        let updaters = LazyCell::new(|| context.group.updaters.iter().map(Coverage::of).collect::<Vec<_>>());
         self.pending.retain(|producer, attempt| {
             let Some(owner) = state.owners.get(producer) else { return false };
-            let is_ready = context.views.running(owner, producer).is_some_and(|view| view.state().is_ready());
+            // A new configuration may have left the producer without a set to fetch.
+            let is_ready = context.views.running(owner, producer).is_some_and(|view| {
+                view.state().is_ready()
+                    || (view.offered > 0 && !context.is_matched_by_updater(&updaters, owner, producer))
+            });
             if is_ready || *owner != attempt.owner {
                 self.last_progress = context.now.mono;
                 attempt.owner.clone_from(owner);
