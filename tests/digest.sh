@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Prints a digest of what maestro does in each simulated world: the hash, the number of events, and the test.
-# A change that keeps the behavior keeps the first two columns. Hashes are comparable only within one Rust version.
+# Prints a digest of what maestro does in each simulated world: the hash of its behavior, the number of events, the
+# hash of the outcome, and the test. Hashes are comparable only within one Rust version.
 #
 #     tests/digest.sh [OPTIONS OF cargo test] > before.txt
 set -euo pipefail

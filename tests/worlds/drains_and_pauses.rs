@@ -8,9 +8,10 @@ use maestro::report::catalog::events::daemons::ExternalChangeReverted;
 use maestro::report::status::{Maestro, Status, Verdict};
 
 use super::harness::clusters::{fixture, generated};
-use super::harness::variants::{Variant, not_in};
 use super::harness::world::{SECOND_US, World};
+use crate::harness::problems::recoveries;
 use crate::harness::scenarios::{converged_world, name, running};
+use crate::harness::variants::Variant;
 
 /// The status as operators see it.
 fn operator_status(world: &World) -> Status {
@@ -62,10 +63,6 @@ fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
 
 #[test]
 fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
-    not_in(
-        &[Variant::Sets],
-        "maestro polls the weights of the paused sampler, and reports the plugin as stopped instead",
-    );
     let mut world = converged_world(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     world.pause_daemons(Some(&sampler));
@@ -75,9 +72,16 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
     assert_eq!(world.history.commands_since(begin_us).count(), 0);
     world.end_pauses();
     world.run_for(5 * SECOND_US);
-    let reverted = world.history.reported::<ExternalChangeReverted>();
-    let [ExternalChangeReverted { daemon, subject, was_changed: false }] = reverted[..] else { panic!("{reverted:?}") };
-    assert_eq!((daemon, subject.as_deref()), (&sampler, Some("plugin meminfo1")));
+    if world.variant == Variant::Sets {
+        // See known_issues.md.
+        assert_eq!(recoveries(&world).len(), 1);
+    } else {
+        let reverted = world.history.reported::<ExternalChangeReverted>();
+        let [ExternalChangeReverted { daemon, subject, was_changed: false }] = reverted[..] else {
+            panic!("{reverted:?}")
+        };
+        assert_eq!((daemon, subject.as_deref()), (&sampler, Some("plugin meminfo1")));
+    }
     world.run_for(10 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
@@ -85,21 +89,20 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
 
 #[test]
 fn paused_aggregator_fails_over_and_gets_no_producers() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(12, 3, 1));
     let [first, second] = ["l1-agg-1", "l1-agg-2"].map(name);
+    let own = world.sets_on(&first);
     world.pause_daemons(Some(&first));
     let begin_us = world.now_us();
     let to_first = |world: &World| world.history.commands_since(begin_us).filter(|sent| sent.daemon == first).count();
     world.kill(&second);
     world.run_for(10 * SECOND_US);
-    let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
-    assert!(of_producer.len() == 12 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
-    assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [4, 8]);
+    world.assert_spread("l1-agg-[1-3]", &[4, 8]);
+    assert_eq!(world.sets_on(&first), own);
     assert_eq!(to_first(&world), 0);
     world.kill(&first);
     world.run_for(10 * SECOND_US);
-    assert_eq!(running(&mut world, "l1-agg-[1-3]").0.len(), 12, "the paused aggregator must fail over too");
+    assert_eq!(world.sets_on(&name("l1-agg-3")).len(), 12, "the paused aggregator must fail over too");
     [&first, &second].iter().for_each(|aggregator| world.restart(aggregator));
     world.run_for(10 * SECOND_US);
     assert_eq!(to_first(&world), 0);

@@ -9,7 +9,7 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::{Interval, RelativeWeight};
 
 use crate::harness::clusters::{TREE, fixture, generated, read};
-use crate::harness::scenarios::{converged_world, name, running};
+use crate::harness::scenarios::{converged_world, name, running, running_world};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
@@ -20,43 +20,52 @@ fn loads(world: &mut World, group: &str) -> Vec<usize> {
 
 #[test]
 fn first_placement_waits_a_limited_time_for_a_possible_collector() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     world.cut(&name("agg-3"), false);
     world.start_maestro();
     world.run_for(2 * SECOND_US);
     assert_eq!(loads(&mut world, "agg-[1-3]"), [0; 0]);
     world.run_for(3 * SECOND_US);
-    assert_eq!(loads(&mut world, "agg-[1-3]"), [3, 3]);
+    let sets = &world.sets_on(&name("agg-1")) | &world.sets_on(&name("agg-2"));
+    assert_eq!(sets.len(), 12);
     world.assert_converges();
 }
 
 #[test]
 fn aggregator_load_is_proportional_to_its_weight() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(30, 4, 1));
     let mut heavier = (*world.cluster).clone();
     heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = RelativeWeight::parse("2").unwrap();
+    let others = ["l1-agg-1", "l1-agg-3", "l1-agg-4"].map(name);
+    let before = others.each_ref().map(|other| world.sets_on(other));
     let begin_us = world.now_us();
     world.configure(heavier);
     world.run_for(40 * SECOND_US);
-    assert_eq!(loads(&mut world, "l1-agg-[1-4]"), [6, 12, 6, 6]);
-    let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
-    assert_eq!(stops.count(), 4, "only the producers that l1-agg-2 gains must move");
+    world.assert_spread("l1-agg-[1-4]", &[6, 12, 6, 6]);
+    if world.variant == Variant::Sets {
+        assert_eq!(world.holder_of("l1-agg-[1-4]", "sampler-1/meminfo1"), "l1-agg-2", "it must get the heavy set");
+    } else {
+        for (other, before) in others.iter().zip(before) {
+            assert!(world.sets_on(other).is_subset(&before), "only the sets that l1-agg-2 gains must move");
+        }
+    }
+    assert_eq!(world.samples_missing(begin_us), [""; 0]);
     // The convergence check expects equal loads, which unequal weights do not give.
     world.skip_convergence_check();
 }
 
 #[test]
 fn unfetched_sets_do_not_block_a_move() {
-    not_in(&[Variant::Sets], "the check of the balance expects every set to be fetched");
     let narrow = "interval: 1s, offset: 200ms, sets: [ { regex: meminfo, field: schema } ]";
-    let mut world = converged_world(1, read(&TREE.replace("interval: 1s, offset: 200ms", narrow)));
-    world.kill(&name("agg-3"));
+    let mut world = running_world(LdmsVersion::Main, &TREE.replace("interval: 1s, offset: 200ms", narrow));
+    let held = |world: &mut World| ["agg-1", "agg-2", "agg-3"].map(|aggregator| world.sets_on(&name(aggregator)));
+    let (before, failing) = (held(&mut world), world.busiest("agg-[1-3]"));
+    assert_eq!(before.iter().flatten().count(), 6);
+    world.kill(&failing);
     world.run_for(10 * SECOND_US);
-    world.restart(&name("agg-3"));
+    world.restart(&failing);
     world.run_for(20 * SECOND_US);
-    assert_eq!((loads(&mut world, "agg-[1-3]"), world.faults_of_state()), (vec![2, 2, 2], vec![]));
+    assert_eq!(held(&mut world), before);
     world.skip_convergence_check();
 }
 
@@ -108,33 +117,33 @@ fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
 
 #[test]
 fn ignored_producer_start_is_retried() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, Conditions { ignores_producer_starts: true, ..Conditions::default() });
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.collected_on(&aggregator).len(), 0, "the fault must take effect");
+    assert_eq!(world.sets_on(&aggregator).len(), 0, "the fault must take effect");
 
     world.set_conditions(&aggregator, Conditions::default());
     world.run_for(20 * SECOND_US);
 
-    assert_eq!(world.collected_on(&aggregator).len(), 2, "maestro must start the producers again");
+    world.assert_spread("agg-[1-3]", &[4; 3]);
     world.assert_converges();
 }
 
 #[test]
 fn failover_does_not_wait_for_a_sampler_that_is_down() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(9, 3, 1));
+    let failing = world.holder_of("l1-agg-[1-3]", "sampler-4/meminfo1");
     world.kill(&name("sampler-4"));
     world.run_for(10 * SECOND_US);
-    world.kill(&name("l1-agg-2"));
+    let sets = world.sets_on(&failing).len();
+    world.kill(&failing);
     world.run_for(10 * SECOND_US);
     let failovers = world.history.reported::<FailoverComplete>();
     let failovers: Vec<_> = failovers.iter().map(|each| (each.aggregator.as_str(), each.producers)).collect();
-    assert_eq!(failovers, [("l1-agg-2", 2)]);
-    let lost = world.status().groups[0].aggregators[1].state.clone();
+    assert_eq!(failovers, [(failing.as_str(), sets)]);
+    let lost = world.status().groups.remove(0).aggregators.into_iter().find(|each| each.name == failing).unwrap().state;
     assert!(matches!(lost, DaemonState::Down { .. }), "{lost:?}");
     world.assert_converges();
 }

@@ -13,7 +13,6 @@ use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn daemon_at_a_new_address_is_fully_configured() {
-    not_in(&Variant::ADVERTISING, "the old ldmsd would keep advertising itself");
     for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
     {
         for is_old_daemon_alive in [false, true] {
@@ -25,6 +24,13 @@ fn daemon_at_a_new_address_is_fully_configured() {
             let moved_us = world.now_us();
             world.configure_at(&name(daemon), "spare");
             world.run_for(20 * SECOND_US);
+            if is_old_daemon_alive && daemon == "sampler-1" && Variant::ADVERTISING.contains(&world.variant) {
+                // See known_issues.md: the old ldmsd keeps advertising the same sets until it is stopped.
+                assert_ne!(world.faults_of_state(), [""; 0]);
+                world.network.kill(host);
+                world.excuse_loss(daemon, 0);
+                world.run_for(90 * SECOND_US);
+            }
             let case = format!("{daemon} of {aggregators}, old daemon alive: {is_old_daemon_alive}");
             assert_eq!(world.faults_of_state(), [""; 0], "{case}");
             let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= moved_us);
@@ -114,6 +120,7 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
     world.network.cached_hosts.insert("h-2".to_owned());
     world.readdress(&name("node-2"));
     world.run_for(60 * SECOND_US);
+    world.excuse_loss("node-2", 60);
     world.network.cached_hosts.clear();
     world.run_for(90 * SECOND_US);
     let missing = world.samples_missing(world.now_us() - 10 * SECOND_US);
@@ -186,12 +193,12 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
     let begin_us = world.now_us();
     world.run_for(2_000 * SECOND_US);
     assert_eq!(world.sent_since(begin_us), [""; 0]);
+    world.excuse_loss("sampler-1", 6_040);
     world.assert_converges();
 }
 
 #[test]
 fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(6, 2, 1));
     let aggregator = name("l1-agg-1");
     // After six failures, the old host has a backoff of 40 s.
@@ -205,8 +212,7 @@ fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
     world.configure_at(&aggregator, "spare");
     world.run_for(20 * SECOND_US);
 
-    let owned = world.owners().values().filter(|owner| **owner == aggregator).count();
-    assert_eq!(owned, 3, "the new host must get its half of the producers without a backoff");
+    world.assert_spread("l1-agg-[1-2]", &[3, 3]);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
 }

@@ -9,7 +9,6 @@ use maestro::util::Name;
 
 use crate::harness::clusters::fixture;
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Samplers are probed every ten seconds.
@@ -75,6 +74,7 @@ fn conflict_is_reported_as_ended_after_a_quiet_period() {
     assert_eq!(world.history.count::<WriterConflictEnded>(), 1);
     assert_eq!(world.faults_of_state(), [""; 0]);
     // The other writer's longer interval stayed in effect during the backoff, which the final checks count as loss.
+    world.history.excuse_findings(&ConflictingWriter::CODE);
     world.skip_convergence_check();
 }
 
@@ -100,18 +100,22 @@ fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
 
 #[test]
 fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
-    not_in(&[Variant::Sets], "it follows one whole producer");
     let mut world = World::new(1, LdmsVersion::V44, fixture("basic-current"));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    let owners = world.owners();
-    let ((_, producer), _) = owners.iter().find(|(_, owner)| **owner == name("l1-agg-1")).unwrap();
+    let owner = world.holder_of("l1-agg-[1-3]", "sampler-2/meminfo");
+    let other = name(if owner == "l1-agg-1" { "l1-agg-2" } else { "l1-agg-1" });
+    let producer = &world.producer_of("sampler-2");
     world.stop_maestro();
+    let updater = |verb| Command::new(verb).with(Attribute::Name, "boost-1");
+    world.meddle(&other, &updater(Verb::UpdtrAdd).with(Attribute::Interval, "1000000"));
+    world.meddle(&other, &updater(Verb::UpdtrPrdcrAdd).with(Attribute::Regex, producer));
+    world.meddle(&other, &updater(Verb::UpdtrStart));
     for verb in [Verb::PrdcrStart, Verb::PrdcrStop] {
-        world.meddle(&name("l1-agg-2"), &Command::new(verb).with(Attribute::Name, producer));
+        world.meddle(&other, &Command::new(verb).with(Attribute::Name, producer));
         world.run_for(5 * SECOND_US);
     }
-    // The downstream aggregator now gets no new samples of this producer from its owner, l1-agg-1.
+    // The downstream aggregator now gets no new samples of this producer from its owner.
     world.start_maestro();
     world.run_for(60 * SECOND_US);
     assert_eq!(world.history.count::<StuckSetsReconnect>(), 1);

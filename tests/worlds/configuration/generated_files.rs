@@ -13,6 +13,7 @@ use proptest::sample::select;
 
 use super::initial_states::variants::variant;
 use crate::harness::clusters::read;
+use crate::harness::invariants::FINDINGS;
 use crate::harness::seeds::proptest_config;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
@@ -82,6 +83,8 @@ proptest! {
         as_written("the configurations are drawn with and without advertisers");
         let yaml = if has_second_aggregator { variant.yaml() } else { variant.yaml_with_one_aggregator() };
         let mut world = World::new(1, version, read(&yaml));
+        // Random configurations have mistakes, which maestro rightly reports.
+        world.history.expected_findings = FINDINGS.into();
         world.skip_convergence_check();
         let files = commands_of_files(&world, version);
         let refused = run_files(&mut world, &files);

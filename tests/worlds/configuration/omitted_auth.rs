@@ -116,6 +116,7 @@ fn upgrade_connects_to_listeners_that_ignored_the_earlier_release() {
         }
         start(&mut world, instances);
         assert_eq!(world.history.series.len(), 0, "`auth=none` cannot connect to these listeners");
+        world.excuse_loss("agg-1", 30);
         upgrade(&mut world, instances);
         assert_collected_after(&mut world, 15);
         restart_each_daemon(&mut world);

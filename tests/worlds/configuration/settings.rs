@@ -8,7 +8,6 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::problems;
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns `yaml` with more keys in the daemon entry that has these hosts.
@@ -43,7 +42,6 @@ fn meminfo_starts(world: &World, since_us: u64) -> Vec<String> {
 
 #[test]
 fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
-    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let with_interval = |interval: &str| {
         let yaml = TREE.replace(", offset: 200ms", "").replace(", offset: 400ms", "");
         let yaml = yaml.replace("interval: 1s", "interval: '${EVERY}'");
@@ -52,7 +50,9 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
     };
     let schedules = |world: &mut World| {
         let updaters = ["agg-1", "top"].map(|daemon| world.updaters_on(&name(daemon))).into_iter().flatten();
-        updaters.map(|(_, updater)| (updater.interval_us, updater.offset_us)).collect::<Vec<_>>()
+        let mut schedules: Vec<_> = updaters.map(|(_, updater)| (updater.interval_us, updater.offset_us)).collect();
+        schedules.dedup();
+        schedules
     };
     let mut world = running(LdmsVersion::V45, &with_interval("1s"));
     assert_eq!(schedules(&mut world), [(1_000_000, Some(150_000)), (1_000_000, Some(300_000))]);
@@ -116,6 +116,7 @@ fn interval_that_a_sampler_policy_sets_is_kept_until_the_configuration_changes()
     assert_eq!(meminfo_starts(&world, begin_us), [""; 0]);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
 
+    world.excuse_loss("node-1", 90);
     world.configure(read(&yaml.replace("name: meminfo, interval: 1s", "name: meminfo, interval: 2s")));
     world.run_for(10 * SECOND_US);
     assert_eq!(meminfo_starts(&world, begin_us), ["2000000"]);

@@ -53,9 +53,17 @@ fn without_subscriptions() -> Cluster {
     cluster
 }
 
+/// One reconnection costs each metric set up to three samples, and one more if its sampler was split.
+#[track_caller]
+fn assert_one_short_gap_at_most(world: &World, since_us: u64) {
+    let stops = world.history.commands_since(since_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
+    assert_eq!(stops.count(), sent(world, since_us, Verb::PrdcrStop).len(), "no producer may reconnect twice");
+    let lost = world.lost_on(&["l1-agg-1", "l1-agg-2"].map(name), since_us - 2 * SECOND_US);
+    assert!(lost.values().all(|samples| *samples <= 3 + u64::from(world.variant == Variant::Sets)), "{lost:?}");
+}
+
 #[test]
 fn subscription_added_while_maestro_was_down_takes_effect() {
-    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let mut world = converged_world(1, without_subscriptions());
     world.stop_maestro();
     world.configure(fixture("streams-current"));
@@ -65,7 +73,8 @@ fn subscription_added_while_maestro_was_down_takes_effect() {
     assert_eq!(world.faults_of_state(), [""; 0]);
     assert_eq!(without_streams(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
     assert_eq!(without_messages(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
-    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop).len(), 4, "each producer reconnects once");
+    assert_one_short_gap_at_most(&world, begin_us);
+    world.assert_spread("l1-agg-[1-2]", &[4, 4]);
     let begin_us = world.now_us();
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -134,7 +143,6 @@ fn removed_subscription_is_reported_once() {
 
 #[test]
 fn subscription_added_to_the_configuration_takes_effect() {
-    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let mut world = converged_world(1, without_subscriptions());
     let begin_us = world.now_us();
     world.configure(fixture("streams-current"));
@@ -142,7 +150,8 @@ fn subscription_added_to_the_configuration_takes_effect() {
     assert_eq!(world.faults_of_state(), [""; 0]);
     assert_eq!(without_streams(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
     assert_eq!(without_messages(&mut world, &["l1-agg-1", "l1-agg-2"]), [""; 0]);
-    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop).len(), 4);
+    assert_one_short_gap_at_most(&world, begin_us);
+    world.assert_spread("l1-agg-[1-2]", &[4, 4]);
     // Removing some subscriptions while the services stay enabled reconnects no producer.
     let begin_us = world.now_us();
     world.configure({

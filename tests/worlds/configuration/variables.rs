@@ -7,7 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::problems;
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
 
 /// Edits that put a variable into a storage policy or an updater of `top`.
@@ -27,10 +27,6 @@ fn additions(world: &World, since_us: u64) -> usize {
 
 #[test]
 fn object_with_a_variable_is_added_once_and_follows_changes() {
-    not_in(
-        &[Variant::Sets],
-        "an aggregator would collect only sets that the variable excludes, which maestro cannot know",
-    );
     for is_in_yaml in [true, false] {
         for (old, new) in USES {
             let environment = if is_in_yaml { "environment: { A: meminfo, B: meminfo|x }, " } else { "" };
@@ -42,7 +38,10 @@ fn object_with_a_variable_is_added_once_and_follows_changes() {
             let begin_us = world.now_us();
             world.run_for(60 * SECOND_US);
             assert_eq!((additions(&world, begin_us), problems(&world)), (0, vec![]), "{new}");
-            assert_eq!(world.verdict().0, Verdict::Ok, "{new}");
+            // See known_issues.md: one aggregator has only a share whose sets the variable excludes.
+            let is_false_alarm = world.variant == Variant::Sets && new.contains("sets:");
+            assert_eq!(world.sets_on(&name("top")).iter().filter(|set| set.ends_with("meminfo")).count(), 6, "{new}");
+            assert_eq!(world.verdict().0, if is_false_alarm { Verdict::Critical } else { Verdict::Ok }, "{new}");
 
             world.configure(read(&yaml.replace("${A}", "${B}")));
             world.run_for(10 * SECOND_US);

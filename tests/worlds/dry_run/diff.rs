@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use maestro::config::model::Cluster;
 use maestro::config::parse::read_cluster;
 use maestro::dry_run::impact::{Change, Consequence, Loss, predict_changes};
+use maestro::report::catalog::daemon_settings::SetNamesWillChange;
 use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
+use maestro::report::catalog::metric_sets::UpdaterMatchesNothing;
+use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::simulation::daemon::LdmsVersion;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 
 use crate::harness::clusters::TREE as YAML;
 use crate::harness::seeds::proptest_config;
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::{Variant, in_each, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 /// Edits that make the cluster sample and fetch five times a second.
@@ -87,6 +90,9 @@ fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<C
     let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= begin_us);
     outcome.removed = removals.map(|(_, _, removed)| removed.labels.folded()).collect();
     // The edit may have left a policy without anything to store.
+    world.history.excuse_findings(&UpdaterMatchesNothing::CODE);
+    world.history.excuse_findings(&StoragePolicyMatchesNothing::CODE);
+    world.history.excuse_findings(&SetNamesWillChange::CODE);
     world.skip_convergence_check();
     (predicted, outcome)
 }
@@ -209,6 +215,14 @@ const EDITS: [&[(&str, &str)]; 10] = [
     &FEWER_AGGREGATORS,
     &FEWER_SAMPLERS,
 ];
+
+#[test]
+fn sets_that_are_recreated_during_a_handover_keep_arriving() {
+    in_each(&Variant::ALL, || {
+        let (_, outcome) = apply_edits(YAML, &[EDITS[0], EDITS[5], EDITS[6], &FEWER_AGGREGATORS].concat(), true);
+        assert!(outcome.ended.is_empty(), "{outcome:?}");
+    });
+}
 
 proptest! {
     #![proptest_config(proptest_config())]

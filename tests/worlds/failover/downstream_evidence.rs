@@ -11,7 +11,6 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the number of lost samples that maestro has reported.
@@ -110,18 +109,19 @@ fn run_checking_dates(world: &mut World, failed_us: u64, seconds: u64) {
 fn assert_loss_is_reported(world: &World, failed_us: u64) {
     let reported = reported_loss(world);
     let (lost, sets) = world.count_missing(failed_us - SECOND_US);
-    assert!(reported.abs_diff(lost) <= sets.max(4), "{reported} reported, {lost} lost from {sets} sets");
+    let moved_sets = 2 * world.history.reported::<FailoverComplete>()[0].producers as u64;
+    assert!(reported.abs_diff(lost) <= sets.max(moved_sets), "{reported} reported, {lost} lost from {sets} sets");
     assert_eq!(world.history.count::<FailoverComplete>(), 1);
 }
 
 #[test]
 fn lost_samples_of_advertised_samplers_are_counted() {
-    not_in(&[Variant::Sets], "the failing aggregator may have only a part of the samplers, or none");
     for fault in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::Dead] {
         for seed in 0..3 {
             let mut world = advertising(seed, 3);
             let failed_us = world.now_us();
-            world.begin_fault(&name("agg-2"), fault);
+            let failing = world.busiest("agg-[1-3]");
+            world.begin_fault(&failing, fault);
             world.run_for(20 * SECOND_US);
             assert_loss_is_reported(&world, failed_us);
             world.assert_converges();
@@ -150,12 +150,11 @@ fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
 
 #[test]
 fn advertised_sampler_that_is_down_does_not_delay_the_report_of_a_failover() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = advertising(0, 3);
-    world.kill(&name("node-1"));
+    world.kill(&name("node-4"));
     world.run_for(20 * SECOND_US);
     let group = world.status().groups.remove(0);
-    let producer = &group.advertised[&name("node-1")];
+    let producer = &group.advertised[&name("node-4")];
     let owner = group.aggregators.iter().find(|aggregator| aggregator.producers.contains(producer)).unwrap();
     world.hang(&owner.name);
     world.run_for(90 * SECOND_US);

@@ -3,21 +3,17 @@
 use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
-
-/// The number of metric sets on the failing aggregator: three samplers with two plugins each.
-const SETS: u64 = 6;
 
 #[test]
 fn samples_lost_with_a_failed_aggregator_are_counted() {
-    not_in(&[Variant::Sets], "the failing aggregator may have only a part of the samplers, or none");
     for fault in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
         for seed in [0, 2] {
             let mut world = converged_world(seed, fixture("basic-current"));
             world.run_for(seed * SECOND_US / 4);
             let begin_us = world.now_us();
-            let aggregator = name("l1-agg-2");
+            let aggregator = world.busiest("l1-agg-[1-3]");
+            let sets = world.sets_on(&aggregator).len() as u64;
             world.begin_fault(&aggregator, fault);
             world.run_for(20 * SECOND_US);
             world.recovers(&aggregator, fault);
@@ -29,7 +25,7 @@ fn samples_lost_with_a_failed_aggregator_are_counted() {
             let message = format!("{fault:?}, world {seed}: {counted} counted, {lost} lost of {count} metric sets");
             // Only a crash can be over before the next sample.
             assert!(lost > 0 || fault == FaultKind::Dead, "{message}");
-            assert!((counted > 0) == (lost > 0) && counted.abs_diff(lost) <= SETS, "{message}");
+            assert!((counted > 0) == (lost > 0) && counted.abs_diff(lost) <= sets, "{message}");
             world.assert_converges();
         }
     }

@@ -2,19 +2,12 @@
 
 use maestro::dry_run::Scenario;
 use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
-use maestro::report::status::{Maestro, Status, Verdict};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::util::Name;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
-
-/// Counts the producers that an aggregator should collect.
-fn owned_by(world: &World, aggregator: &Name) -> usize {
-    world.owners().values().filter(|owner| *owner == aggregator).count()
-}
 
 fn slowly_reconnecting() -> World {
     converged_world(1, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")))
@@ -22,7 +15,6 @@ fn slowly_reconnecting() -> World {
 
 #[test]
 fn failover_avoids_an_aggregator_without_a_downstream_connection() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for is_spare_drained in [false, true] {
         let mut world = slowly_reconnecting();
         let [restarted, failing, spare] = ["agg-1", "agg-2", "agg-3"].map(name);
@@ -39,14 +31,16 @@ fn failover_avoids_an_aggregator_without_a_downstream_connection() {
         world.run_for(40 * SECOND_US);
         let (samples, sets) = world.count_missing(begin_us - SECOND_US);
         assert!(samples <= 3 * sets, "{samples} samples of {sets} metric sets are lost");
-        assert!(owned_by(&world, &restarted) >= 3, "the restarted aggregator gets producers once it is connected");
+        assert!(
+            world.assert_collected_once("agg-[1-3]").contains_key(&restarted),
+            "the restarted aggregator gets producers once it is connected"
+        );
         world.assert_converges();
     }
 }
 
 #[test]
 fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = slowly_reconnecting();
     let restarted = name("agg-1");
     world.kill(&restarted);
@@ -56,7 +50,7 @@ fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up
     world.kill(&name("agg-2"));
     world.kill(&name("agg-3"));
     world.run_for(SECOND_US);
-    assert_eq!(owned_by(&world, &restarted), 6);
+    assert_eq!(world.sets_on(&restarted).len(), 12);
     world.skip_convergence_check();
 }
 
@@ -82,10 +76,10 @@ fn paused_aggregator_is_no_spare() {
     let owners = world.owners();
     world.pause_daemons(Some(&name("agg-1")));
     world.run_for(5 * SECOND_US);
-    assert_eq!(joined_status(&world).verdict(0), Verdict::Ok);
+    assert_eq!(world.joined_status().verdict(0), Verdict::Ok);
     world.pause_daemons(Some(&name("agg-2")));
     world.run_for(20 * SECOND_US);
-    assert_eq!(joined_status(&world).verdict(0), Verdict::Warning);
+    assert_eq!(world.joined_status().verdict(0), Verdict::Warning);
     assert_eq!(world.owners(), owners);
     world.end_pauses();
     world.assert_converges();
@@ -93,50 +87,44 @@ fn paused_aggregator_is_no_spare() {
 
 #[test]
 fn producers_wait_for_an_aggregator_that_is_not_paused() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, read(TREE));
     let [paused, returning, failing] = ["agg-1", "agg-2", "agg-3"].map(name);
+    let own = world.sets_on(&paused);
     world.pause_daemons(Some(&paused));
     world.kill(&returning);
     world.run_for(10 * SECOND_US);
     let mut scenario =
         Scenario::from(world.controller_here().unwrap().placement(world.now())[&name("agg-[1-3]")].clone());
     scenario.lost.insert(failing.clone());
+    let orphans = world.collected_on(&failing).len();
     world.kill(&failing);
     world.run_for(20 * SECOND_US);
-    assert_eq!(owned_by(&world, &paused), 2);
-    assert_eq!(scenario.forecast().uncollected.len(), 4);
-    let status = joined_status(&world);
+    assert_eq!(world.sets_on(&paused), own);
+    assert_eq!(scenario.forecast().uncollected.len(), orphans);
+    let status = world.joined_status();
     assert_eq!(status.verdict(0), Verdict::Critical);
     let worst = &status.assessment.matters[0];
     assert!(worst.doing.contains("maestro_ctrl resume agg-1"), "{worst:#?}");
 
     world.restart(&returning);
     world.run_for(3 * SECOND_US);
-    assert_eq!(world.collected_on(&returning).len(), 4);
+    assert_eq!(world.sets_on(&returning).len(), 12 - own.len());
     world.end_pauses();
     world.assert_converges();
 }
 
-/// Returns the status as operators see it.
-fn joined_status(world: &World) -> Status {
-    let maestro = Maestro { name: name("m"), is_alive: true, leads: true, suspended: None, silent: None };
-    Status { maestros: vec![maestro], ..world.status() }.join(Vec::new(), &world.cluster)
-}
-
 #[test]
 fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world =
         converged_world(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
     let [drained, full, also_drained] = ["agg-1", "agg-2", "agg-3"].map(name);
     world.drain(&also_drained);
     world.fill_disk(&full);
     world.run_for(30 * SECOND_US);
-    assert_eq!(owned_by(&world, &drained), 6);
+    assert_eq!(world.sets_on(&drained).len(), 12);
     world.drain(&drained);
     world.run_for(30 * SECOND_US);
-    assert_eq!(owned_by(&world, &full), 0);
+    assert_eq!(world.sets_on(&full).len(), 0);
     world.skip_convergence_check();
 }
 
@@ -171,19 +159,20 @@ plugins: { meminfo: { interval: 1s } }
 
 #[test]
 fn drain_waits_while_a_downstream_aggregator_is_paused() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, read(TREE));
     let drained = name("agg-1");
+    let own = world.sets_on(&drained);
     let begin_us = world.now_us();
     world.pause_daemons(Some(&name("top")));
     world.drain(&drained);
     world.run_for(90 * SECOND_US);
-    assert_eq!(owned_by(&world, &drained), 2);
-    let conditions = joined_status(&world).assessment.matters;
+    assert_eq!(world.sets_on(&drained), own);
+    world.assert_collected_once("agg-[1-3]");
+    let conditions = world.joined_status().assessment.matters;
     assert!(conditions.iter().any(|one| one.doing.contains("maestro_ctrl resume top")), "{conditions:#?}");
     world.end_pauses();
     world.run_for(15 * SECOND_US);
-    assert_eq!(owned_by(&world, &drained), 0);
+    assert_eq!(world.sets_on(&drained).len(), 0);
     assert_eq!(world.count_missing(begin_us).0, 0);
     world.assert_converges();
 }

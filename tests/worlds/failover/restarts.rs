@@ -6,8 +6,7 @@ use maestro::util::Name;
 
 use crate::harness::clusters::{TREE, read, with_two_tops};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::seeds::run_seeds;
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
@@ -94,9 +93,5 @@ fn run_seed(seed: u64) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
-    not_in(
-        &[Variant::Sets],
-        "a handover reconnects the downstream aggregators, which costs a sample (see failover.md)",
-    );
-    run_seeds(&SEEDS, run_seed);
+    run_seeds(&chosen_seeds(0, &SEEDS), run_seed);
 }

@@ -15,20 +15,15 @@ use maestro::util::{Interval, Name};
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::history::Sent;
 use crate::harness::scenarios::{converged_world, name, running, sent};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn large_group_distributes_a_failed_aggregators_producers_at_once() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(60, 5, 2));
     let begin_us = world.now_us();
     world.kill(&name("l1-agg-2"));
     world.run_for(SECOND_US);
-    let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-5]");
-    assert_eq!(of_producer.len(), 60);
-    assert!(of_producer.values().all(|count| *count == 1), "{of_producer:?}");
-    assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [15, 15, 15, 15]);
+    world.assert_spread("l1-agg-[1-5]", &[15; 4]);
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     assert_eq!(stops.count(), 0, "producers of healthy aggregators must not move");
     assert_eq!(world.history.violations, [""; 0]);
@@ -61,9 +56,9 @@ fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
 
 #[test]
 fn recovered_aggregator_gets_its_producers_back_without_loss() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for seed in 0..3 {
         let mut world = converged_world(seed, generated(12, 3, 1));
+        let own = world.sets_on(&name("l1-agg-1"));
         world.kill(&name("l1-agg-1"));
         world.run_for(10 * SECOND_US);
         world.restart(&name("l1-agg-1"));
@@ -71,9 +66,10 @@ fn recovered_aggregator_gets_its_producers_back_without_loss() {
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.lost_samples(returned_us), [""; 0]);
-        let handovers = world.history.reported::<HandoverComplete>();
-        let moved = handovers.iter().map(|handover| handover.moving.producers.len());
-        assert_eq!(moved.sum::<usize>(), 4, "only its own four producers must move");
+        assert_eq!(world.sets_on(&name("l1-agg-1")), own);
+        for (.., handover) in world.history.events_of::<HandoverComplete>().filter(|(at_us, ..)| *at_us > returned_us) {
+            assert_eq!(handover.moving.to, "l1-agg-1", "only its own sets must move");
+        }
         assert_eq!(world.history.violations, [""; 0]);
         world.assert_converges();
     }
@@ -311,30 +307,21 @@ fn advertised(world: &mut World, aggregators: &[&str]) -> BTreeMap<Name, Vec<Nam
     owners
 }
 
-fn loads(owners: &BTreeMap<Name, Vec<Name>>) -> Vec<usize> {
-    let mut loads: BTreeMap<&Name, usize> = BTreeMap::new();
-    for owner in owners.values().flatten() {
-        *loads.entry(owner).or_default() += 1;
-    }
-    loads.into_values().collect()
-}
-
 #[test]
 fn advertised_daemons_are_distributed_fail_over_and_return() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
     for seed in 0..3 {
         let mut world = converged_world(seed, fixture("advertise-current"));
         let first = advertised(&mut world, &AGGREGATORS);
         assert_eq!(first.len(), 6, "{first:?}");
         assert!(first.values().all(|owners| owners.len() == 1), "{first:?}");
-        assert_eq!(loads(&first), [2, 2, 2]);
+        world.assert_spread("l1-agg-[1-3]", &[4; 3]);
 
         world.kill(&name("l1-agg-2"));
         world.run_for(SECOND_US);
         let lost = advertised(&mut world, &AGGREGATORS);
         assert!(lost.values().all(|owners| owners.len() == 1), "{lost:?}");
-        assert_eq!(loads(&lost), [3, 3]);
+        world.assert_spread("l1-agg-[1-3]", &[6; 2]);
         for (producer, owners) in first.iter().filter(|(_, owners)| owners[0] != name("l1-agg-2")) {
             assert_eq!(lost[producer], *owners, "producers of healthy aggregators must not move");
         }
@@ -345,7 +332,7 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
         world.run_for(30 * SECOND_US);
         let back = advertised(&mut world, &AGGREGATORS);
         assert!(back.values().all(|owners| owners.len() == 1), "{back:?}");
-        assert_eq!(loads(&back), [2, 2, 2]);
+        world.assert_spread("l1-agg-[1-3]", &[4; 3]);
         assert_eq!(world.lost_samples(returned_us), [""; 0]);
         assert_eq!(world.faults_of_state(), [""; 0]);
 
@@ -363,7 +350,6 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
 
 #[test]
 fn aggregators_that_start_in_turn_share_the_producers_at_once() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     for aggregator in &aggregators {
@@ -378,9 +364,7 @@ fn aggregators_that_start_in_turn_share_the_producers_at_once() {
     // One producer moves twice. The moves are slow because the downstream aggregator fetches its sets at a short
     // interval at first.
     world.run_for(10 * SECOND_US);
-    let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
-    assert_eq!(of_producer.len(), 8);
-    assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [3, 3, 2]);
+    world.assert_spread("l1-agg-[1-3]", &[6, 6, 4]);
     world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();

@@ -8,11 +8,15 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
-use crate::harness::random_worlds::{run_with_faults, world};
+use crate::harness::random_worlds::{end_with_lone_failures, run_with_faults, world};
 use crate::harness::scenarios::{converged, name};
-use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
 use crate::harness::variants::as_written;
 use crate::harness::world::{MS_US, SECOND_US, World};
+
+const DEFAULT_SEED_COUNT: usize = 6;
+/// Seeds that once failed.
+const REGRESSIONS: &[u64] = &[28_484_106];
 
 fn converged_with_standby(seed: u64, cluster: Cluster, standby: bool) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
@@ -45,10 +49,11 @@ fn restart_with_standby(world: &mut World, standby: bool) -> Vec<String> {
 
 #[test]
 fn random_worlds_with_standbys_converge_without_loss() {
-    run_seeds(&chosen_seeds(6, &[]), |seed| {
+    run_seeds_with_loss_limits(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), |seed| {
         let mut world = world(seed);
         world.settings.standby = true;
-        let mut failed = run_with_faults(&mut world, seed);
+        run_with_faults(&mut world, seed);
+        let mut failed = world.end();
         if failed.is_empty() {
             failed.extend(
                 restart_with_standby(&mut world, false).into_iter().map(|fault| format!("switched off: {fault}")),
@@ -57,7 +62,7 @@ fn random_worlds_with_standbys_converge_without_loss() {
                 restart_with_standby(&mut world, true).into_iter().map(|fault| format!("switched on: {fault}")),
             );
         }
-        failed
+        if failed.is_empty() { end_with_lone_failures(&mut world) } else { failed }
     });
 }
 

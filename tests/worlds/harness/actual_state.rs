@@ -33,6 +33,23 @@ impl World {
         started.map(|(producer, _)| producer).filter(|producer| listed.contains(producer)).collect()
     }
 
+    /// Returns the metric sets that are ready on `aggregator`.
+    pub(crate) fn sets_on(&mut self, aggregator: &Name) -> BTreeSet<String> {
+        self.producers_on(aggregator).values().flat_map(ObservedProducer::ready_sets).map(str::to_owned).collect()
+    }
+
+    /// Returns the aggregator of `group` that has the most metric sets.
+    pub(crate) fn busiest(&mut self, group: &str) -> Name {
+        let aggregators = self.topology.groups[&Name::from(group)].aggregators.clone();
+        aggregators.into_iter().max_by_key(|aggregator| self.sets_on(aggregator).len()).unwrap()
+    }
+
+    /// Returns the aggregator of `group` on which a metric set is ready.
+    pub(crate) fn holder_of(&mut self, group: &str, set: &str) -> Name {
+        let aggregators = self.topology.groups[&Name::from(group)].aggregators.clone();
+        aggregators.into_iter().find(|aggregator| self.sets_on(aggregator).contains(set)).unwrap()
+    }
+
     /// The plugin instances that a daemon has loaded.
     pub(crate) fn plugins_on(&mut self, daemon: &Name) -> Vec<String> {
         let text = self.query(daemon, Verb::PlugnStatus).unwrap_or_default();

@@ -51,6 +51,32 @@ impl World {
         found
     }
 
+    /// Asserts that each metric set of a group is ready on exactly one aggregator. Returns the number of sets on each
+    /// aggregator that has any.
+    #[track_caller]
+    pub(crate) fn assert_collected_once(&mut self, group: &str) -> BTreeMap<Name, usize> {
+        let group = self.topology.groups[&Name::from(group)].clone();
+        let mut counts = BTreeMap::new();
+        for (set, found) in self.sampler_sets(&group) {
+            let [aggregator] = &found.ready_on[..] else { panic!("{set} is ready on {:?}", found.ready_on) };
+            *counts.entry(aggregator.clone()).or_default() += 1;
+        }
+        assert!(!counts.is_empty(), "there are no metric sets");
+        counts
+    }
+
+    /// Asserts that each metric set is collected once, and that the aggregators have these numbers of sets. If sets are
+    /// weighed, only the number of working aggregators is compared.
+    #[track_caller]
+    pub(crate) fn assert_spread(&mut self, group: &str, expected: &[usize]) {
+        let counts: Vec<usize> = self.assert_collected_once(group).into_values().collect();
+        if self.settings.rebalance == Rebalance::Sets {
+            assert_eq!(counts.len(), expected.len(), "{counts:?}");
+        } else {
+            assert_eq!(counts, expected);
+        }
+    }
+
     /// Checks that each set is collected by exactly one aggregator, and that no load exceeds [`MAX_LOAD_PERCENT`].
     pub(crate) fn check_sets(&mut self, group: &AggregatorGroup, faults: &mut Vec<String>) {
         let sets = self.sampler_sets(group);
@@ -70,11 +96,19 @@ impl World {
             let own = sets.iter().filter(|(set, _)| set.split('/').next() == Some(&producer.daemon));
             own.map(|(_, set)| set.weight).sum::<Weight>()
         };
-        let indivisible = sets.values().map(|set| set.weight).chain(group.advertised().map(whole));
-        let bound = indivisible.max().unwrap_or_default().max(mean);
+        let count = group.aggregators.len();
+        let of_sets = least_heaviest_load(sets.values().map(|set| set.weight).collect(), count);
+        let bound = least_heaviest_load(group.advertised().map(whole).collect(), count).max(of_sets).max(mean);
         let heaviest = loads.values().max().copied().unwrap_or_default();
         if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MAX_LOAD_PERCENT {
             faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
         }
     }
+}
+
+/// Returns a load that some aggregator must reach: of the `n * aggregators + 1` heaviest units, one has `n + 1`.
+fn least_heaviest_load(mut units: Vec<Weight>, aggregators: usize) -> Weight {
+    units.sort_by(|one, other| other.cmp(one));
+    let lightest_of = |last: usize| units[last - last / aggregators..=last].iter().copied().sum::<Weight>();
+    (0..units.len()).step_by(aggregators).map(lightest_of).max().unwrap_or_default()
 }

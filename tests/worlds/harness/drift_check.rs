@@ -283,7 +283,9 @@ fn check_plugins(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &m
         let name = if v44 { to_prune.library.as_str() } else { to_prune.instance.as_str() };
         let listed = if v44 { name.trim_start_matches("store_") } else { name };
         let is_wanted = config.plugins.contains_key(&to_prune.instance) && !v44;
-        if shown.contains_key(listed) && !is_wanted && !wanted_by_library(&to_prune.library) {
+        // LDMS 4.4 crashes if it unloads this store before its first row, and does not show whether that has come.
+        let must_stay = v44 && to_prune.library == "store_sos";
+        if shown.contains_key(listed) && !is_wanted && !must_stay && !wanted_by_library(&to_prune.library) {
             faults.push((name.to_owned(), "is still loaded".into()));
         }
     }
@@ -304,7 +306,9 @@ fn check_advertising(
 ) {
     for (name, wanted) in &config.advertisers {
         let mut wrong = |text: String| faults.push((name.to_string(), text));
-        let Some(entry) = producers.get(name.as_str()) else {
+        // A second advertiser stands in if the listener has changed its authentication.
+        let second = producers.get(&format!("{name}.auth")).filter(|entry| text_of(entry, "state") != "STOPPED");
+        let Some(entry) = second.or(producers.get(name.as_str())) else {
             wrong("is not there".into());
             continue;
         };

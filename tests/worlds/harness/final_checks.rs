@@ -6,9 +6,12 @@
 
 use maestro::ha::Role;
 use maestro::ldmsd::{Numbering, Verb};
+use maestro::report::Condition;
+use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::status::{Maestro, PeerStatus, Status, Verdict};
 use maestro::util::Name;
 
+use super::seeds::record_loss_limits;
 use super::world::{SECOND_US, World};
 
 /// The convergence deadline after repeated aggregator failures. It covers the longest delay before an aggregator is
@@ -21,11 +24,16 @@ const CALM_US: u64 = 15 * SECOND_US;
 /// How long a converged world is observed, both before and after maestro restarts.
 const WATCH_US: u64 = 20 * SECOND_US;
 
-/// Fails a test that forgets to end its world.
+/// Fails a test that forgets to end its world, or that leaves a violation unread.
 impl Drop for World {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            return;
+        }
+        self.write_digest();
+        assert!(self.history.violations.is_empty(), "invariants were violated: {:#?}", self.history.violations);
         assert!(
-            self.has_ended || std::thread::panicking(),
+            self.has_ended,
             "end this world with `assert_converges()`, or with `skip_convergence_check()` if it cannot converge"
         );
     }
@@ -40,7 +48,7 @@ impl World {
     }
 
     /// Exempts the world from the final checks. Use this for a world that cannot converge, such as a misconfigured
-    /// cluster, or that is only inspected.
+    /// cluster, or that is only inspected. A violated invariant still fails the test.
     pub(crate) fn skip_convergence_check(&mut self) {
         self.has_ended = true;
     }
@@ -54,6 +62,7 @@ impl World {
 
     fn end_within(&mut self, rest_us: u64) -> Vec<String> {
         self.has_ended = true;
+        record_loss_limits(self.count_loss_limits());
         self.end_faults();
         let ended_us = self.now_us();
         let mut failed = self.run_until_converged(rest_us);
@@ -66,11 +75,18 @@ impl World {
             failed.extend(self.samples_lost_on_the_way(0));
             let (verdict, sentence) = self.verdict();
             // An ldmsd 4.4 refuses subscriptions to messages.
-            let is_expected_on_4_4 = self.numbering() == Numbering::V44 && sentence.contains("refused");
+            let is_expected = |condition: &Condition| {
+                let rejected = condition.details.get::<CommandRejected>().map(|rejected| &rejected.command);
+                rejected.is_some_and(|command| command.contains("message_tag=") || command.starts_with("msg_"))
+            };
+            let conditions = self.joined_status().assessment.matters;
+            let is_expected_on_4_4 =
+                self.numbering() == Numbering::V44 && !conditions.is_empty() && conditions.iter().all(is_expected);
             if verdict != Verdict::Ok && !is_expected_on_4_4 {
                 failed.push(format!("operators are told: {sentence}"));
             }
         }
+        failed.append(&mut self.history.violations);
         failed
     }
 

@@ -10,6 +10,7 @@ use maestro::util::Name;
 
 use super::invariants::unexpected_finding;
 use super::repeated_commands::Repetitions;
+use super::routes::Route;
 
 /// The environment variable that enables a trace, for debugging a single seed.
 const TRACE: &str = "MAESTRO_SIMULATION_TRACE";
@@ -36,20 +37,46 @@ pub(crate) struct History {
     pub(crate) series: BTreeMap<(String, String), Vec<u64>>,
     /// The periods in which a daemon or maestro had a fault.
     pub(crate) fault_periods: Vec<FaultPeriod>,
+    /// The longest delay of each slow daemon's replies.
+    pub(crate) reply_delays_us: BTreeMap<Name, u64>,
+    pub(crate) routes: Vec<Route>,
     pub(crate) repetitions: Repetitions,
+    /// The findings that the test causes on purpose, throughout the world.
+    pub(crate) expected_findings: Vec<Code>,
     pub(crate) violations: Vec<String>,
 }
 
 /// The category of a fault, which determines the guarantees that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FaultCategory {
-    /// The daemon is dead, hung or disconnected from the network.
-    Fails,
+    Crashes,
+    Hangs,
+    /// The daemon's host has no power or no network.
+    Silent,
+    /// The daemon misbehaves, or another client has changed it.
+    Impaired,
     /// The daemon is unreachable from maestro only.
     OutOfReach,
-    /// A situation without guarantees: refusals, another client's commands, a configuration change, or maestro being
-    /// down.
-    Otherwise,
+    /// Commands do not take effect on the daemon.
+    Refuses,
+    Paused,
+    /// No maestro runs, or the instances cannot be relied on to act.
+    Unmanaged,
+    /// The instances divide the daemons anew.
+    Takeover,
+}
+
+impl FaultCategory {
+    pub(crate) const FAILURES: [FaultCategory; 3] = [Self::Crashes, Self::Hangs, Self::Silent];
+
+    pub(crate) fn is_failure(self) -> bool {
+        Self::FAILURES.contains(&self)
+    }
+
+    /// Returns whether the fault can keep maestro from repairing another one.
+    pub(crate) fn is_obstacle(self) -> bool {
+        matches!(self, Self::OutOfReach | Self::Refuses | Self::Paused | Self::Unmanaged | Self::Takeover)
+    }
 }
 
 /// A period in which a daemon had a fault, or maestro itself if `daemon` is `None`.
@@ -94,7 +121,10 @@ impl Default for History {
             down: BTreeSet::new(),
             series: BTreeMap::new(),
             fault_periods: Vec::new(),
+            reply_delays_us: BTreeMap::new(),
+            routes: Vec::new(),
             repetitions: Repetitions::default(),
+            expected_findings: Vec::new(),
             violations: Vec::new(),
         }
     }
@@ -131,7 +161,7 @@ impl History {
         self.log(at_us, || "*** maestro starts".to_owned());
         self.maestro_started_us = at_us;
         self.repetitions.reset(at_us);
-        self.record_momentary_fault(at_us, None);
+        self.record_momentary_fault(at_us, None, FaultCategory::Takeover);
         self.refused.clear();
         self.down.clear();
     }
@@ -149,9 +179,9 @@ impl History {
     }
 
     /// Records a momentary fault.
-    pub(crate) fn record_momentary_fault(&mut self, at_us: u64, daemon: Option<&Name>) {
-        self.record_fault_start(at_us, daemon, FaultCategory::Otherwise);
-        self.record_fault_end(at_us, daemon, FaultCategory::Otherwise);
+    pub(crate) fn record_momentary_fault(&mut self, at_us: u64, daemon: Option<&Name>, category: FaultCategory) {
+        self.record_fault_start(at_us, daemon, category);
+        self.record_fault_end(at_us, daemon, category);
     }
 
     /// Returns whether no fault or operator action has started or ended on `daemon` since `at_us`.

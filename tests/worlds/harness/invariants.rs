@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use maestro::config::model::{AggregatorGroup, parse_share_name};
+use maestro::config::model::{AggregatorGroup, ProducerKind, parse_share_name};
 use maestro::desired::{Change, Subject};
-use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::{ObservedProducer, ProducerState};
+use maestro::ldmsd::{Numbering, Verb};
 use maestro::report::catalog::events::balancing::HandoverStarted;
 use maestro::report::catalog::events::daemons::CommandAccepted;
 use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
@@ -96,7 +96,8 @@ impl World {
             return;
         }
         let Some((_, group)) = self.group_of(aggregator) else { return };
-        if !group.stores.is_empty() && !self.refusing.contains_key(aggregator) {
+        let is_storing = self.query(aggregator, Verb::StrgpStatus).is_some_and(|policies| policies.contains("RUNNING"));
+        if is_storing && !self.refusing.contains_key(aggregator) {
             self.check_stops_during_boosts(aggregator, &group, &stops);
         }
         if self.is_balanced_by_sets(&group) {
@@ -115,8 +116,7 @@ impl World {
         let stuck = self.stuck_on(aggregator);
         if stops.iter().any(|producer| stuck.contains(*producer)) {
             // Stopping a stuck producer loses samples of its other sets, so it counts as a failure.
-            self.history.record_fault_start(self.network.now_us, Some(aggregator), FaultCategory::Fails);
-            self.history.record_fault_end(self.network.now_us, Some(aggregator), FaultCategory::Fails);
+            self.history.record_momentary_fault(self.network.now_us, Some(aggregator), FaultCategory::Hangs);
         }
         for producer in stops.into_iter().filter(|producer| !stuck.contains(*producer)) {
             // The producer may just have been removed by a configuration that this instance has not received yet.
@@ -127,6 +127,13 @@ impl World {
             }
             let now_us = self.now_us();
             let source = group.producers[producer].daemon.clone();
+            // Any setting that a daemon does not report may have changed.
+            if self
+                .routes_changed_within(5 * SECOND_US)
+                .any(|route| route.has_new_connection && route.sampler == source)
+            {
+                continue;
+            }
             let is_silent = self.is_hung(&source) || self.network.is_silent(self.host(&source));
             // A connection to a host that is silent, or has just come back, may be dead.
             if is_silent || !self.history.undisturbed_since(&source, now_us - DEAD_CONNECTIONS_END_US) {
@@ -142,6 +149,10 @@ impl World {
             if state == Some(ProducerState::Disconnected)
                 || self.network.is_connect_blocked(self.host(aggregator), producer, self.host(&source))
             {
+                continue;
+            }
+            // Neither does an aggregator that has no metric sets.
+            if self.group_of(&source).is_some() && self.sets_on(&source).is_empty() {
                 continue;
             }
             if self.may_look_up_twice(aggregator, &source) {
@@ -207,14 +218,18 @@ impl World {
         }
     }
 
-    /// Returns whether `upstream` is giving up producers so soon after it or `downstream` has started one that
+    /// Returns whether `upstream`, or the level before it, is giving up producers so soon after a start of one that
     /// `downstream` may have looked their sets up on both owners. maestro then disconnects the two for the handover.
     fn may_look_up_twice(&self, downstream: &Name, upstream: &Name) -> bool {
+        let sources =
+            self.group_of(upstream).into_iter().flat_map(|(_, group)| group.producers.into_inner().into_values());
+        let path: Vec<Name> = sources.map(|producer| producer.daemon).chain([upstream.clone()]).collect();
         let mut recent = self.history.commands_since(self.now_us() - self.slowest_us() - DEAD_CONNECTIONS_END_US);
-        let has_started = recent
-            .any(|sent| sent.command.verb == Verb::PrdcrStartRegex && [downstream, upstream].contains(&&sent.daemon));
+        let has_started = recent.any(|sent| {
+            sent.command.verb == Verb::PrdcrStartRegex && (sent.daemon == *downstream || path.contains(&sent.daemon))
+        });
         has_started
-            && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| moving.from == *upstream)
+            && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| path.contains(&moving.from))
     }
 
     /// Returns whether samples of `producer` have recently reached `aggregator`.
@@ -253,10 +268,23 @@ impl World {
             let whole = parse_share_name(producer).map(|(whole, _)| whole);
             // A producer that is connecting to an unresponsive host cannot be restarted.
             let wholes = || [producer].into_iter().chain(whole.as_ref());
-            let source = wholes().find_map(|name| Some(&self.topology.groups.get(group)?.producers.get(name)?.daemon));
+            let configured = wholes().find_map(|name| self.topology.groups.get(group)?.producers.get(name));
+            let source = configured.map(|configured| &configured.daemon);
+            // maestro keeps the producer of a replaced aggregator stopped until it has seen that one return.
+            let has_settled =
+                |source: &Name| self.history.undisturbed_since(source, recently_us) || self.group_of(source).is_none();
+            // A producer whose settings have just changed is re-created first.
+            let is_changing = self
+                .routes_changed_within(5 * SECOND_US)
+                .any(|route| route.has_new_connection && source == Some(&route.sampler));
+            // LDMS 4.4 cannot have a passive producer.
+            let is_withheld =
+                self.numbering() == Numbering::V44 && configured.is_some_and(|it| it.kind == ProducerKind::Passive);
             let could = still
+                && !is_changing
+                && !is_withheld
                 && self.is_healthy(to)
-                && source.is_none_or(|source| self.is_healthy(source))
+                && source.is_none_or(|source| self.is_healthy(source) && has_settled(source))
                 && !self.slow.contains_key(to)
                 && self.history.undisturbed_since(to, recently_us);
             let is_collected = |there: &BTreeSet<Name>| {
@@ -317,7 +345,15 @@ impl World {
     /// Checks that a new condition is justified: it reports neither a loss while all samples arrive nor an operator
     /// error.
     pub(crate) fn check_condition(&mut self, condition: &Condition) {
+        if self.history.expected_findings.contains(&condition.code) {
+            return;
+        }
+        // Right after a change, no sample is overdue yet, but none has arrived either.
+        let is_too_early = self
+            .routes_changed_within(LOST_LATELY_US)
+            .any(|route| self.arrivals(route).all(|at_us| at_us < route.since_us));
         if condition.lost.is_some()
+            && !is_too_early
             && !STORAGE_LOSSES.contains(&condition.code)
             && self.samples_missing(self.now_us().saturating_sub(LOST_LATELY_US)).is_empty()
         {

@@ -6,6 +6,8 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use super::clusters::{fixture, generated, uneven};
+use super::faults::FaultKind;
+use super::seeds::record_loss_limits;
 use super::world::{MS_US, SECOND_US, World};
 
 /// The length of the period in which faults are injected.
@@ -53,8 +55,8 @@ pub(crate) fn by_sets(seed: u64, version: LdmsVersion, cluster: Cluster) -> Worl
     world
 }
 
-/// Runs a world through the faults of its seed, and returns the failed checks.
-pub(crate) fn run_with_faults(world: &mut World, seed: u64) -> Vec<String> {
+/// Runs a world through the faults of its seed.
+pub(crate) fn run_with_faults(world: &mut World, seed: u64) {
     world.start_maestro();
     let converges_first = seed.is_multiple_of(2);
     if converges_first {
@@ -65,5 +67,28 @@ pub(crate) fn run_with_faults(world: &mut World, seed: u64) -> Vec<String> {
         world.draw_drains(FAULTS_US);
     }
     world.run_for(FAULTS_US + 5 * SECOND_US);
-    world.end()
+}
+
+/// Runs the final checks. Then lets aggregators fail one at a time, which shows whether the earlier faults have left
+/// the cluster able to keep the loss limits. Returns the failed checks.
+pub(crate) fn end_with_lone_failures(world: &mut World) -> Vec<String> {
+    const KINDS: [FaultKind; 4] =
+        [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
+    let mut failed = world.end();
+    if !failed.is_empty() {
+        return failed;
+    }
+    for group in world.cluster.clone().groups.values() {
+        let mut working = group.aggregators.clone();
+        for _ in 1..working.len().min(3) {
+            let aggregator = working.remove(world.random(0..working.len() as u64) as usize);
+            let (kind, phase_us) = (KINDS[world.random(0..KINDS.len() as u64) as usize], world.random(0..SECOND_US));
+            world.begin_fault(&aggregator, kind);
+            world.run_for(20 * SECOND_US + phase_us);
+        }
+    }
+    record_loss_limits(world.count_loss_limits());
+    failed.extend(world.samples_lost_on_the_way(0));
+    failed.append(&mut world.history.violations);
+    failed
 }

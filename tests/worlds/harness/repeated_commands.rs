@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use maestro::ldmsd::{Attribute, Command};
+use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::util::Name;
 
 use super::world::SECOND_US;
@@ -34,6 +34,10 @@ impl Repetitions {
             Some(name) => format!("{} {name}", command.verb),
             None => command.to_string(),
         };
+        // An updater that names its producers is replaced whenever one of them leaves.
+        if command.verb == Verb::PrdcrStop && !self.times_us.contains_key(&(daemon.clone(), object.clone())) {
+            self.times_us.retain(|(to, object), _| to != daemon || !object.starts_with("updtr_"));
+        }
         let times = self.times_us.entry((daemon.clone(), object.clone())).or_default();
         times.push_back(at_us);
         let (most, _) = BOUNDS[BOUNDS.len() - 1];

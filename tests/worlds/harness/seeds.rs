@@ -1,5 +1,6 @@
 //! Chooses the seeds of the random tests, and runs their worlds.
 
+use std::cell::Cell;
 use std::num::NonZero;
 use std::panic::AssertUnwindSafe;
 use std::sync::Mutex;
@@ -8,6 +9,7 @@ use std::time::Instant;
 
 use proptest::prelude::ProptestConfig;
 
+use super::excuses::LimitCount;
 use super::variants::Scenario;
 
 /// The environment variables that select a number or range of seeds, and a single seed.
@@ -19,6 +21,31 @@ const SEED_STEP: usize = 7;
 const DEFAULT_CASES: u32 = 7;
 /// The maximum number of failing worlds to show, and of failures for each world.
 const MAX_SHOWN: usize = 8;
+
+thread_local! {
+    /// The count of the world that has last ended on this thread.
+    static LOSS_LIMITS: Cell<LimitCount> = Cell::default();
+}
+
+pub(super) fn record_loss_limits(count: LimitCount) {
+    LOSS_LIMITS.set(count);
+}
+
+/// Like [`run_seeds`], for worlds with random faults. Also fails if fewer than half of their aggregator failures had a
+/// loss limit, because the worlds then prove little. `tests/long_run.sh` adds the counts of single seeds up itself.
+pub(crate) fn run_seeds_with_loss_limits(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {
+    let total = Mutex::new(LimitCount::default());
+    run_seeds(seeds, |seed| {
+        let failed = run_seed(seed);
+        let (count, mut total) = (LOSS_LIMITS.take(), total.lock().unwrap());
+        total.failures += count.failures;
+        total.limited += count.limited;
+        failed
+    });
+    let LimitCount { failures, limited } = total.into_inner().unwrap();
+    println!("{limited} of {failures} aggregator failures had a loss limit");
+    assert!(seeds.len() == 1 || 2 * limited >= failures.max(1), "too few failures had a loss limit");
+}
 
 /// Runs `run_seed` for the seeds in parallel. Panics if any run panics or returns a failed check.
 pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {

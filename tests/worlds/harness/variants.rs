@@ -45,7 +45,11 @@ impl Variant {
                 let wanted = Variant::ALL.into_iter().find(is_named).unwrap_or_else(|| panic!("{VARIANT}={word}"));
                 if variants.contains(&wanted) { wanted } else { variants[0] }
             }
-            Err(_) => variants[(name.bytes().map(usize::from).sum::<usize>() + seed as usize) % variants.len()],
+            // The millions vary the choice among the seeds whose low bits select the same settings.
+            Err(_) => {
+                variants[(name.bytes().map(usize::from).sum::<usize>() + (seed + seed / 1_000_000) as usize)
+                    % variants.len()]
+            }
         }
     }
 

@@ -57,7 +57,7 @@ pub(crate) struct World {
     /// The cluster with all its samplers, including those that are currently removed from the configuration.
     pub(crate) full_cluster: Cluster,
     /// The host of each daemon, which identifies the daemon in the virtual cluster.
-    hosts: BTreeMap<Name, String>,
+    pub(super) hosts: BTreeMap<Name, String>,
     /// How often each daemon has been started. The count serves as its process ID.
     processes: BTreeMap<Name, u32>,
     pub(crate) settings: Settings,
@@ -91,7 +91,7 @@ pub(crate) struct World {
     at_this_moment: (u64, usize),
     pub(crate) has_ended: bool,
     pub(crate) history: History,
-    digest: Option<Digest>,
+    pub(super) digest: Option<Digest>,
 }
 
 /// A scheduled simulation event.
@@ -209,6 +209,7 @@ impl World {
             digest: Digest::from_env(),
         };
         world.update_topology();
+        world.record_management();
         world
     }
 
@@ -223,7 +224,11 @@ impl World {
 
     /// Returns the seconds since the world started, for use in messages.
     pub(crate) fn seconds(&self) -> f64 {
-        (self.now_us() - BEGIN_US) as f64 / 1e6
+        World::seconds_at(self.now_us())
+    }
+
+    pub(crate) fn seconds_at(time_us: u64) -> f64 {
+        (time_us - BEGIN_US) as f64 / 1e6
     }
 
     pub(crate) fn random(&mut self, range: Range<u64>) -> u64 {
@@ -356,6 +361,7 @@ impl World {
             self.network.run_for(next_us - self.now_us());
             self.history.collected(self.network.samples.drain(..));
             self.count_moment();
+            self.digest_reports();
             if by_queue.is_some_and(|at_us| at_us <= next_us) {
                 if let Some((_, (instance, sim_event))) = self.queue.pop_first() {
                     self.switch_to(instance);

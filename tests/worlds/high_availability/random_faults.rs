@@ -1,18 +1,18 @@
 //! Randomized worlds with three maestro instances, and seeded faults of instances, etcd and daemons.
 
-use crate::harness::random_worlds::{DRAINS_IN_ONE_OF, FAULTS_US, world};
-use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::random_worlds::{DRAINS_IN_ONE_OF, FAULTS_US, end_with_lone_failures, world};
+use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
 use crate::harness::world::SECOND_US;
 
 const USUAL_SEEDS: usize = 5;
 /// Seeds that cover these cases: an instance stopped a producer that no other aggregator collected yet, because the
 /// leader did not yet know that the producer ran there; an aggregator that moved between instances was never trusted
 /// again; a leader regains contact with its aggregators and takes them back while they are refusing commands.
-const REGRESSIONS: [u64; 5] = [10, 32, 35, 44, 196];
+const REGRESSIONS: &[u64] = &[10, 32, 35, 44, 196, 100_055];
 
 #[test]
 fn random_worlds_with_three_instances_converge_without_loss() {
-    run_seeds(&chosen_seeds(USUAL_SEEDS, &REGRESSIONS), live);
+    run_seeds_with_loss_limits(&chosen_seeds(USUAL_SEEDS, REGRESSIONS), live);
 }
 
 /// Runs the world for `seed` and returns the failed checks.
@@ -32,5 +32,5 @@ fn live(seed: u64) -> Vec<String> {
     }
     world.draw_peer_faults(FAULTS_US);
     world.run_for(FAULTS_US + 5 * SECOND_US);
-    world.end()
+    end_with_lone_failures(&mut world)
 }

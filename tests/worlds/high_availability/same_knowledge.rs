@@ -157,6 +157,7 @@ impl Case {
 
     fn run(&self, successor: Successor, moment: Moment) -> Told {
         let mut world = World::new(1, LdmsVersion::V45, read(&self.yaml));
+        world.history.expected_findings.push(self.code.clone());
         world.skip_convergence_check();
         world.start_with(successor);
         world.run_for(20 * SECOND_US);

@@ -13,7 +13,7 @@ use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
 use crate::harness::instances::faults::PeerFault;
 use crate::harness::scenarios::{name, running, without_messages, without_streams};
-use crate::harness::variants::{Variant, as_written, not_in};
+use crate::harness::variants::as_written;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns a converged world with three instances.
@@ -122,15 +122,14 @@ fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
 
 #[test]
 fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
         let mut world = converged_instances(1);
+        let (before, _) = running(&mut world, "l1-agg-[1-3]");
         world.kill(&name(aggregator));
         world.run_for(500 * MS_US);
-        let (of_producer, of_aggregator) = running(&mut world, "l1-agg-[1-3]");
-        assert!(of_producer.len() == 8 && of_producer.values().all(|count| *count == 1), "{of_producer:?}");
-        assert_eq!(of_aggregator.values().copied().collect::<Vec<_>>(), [4, 4]);
+        assert_eq!(running(&mut world, "l1-agg-[1-3]").0, before);
         world.run_for(10 * SECOND_US);
+        world.assert_spread("l1-agg-[1-3]", &[8, 8]);
         let returned_us = world.now_us();
         world.restart(&name(aggregator));
         world.run_for(30 * SECOND_US);
@@ -401,6 +400,8 @@ fn samplers_that_are_off_suspend_no_instance() {
             let reasons: Vec<String> = (1..=3).filter_map(|instance| world.inactivity_of(instance)).collect();
             assert_eq!(reasons, [""; 0], "{kind:?}, after {second} s");
         }
+        // An updater whose fetches hung is deleted only after a backoff.
+        world.run_for(30 * SECOND_US);
         world.assert_converges();
     }
 }

@@ -1,13 +1,13 @@
 //! A refusal is reported with its real cause.
 
+use maestro::ldmsd::{Command, Verb};
 use maestro::report::catalog::daemon_settings::{CommandRejected, DaemonBusy};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems};
-use crate::harness::scenarios::{name, running_world};
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::scenarios::{name, running_world, sent};
 use crate::harness::world::{SECOND_US, World};
 
 fn busy() -> Conditions {
@@ -40,7 +40,6 @@ fn daemon_that_is_busy_while_it_starts_raises_no_warning() {
 
 #[test]
 fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, busy());
@@ -52,7 +51,8 @@ fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
 
     world.set_conditions(&aggregator, Conditions::default());
     world.run_for(40 * SECOND_US);
-    assert_eq!((problems(&world), world.collected_on(&aggregator).len()), (vec![], 2));
+    assert_eq!(problems(&world), []);
+    world.assert_spread("agg-[1-3]", &[4; 3]);
     world.history.excuse_findings(&DaemonBusy::CODE);
     world.assert_converges();
 }
@@ -67,4 +67,25 @@ fn sampler_without_set_memory_is_not_taken_for_one_without_the_device() {
     let rejections = world.history.reported::<CommandRejected>();
     assert!(matches!(rejections[..], [rejection] if rejection.reply.starts_with("12 ")), "{rejections:?}");
     world.skip_convergence_check();
+}
+
+#[test]
+fn daemon_of_4_4_that_restarts_from_a_newer_file_keeps_its_plugin() {
+    let mut world = running_world(LdmsVersion::V44, TREE);
+    let node = name("node-2");
+    world.kill(&node);
+    world.configure(read(&TREE.replace("{ schema: loadavg }", "{ schema: loadavg, job_set: jobs }")));
+    world.run_for(10 * SECOND_US);
+    world.restart(&node);
+    let options = "config name=loadavg producer=node-2 instance=node-2/loadavg schema=loadavg job_set=jobs";
+    for line in ["load name=loadavg", options, "start name=loadavg interval=1000000 offset=0"] {
+        world.meddle(&node, &Command::from_words(line.split(' ')).unwrap());
+    }
+    world.set_conditions(&node, busy());
+    let begin_us = world.now_us();
+    world.run_for(8 * SECOND_US);
+    world.set_conditions(&node, Conditions::default());
+    world.run_for(20 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::Term), [].into());
+    world.assert_converges();
 }

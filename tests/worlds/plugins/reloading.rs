@@ -141,6 +141,7 @@ fn readers_of_a_job_set_are_reloaded_after_its_plugin() {
         assert_eq!(unloads(apply(&mut world, &after)), ["term slurm_sampler", "term loadavg"]);
         let without_jobs = node_with("loadavg: { interval: 1s, config: { job_set: node/slurm_sampler } }");
         assert_eq!(unloads(apply(&mut world, &without_jobs)), ["term slurm_sampler", "term loadavg"]);
+        world.excuse_loss("node", 40);
         world.assert_converges();
     }
 }

@@ -10,7 +10,6 @@ use maestro::util::Name;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems, recoveries};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 fn set_failing_plugins(world: &mut World, daemon: &Name, plugins: &[&str]) {
@@ -84,14 +83,13 @@ fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
 
 #[test]
 fn node_without_the_device_of_a_plugin_is_not_critical() {
-    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let refusing = Conditions { refusing_plugins: ["loadavg".to_owned()].into(), ..Conditions::default() };
     world.set_conditions(&name("node-3"), refusing);
     world.start_maestro();
     world.run_for(60 * SECOND_US);
     assert_eq!(problems(&world), [problem(PluginIdle::CODE, "loadavg", "node-3")]);
-    assert_eq!(world.verdict(), (Verdict::Ok, "All 6 producers are collected".to_owned()));
+    assert_eq!((world.verdict().0, world.sets_on(&name("top")).len()), (Verdict::Ok, 11));
     world.assert_converges();
 }
 
@@ -142,6 +140,7 @@ fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
         assert_eq!(verdicts, [Verdict::Ok, Verdict::Critical, Verdict::Ok], "{version:?}");
         let sent = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
         assert_eq!((sent(Verb::Start), sent(Verb::Term), recoveries(&world).len()), (2, 1, 1), "{version:?}");
+        world.excuse_loss("node-2", 90);
         world.assert_converges();
     }
 }

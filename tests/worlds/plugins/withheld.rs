@@ -11,7 +11,6 @@ use super::node_with;
 use crate::harness::clusters::{TREE, read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
 
 /// Asserts that neither maestro nor a file gives a daemon a command that contains `omitted`, and that the status names
@@ -91,13 +90,14 @@ fn policy_that_its_store_cannot_take() {
 #[test]
 fn policy_keeps_running_if_its_change_would_crash_the_daemon() {
     let flatfile = |keys| with_store("name: store_flatfile, config: { path: /data }", keys);
-    for keys in [", decomposition: /rows.json", ", flush: 5s"] {
+    let decomposition = ", decomposition: /rows.json";
+    for (policy, keys) in [("memory", decomposition), ("memory", ", flush: 5s"), ("renamed", decomposition)] {
         let mut world = running_world(LdmsVersion::V45, &flatfile(""));
         let begin_us = world.now_us();
-        world.configure(read(&flatfile(keys)));
+        world.configure(read(&flatfile(keys).replace("memory:", &format!("{policy}:"))));
         world.run_for(30 * SECOND_US);
         assert_eq!(world.sent_since(begin_us), [""; 0]);
-        assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, "storage policy memory", "top")]);
+        assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, &format!("storage policy {policy}"), "top")]);
         assert_eq!(world.verdict().0, Verdict::Warning);
         world.skip_convergence_check();
     }
@@ -119,14 +119,12 @@ fn store_flatfile_does_not_return_to_a_container() {
 
 #[test]
 fn passive_producer_on_ldms_4_4() {
-    not_in(&[Variant::Sets], "it counts producers or updaters, and shares add to both");
     let yaml = TREE.replace(
         r#"{ endpoints: "node-[1-6]-ep", reconnect"#,
         r#"{ endpoints: node-6-ep, type: passive }, { endpoints: "node-[1-5]-ep", reconnect"#,
     );
     let mut world = running_world(LdmsVersion::V44, &yaml);
-    let collected: usize = ["agg-1", "agg-2", "agg-3"].iter().map(|agg| world.collected_on(&name(agg)).len()).sum();
-    assert_eq!(collected, 5);
+    assert_eq!(world.sets_on(&name("top")).len(), 10);
     assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, "producers", "agg-[1-3]")]);
     let begin_us = world.now_us();
     world.run_for(120 * SECOND_US);
@@ -134,7 +132,6 @@ fn passive_producer_on_ldms_4_4() {
 
     world.kill(&name("agg-3"));
     world.run_for(10 * SECOND_US);
-    let collected: usize = ["agg-1", "agg-2"].iter().map(|agg| world.collected_on(&name(agg)).len()).sum();
-    assert_eq!(collected, 5, "failover must work for the other producers");
+    assert_eq!(world.sets_on(&name("top")).len(), 10, "failover must work for the other producers");
     world.skip_convergence_check();
 }

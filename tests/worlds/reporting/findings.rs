@@ -133,6 +133,7 @@ fn thread_count_that_differs_from_the_running_daemon_needs_a_restart() {
         let reported = world.history.reported::<OptionNeedsRestart>();
         let options: BTreeSet<&str> = reported.iter().map(|finding| finding.option.as_str()).collect();
         assert_eq!(Vec::from_iter(options), expected, "{version:?}");
+        world.history.excuse_findings(&OptionNeedsRestart::CODE);
         world.skip_convergence_check();
     }
 }
@@ -245,7 +246,6 @@ fn second_cluster_on_an_aggregator_of_ldms_4_4_is_reported() {
 
 #[test]
 fn objects_created_by_maestro_are_not_reported_as_foreign() {
-    not_in(&[Variant::Sets], "a manual updater makes a share fetch all sets, which lasts until the share is stopped");
     let mut world = converged_world(1, fixture("basic-current"));
     let aggregator = name("l1-agg-1");
     for updater in ["updtr_0_l1-agg-1", "boost-7"] {
@@ -263,6 +263,12 @@ fn objects_created_by_maestro_are_not_reported_as_foreign() {
     world.configure(renamed);
     world.run_for(100 * SECOND_US);
     assert_eq!(reported_codes(&mut world), []);
+    if world.variant == Variant::Sets {
+        // See known_issues.md: the share keeps the other sets of its sampler until it reconnects.
+        assert_eq!(world.sets_on(&aggregator).iter().filter(|set| set.starts_with("sampler-1/")).count(), 2);
+        world.drain(&aggregator);
+        world.run_for(20 * SECOND_US);
+    }
     world.assert_converges();
 }
 
@@ -289,6 +295,8 @@ fn set_names_that_a_restart_would_change_are_reported_in_advance() {
     };
     assert_eq!(sets(&world, 1), ["n1/meminfo"]);
     for sampler in &samplers {
+        // Its samples have arrived under another name.
+        world.excuse_loss(sampler, 60);
         world.kill(sampler);
         world.restart(sampler);
     }

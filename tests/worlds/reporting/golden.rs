@@ -20,6 +20,7 @@ use maestro::util::Interval;
 use serde_json::Value;
 
 use crate::harness::clusters::{TREE, fixture, uneven};
+use crate::harness::invariants::FINDINGS;
 use crate::harness::scenarios::name;
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
@@ -109,7 +110,9 @@ impl Scenario {
         }
     }
 
-    fn compare(self, file: &str) {
+    fn compare(mut self, file: &str) {
+        // The transcript has every finding.
+        FINDINGS.iter().for_each(|code| self.world.history.excuse_findings(code));
         compare(&format!("worlds/{file}"), self.transcript.trim_start());
     }
 }

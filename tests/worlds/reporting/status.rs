@@ -10,7 +10,7 @@ use maestro::util::Name;
 
 use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::world::{SECOND_US, World};
 
 /// A producer must be reported once its samples have been missing for this long. The limit covers one round of sample
@@ -132,11 +132,9 @@ fn set_with_a_long_interval_is_not_late() {
 
 #[test]
 fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
-    not_in(&[Variant::Sets], "it follows one whole producer");
     let mut world = converged_world(1, read(crate::harness::clusters::TREE));
     world.network.leak_set_name("top", "node-1/meminfo");
-    let owner =
-        world.owners().into_iter().find(|((_, producer), _)| *producer == world.producer_of("node-1")).unwrap().1;
+    let owner = world.holder_of("agg-[1-3]", "node-1/meminfo");
     world.kill(&owner);
     world.run_for(SECOND_US);
     world.restart(&owner);
@@ -144,6 +142,7 @@ fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
     let conditions = world.status().findings;
     let mut not_ready = conditions.iter().filter_map(|condition| condition.details.get::<SetsNotReady>());
     assert!(not_ready.any(|not_ready| not_ready.aggregator == "top"), "{conditions:?}");
+    world.excuse_loss("node-1", 41);
     world.kill(&name("top"));
     world.restart(&name("top"));
     world.run_for(30 * SECOND_US);
@@ -207,11 +206,19 @@ struct Mismatch {
 fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<String> {
     let (group, status) = (world.topology.groups.values().next()?, world.status());
     let missing = &status.groups.first()?.uncollected;
-    for producer in group.producers.keys() {
-        let hosts = group.aggregators.iter().map(|aggregator| world.host(aggregator).to_owned());
-        let last_us = hosts.filter_map(|host| world.history.collected_us.get(&(host, producer.to_string()))).max();
-        let is_arriving = last_us.is_some_and(|last_us| world.now_us() < last_us + FRESH_US);
-        let is_reported = missing.iter().any(|missing| missing.producers.contains(producer));
+    for (producer, configured) in group.producers.iter() {
+        let is_fresh = |set: &String| {
+            let series = group.aggregators.iter().map(|aggregator| (world.host(aggregator).to_owned(), set.clone()));
+            series
+                .filter_map(|key| world.history.series.get(&key)?.last())
+                .any(|last_us| world.now_us() < last_us + FRESH_US)
+        };
+        let mut routes = world.history.routes.iter().filter(|route| route.sampler == configured.daemon);
+        let is_arriving = routes.all(|route| is_fresh(&route.set));
+        let is_reported = missing
+            .iter()
+            .flat_map(|missing| &missing.producers)
+            .any(|each| world.daemon_of(each) == configured.daemon);
         let mismatch = mismatches.entry(producer.clone()).or_default();
         let count = |is_wrong: bool, seconds: u32| if is_wrong { seconds + 1 } else { 0 };
         *mismatch = Mismatch {
@@ -253,8 +260,7 @@ fn check_status_under_random_faults(seed: u64) -> Vec<String> {
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
-    not_in(&[Variant::Sets], "it follows one whole producer");
-    crate::harness::seeds::run_seeds(&(0..5).collect::<Vec<_>>(), check_status_under_random_faults);
+    run_seeds(&chosen_seeds(0, &[0, 1, 2, 3, 4]), check_status_under_random_faults);
 }
 
 /// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are
@@ -298,12 +304,9 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
 
 #[test]
 fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = converged_world(1, generated(12, 3, 1));
-    let samplers: Vec<Name> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
-    let collected: Vec<Name> =
-        world.status().groups[0].aggregators[0].producers.iter().map(|each| world.daemon_of(each)).collect();
-    assert_eq!(collected, samplers, "they are all that one aggregator collects");
+    let aggregator = world.busiest("l1-agg-[1-3]");
+    let samplers: Vec<Name> = world.collected_on(&aggregator).iter().map(|each| world.daemon_of(each)).collect();
     samplers.iter().for_each(|sampler| world.kill(sampler));
     world.run_for(30 * SECOND_US);
     samplers.iter().for_each(|sampler| world.restart(sampler));

@@ -66,3 +66,22 @@ fn store_that_never_got_a_policy_is_not_unloaded_after_a_used_one() {
     assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 2, "a policy has used the plugin, so the change is safe");
     world.assert_converges();
 }
+
+#[test]
+fn removed_store_stays_loaded_if_no_policy_has_used_it_since_its_reload() {
+    let yaml = with_store("name: store_csv, config: { path: /data }", "");
+    let mut world = running_world(LdmsVersion::V45, &yaml);
+    world.refuse(&name("top"), Verb::StrgpAdd);
+    world.configure(read(&yaml.replace("/data", "/other")));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(sent_to_top(&world, Verb::Term, 0), 1);
+
+    world.configure(read(yaml.split_once("  store:").unwrap().0));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(sent_to_top(&world, Verb::Term, 0), 1, "a second `term` can crash the daemon");
+    assert_eq!(
+        (world.query(&name("top"), Verb::StrgpStatus).unwrap().contains("memory"), problems(&world)),
+        (false, vec![])
+    );
+    world.skip_convergence_check();
+}

@@ -45,6 +45,7 @@ fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() 
         world.configure(read(&changed));
         world.run_for(30 * SECOND_US);
         assert_eq!(problems(&world), expected, "a rollback leads back to the old columns");
+        world.history.excuse_findings(&StoreColumnsChanged::CODE);
         world.skip_convergence_check();
     }
 }
@@ -69,6 +70,7 @@ fn changed_selection_of_metrics_is_predicted_and_reported() {
     world.configure(read(&after));
     world.run_for(30 * SECOND_US);
     assert_eq!(problems(&world), [problem(StoreColumnsChanged::CODE, "memory on top", "node-[1-6]")]);
+    world.history.excuse_findings(&StoreColumnsChanged::CODE);
     world.skip_convergence_check();
 }
 

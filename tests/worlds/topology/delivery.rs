@@ -76,6 +76,7 @@ fn updater_of_an_operator_is_not_taken_for_a_second_cluster() {
         world.run_for(60 * SECOND_US);
         assert_eq!(world.history.count::<DuplicateUpdaters>(), 1);
         assert!(world.history.count::<ExternalChangeDetected>() > changes, "manual changes are still noticed");
+        world.history.excuse_findings(&DuplicateUpdaters::CODE);
         world.skip_convergence_check();
     });
 }

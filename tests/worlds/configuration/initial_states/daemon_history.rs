@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::variants::{AGGREGATOR, ConfigVariant, OTHER_AGGREGATOR, SAMPLER, variant};
+use crate::harness::invariants::FINDINGS;
 use crate::harness::world::{SECOND_US, World};
 
 /// The duration of one [`Step::Pass`]. maestro deletes objects only between updater ticks, and not right after it
@@ -125,6 +126,8 @@ impl InitialState {
     /// Replays the history in a new world, up to the moment when maestro gets the final configuration.
     pub(crate) fn replay(&self, version: LdmsVersion) -> World {
         let mut world = World::new(1, version, self.first.0.cluster());
+        // Random configurations have mistakes, which maestro rightly reports.
+        world.history.expected_findings = FINDINGS.into();
         world.begin(&self.first);
         for step in &self.steps {
             match step {

@@ -17,6 +17,7 @@ use maestro::report::catalog::events::daemons::AggregatorShared;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 use proptest::prelude::*;
+use proptest::test_runner::{RngSeed, TestRunner};
 
 use crate::harness::drift_check::{
     InspectedDaemon, misconfigured, objects_of_other_clients, wrong_unreported_attributes,
@@ -123,6 +124,19 @@ fn withheld(world: &World, daemon: &Name) -> Vec<String> {
 fn foreign_objects(world: &mut World) -> Vec<(String, String)> {
     let daemons = [AGGREGATOR, SAMPLER].map(Name::from);
     daemons.iter().flat_map(|daemon| objects_of_other_clients(&mut InspectedDaemon { world, daemon })).collect()
+}
+
+/// Runs the first case that proptest draws with `PROPTEST_RNG_SEED=seed`.
+fn run_case(seed: u64, version: LdmsVersion) {
+    let config = ProptestConfig { cases: 1, rng_seed: RngSeed::Fixed(seed), ..proptest_config() };
+    TestRunner::new(config).run(&any_initial_state(), |state| converges(&state, version)).unwrap();
+}
+
+#[test]
+fn states_that_once_failed_converge() {
+    run_case(100_003, LdmsVersion::V44);
+    run_case(67_801_453, LdmsVersion::V44);
+    run_case(97_028_464, LdmsVersion::V45);
 }
 
 proptest! {

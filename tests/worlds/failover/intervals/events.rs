@@ -24,6 +24,7 @@ fn drain_and_return_in_batches_are_one_action_each() {
     let mut world = World::new(1, LdmsVersion::V45, read(&shape.yaml()));
     world.settings.max_handovers = 2;
     shape.settle(&mut world, 0);
+    let moved = format!("{} producers", world.sets_on(&name("agg-2")).len());
     let assert_logged = |logged: Vec<(String, String)>, expected: &[(&str, &str)]| {
         let matches =
             |((code, what), (wanted, part)): (&(String, String), &(&str, &str))| code == wanted && what.contains(part);
@@ -34,19 +35,21 @@ fn drain_and_return_in_batches_are_one_action_each() {
         logged(&mut world, |world| world.drain(&name("agg-2"))),
         &[
             ("AGGREGATOR_DRAINED", "agg-2"),
-            ("DRAIN_COMPLETE", "6 producers moved to agg-[1,3] in "),
-            ("GROUP_BALANCED", "2 aggregators, 9 producers each"),
+            ("DRAIN_COMPLETE", &format!("{moved} moved to agg-")),
+            ("GROUP_BALANCED", "2 aggregators"),
         ],
     );
+    world.assert_spread("agg-[1-3]", &[9; 2]);
     assert_logged(
         logged(&mut world, |world| world.undrain(&name("agg-2"))),
         &[
             ("AGGREGATOR_DRAINED", "no longer"),
-            ("HANDOVER_IN_PROGRESS", "6 producers from agg-[1,3] to agg-2"),
-            ("HANDOVER_IN_PROGRESS", "6 producers moved from agg-[1,3] to agg-2 in "),
-            ("GROUP_BALANCED", "3 aggregators, 6 producers each"),
+            ("HANDOVER_IN_PROGRESS", &format!("{moved} from agg-")),
+            ("HANDOVER_IN_PROGRESS", &format!("{moved} moved from agg-")),
+            ("GROUP_BALANCED", "3 aggregators"),
         ],
     );
+    world.assert_spread("agg-[1-3]", &[6; 3]);
     assert!(world.history.count::<HandoverStarted>() >= 6, "each action has several batches");
     world.assert_converges();
 }

@@ -10,11 +10,12 @@ use crate::harness::faults::FaultKind;
 use crate::harness::final_checks::REST_US;
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 12;
 /// Seeds that once failed.
-const REGRESSIONS: [u64; 1] = [130];
+const REGRESSIONS: &[u64] = &[130, 59_684_879];
 const INTERVALS_S: [u64; 7] = [2, 5, 10, 2, 10, 20, 60];
 const EVENTS_PER_WORLD: usize = 3;
 const EVENTS: [FaultKind; 6] = [
@@ -123,14 +124,19 @@ fn run_seed(seed: u64) -> Vec<String> {
     failed.extend(world.end());
     if !failed.is_empty() {
         let Shape { levels, is_auto, interval_us, .. } = shape;
-        failed.insert(0, format!("{} s, {levels} levels, auto: {is_auto}", interval_us / SECOND_US));
+        failed.push(format!("{} s, {levels} levels, auto: {is_auto}", interval_us / SECOND_US));
     }
     failed
 }
 
 #[test]
 fn drains_failures_and_returns_cost_what_the_manual_promises() {
-    run_seeds(&chosen_seeds(DEFAULT_SEED_COUNT, &REGRESSIONS), run_seed);
+    run_seeds(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), run_seed);
+}
+
+#[test]
+fn standby_that_awaits_its_tick_raises_no_alarm() {
+    in_each(&[Variant::Sets], || run_seeds(&[130], run_seed));
 }
 
 /// Returns a world in which the sets of `aggregator` have moved, and are waiting for the next tick of the stores.

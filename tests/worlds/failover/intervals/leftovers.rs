@@ -86,21 +86,22 @@ fn paused_aggregator_that_stores_what_another_has_taken_over_is_a_warning() {
     world.resume(&paused);
     world.run_for(10 * SECOND_US);
     assert_eq!(world.verdict().0, Verdict::Warning);
-    let conditions = crate::failover::readiness::joined_status(&world).assessment.matters;
+    let conditions = world.joined_status().assessment.matters;
     assert!(conditions.iter().any(|condition| condition.code == StoredTwice::CODE), "{conditions:#?}");
     world.assert_converges();
 }
 
 #[test]
 fn standbys_are_stopped_when_their_group_gets_a_subscription() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = FAST.world(1);
     world.settings.standby = true;
     FAST.settle(&mut world, 0);
     world.configure(read(&super::messages::with_subscription(FAST)));
     world.run_for(30 * SECOND_US);
-    let running =
-        |aggregator| world.producers_on(&name(aggregator)).values().filter(|found| found.state.is_started()).count();
-    assert_eq!(["agg-1", "agg-2", "agg-3"].map(running), [2; 3]);
+    world.assert_spread("agg-[1-3]", &[2; 3]);
+    for aggregator in ["agg-1", "agg-2", "agg-3"].map(name) {
+        let mut offered = world.producers_on(&aggregator).into_values().flat_map(|found| found.sets);
+        assert!(offered.all(|set| set.state.is_ready()), "{aggregator} has a connection that it does not collect");
+    }
     world.skip_convergence_check();
 }

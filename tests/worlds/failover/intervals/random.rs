@@ -9,15 +9,15 @@ use rand::{RngExt, SeedableRng};
 
 use super::losses::{Allowance, TICKS_US, trace_time};
 use super::shape::{SHAPE, Shape, names};
+use crate::harness::excuses::HANDOVER_GAP_US;
 use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
-use crate::harness::sample_loss::HANDOVER_GAP_US;
-use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 14;
 /// Seeds that once failed.
-const REGRESSIONS: [u64; 5] = [6, 185, 265, 348, 375];
+const REGRESSIONS: &[u64] = &[6, 185, 265, 348, 375, 100_031, 100_087];
 const INTERVALS_MS: [u64; 8] = [250, 1_000, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000];
 const FAILURES: [FaultKind; 4] =
     [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
@@ -248,12 +248,12 @@ fn run_seed(seed: u64) -> Vec<String> {
         };
         let Shape { interval_us, reconnect_s, advertises, .. } = shape;
         let settings = format!("{} ms, reconnect {reconnect_s} s, advertises: {advertises}", interval_us / MS_US);
-        failed.insert(0, format!("{settings}; {}; {}", describe(first), describe(second)));
+        failed.push(format!("{settings}; {}; {}", describe(first), describe(second)));
     }
     failed
 }
 
 #[test]
 fn two_faults_cost_no_more_than_the_manual_promises() {
-    run_seeds(&chosen_seeds(DEFAULT_SEED_COUNT, &REGRESSIONS), run_seed);
+    run_seeds_with_loss_limits(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), run_seed);
 }

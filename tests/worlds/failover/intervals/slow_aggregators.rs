@@ -5,18 +5,17 @@ use maestro::report::catalog::events::failover::{AggregatorFailed, AggregatorUp,
 use super::shape::{SHAPE, Shape};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US};
 
 #[test]
 fn slow_aggregator_keeps_its_producers_if_only_some_of_its_sets_are_sampled_often() {
-    not_in(&[Variant::Sets], "the failing aggregator may have only a part of the samplers, or none");
     let cluster = read(&TREE.replace("loadavg, interval: 1s", "loadavg, interval: 5s"));
     for seed in 0..6 {
         let mut world = converged_world(seed, cluster.clone());
         world.run_for(seed * 900 * MS_US);
-        let producers = world.collected_on(&name("agg-1"));
-        world.slow.insert(name("agg-1"), 3_500 * MS_US);
+        let slow = world.busiest("agg-[1-3]");
+        let producers = world.collected_on(&slow);
+        world.slow.insert(slow, 3_500 * MS_US);
         world.kill(&world.daemon_of(producers.last().unwrap()));
         world.run_for(40 * SECOND_US);
         assert_eq!(world.history.count::<AggregatorFailed>(), 0, "seed {seed}");

@@ -38,10 +38,10 @@ fn producer_that_its_new_owner_cannot_connect_to_moves_on() {
 
 #[test]
 fn producer_that_its_new_owner_refuses_to_start_moves_on() {
-    not_in(&[Variant::Sets], "it counts on an equal number of whole producers for each aggregator");
     let mut world = settled(FAST);
-    world.refuse(&name("agg-1"), Verb::PrdcrStartRegex);
-    world.kill(&name("agg-3"));
+    let [refusing, failing] = ["node-2/meminfo", "node-6/meminfo"].map(|set| world.holder_of("agg-[1-3]", set));
+    world.refuse(&refusing, Verb::PrdcrStartRegex);
+    world.kill(&failing);
     world.run_for(25 * SECOND_US);
     assert_eq!(FAST.excess_losses(&mut world, 0), [""; 0]);
     assert_eq!(world.history.reported::<FailoverRetried>()[0].stall, Stall::NotStarted);
@@ -58,6 +58,7 @@ fn each_aggregator_is_tried_once_with_backoff_if_none_can_connect() {
     let times: Vec<u64> = world.history.events_of::<FailoverRetried>().map(|(at_us, ..)| at_us / SECOND_US).collect();
     let waits: Vec<u64> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert!(waits.len() == 3 && waits.windows(2).all(|pair| pair[1] > pair[0] * 3 / 2), "{waits:?}");
+    world.excuse_loss("node-6", 400);
     world.assert_converges();
 }
 

@@ -78,6 +78,7 @@ impl World {
                 self.etcd().blind.remove(&instance);
             }
         }
+        self.record_management();
     }
 
     /// Marks all daemons as disturbed if `instance` cannot reach them.

@@ -98,6 +98,7 @@ impl World {
         self.stop_maestro();
         self.etcd().members.remove(&instance);
         self.etcd().paused.remove(&instance);
+        self.record_management();
         if resigns && self.etcd().reaches(instance) {
             self.end_lease(instance);
         }

@@ -16,8 +16,8 @@ impl World {
     /// Starts or restarts maestro, which reads the existing checkpoint.
     pub(crate) fn start_maestro(&mut self) {
         self.stop_maestro();
-        self.history.record_fault_end(self.network.now_us, None, FaultCategory::Otherwise);
         self.controller = Some(Controller::new(self.settings.clone()));
+        self.record_management();
         self.conditions = BTreeMap::new();
         self.restore_previous_objects();
         self.history.maestro_started(self.network.now_us);
@@ -29,9 +29,23 @@ impl World {
     }
 
     pub(crate) fn stop_maestro(&mut self) {
-        self.history.record_fault_start(self.network.now_us, None, FaultCategory::Otherwise);
         self.controller = None;
         self.agents.clear();
+        self.record_management();
+    }
+
+    /// Records whether the cluster is managed now: by its only maestro, or by a majority of unharmed instances.
+    pub(crate) fn record_management(&mut self) {
+        let is_managed = self.etcd.as_ref().map_or(self.controller.is_some(), |etcd| {
+            let working =
+                etcd.members.keys().filter(|instance| etcd.reaches(**instance) && !self.is_paused(**instance));
+            2 * working.count() > etcd.names.len() && etcd.blind.is_empty()
+        });
+        self.history.record_momentary_fault(self.network.now_us, None, FaultCategory::Takeover);
+        self.history.record_fault_end(self.network.now_us, None, FaultCategory::Unmanaged);
+        if !is_managed {
+            self.history.record_fault_start(self.network.now_us, None, FaultCategory::Unmanaged);
+        }
     }
 
     /// Stops maestro as a signal does. Returns how long the exit has taken.
@@ -52,7 +66,6 @@ impl World {
         self.history.log(self.network.now_us, || "*** another configuration".to_owned());
         self.history.configured_us = self.network.now_us;
         self.history.repetitions.reset(self.network.now_us);
-        self.history.record_momentary_fault(self.network.now_us, None);
         for instance in self.instances() {
             self.switch_to(instance);
             self.deliver_event(Event::Configured(Arc::clone(&self.cluster)));

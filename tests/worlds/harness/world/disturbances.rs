@@ -41,7 +41,7 @@ impl World {
         if !self.is_up(daemon) {
             return;
         }
-        self.fails(daemon, "is killed");
+        self.fails(daemon, FaultCategory::Crashes, "is killed");
         self.network.kill(&self.hosts[daemon]);
         self.held.remove(daemon);
         self.executed.remove(daemon);
@@ -89,7 +89,7 @@ impl World {
     pub(crate) fn hang(&mut self, daemon: &Name) {
         if self.is_up(daemon) && !self.is_hung(daemon) {
             self.expect_replacement(daemon);
-            self.fails(daemon, "hangs");
+            self.fails(daemon, FaultCategory::Hangs, "hangs");
             self.network.hang(&self.hosts[daemon]);
         }
     }
@@ -111,7 +111,7 @@ impl World {
     pub(crate) fn cut_off(&mut self, daemon: &Name) {
         if !self.network.is_silent(self.host(daemon)) {
             self.expect_replacement(daemon);
-            self.fails(daemon, "is cut off from everybody");
+            self.fails(daemon, FaultCategory::Silent, "is cut off from everybody");
             self.network.cut_off(&self.hosts[daemon]);
         }
     }
@@ -130,7 +130,7 @@ impl World {
     pub(crate) fn power_off(&mut self, daemon: &Name) {
         if !self.network.is_powered_off(self.host(daemon)) {
             self.expect_replacement(daemon);
-            self.fails(daemon, "has no power");
+            self.fails(daemon, FaultCategory::Silent, "has no power");
             self.network.power_off(&self.hosts[daemon]);
             self.held.remove(daemon);
             self.executed.remove(daemon);
@@ -150,9 +150,9 @@ impl World {
     /// Sets a daemon's persistent conditions. Any non-default conditions are recorded as a fault.
     pub(crate) fn set_conditions(&mut self, daemon: &Name, conditions: Conditions) {
         self.disturb(daemon, "is under other conditions");
-        self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
+        self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Impaired);
         if conditions != Conditions::default() {
-            self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
+            self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Impaired);
         }
         self.network.set_conditions(&self.hosts[daemon], conditions);
     }
@@ -181,13 +181,13 @@ impl World {
     pub(crate) fn refuse(&mut self, daemon: &Name, verb: Verb) {
         self.disturb(daemon, &format!("refuses {verb}"));
         self.refusing.insert(daemon.clone(), verb);
-        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Refuses);
     }
 
     pub(crate) fn accept(&mut self, daemon: &Name) {
         if self.refusing.remove(daemon).is_some() {
             self.disturb(daemon, "refuses no more");
-            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
+            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Refuses);
         }
     }
 
@@ -195,7 +195,6 @@ impl World {
     pub(crate) fn break_next_batch(&mut self, daemon: &Name) {
         self.disturb(daemon, "will lose its next batch");
         self.breaking.insert(daemon.clone());
-        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Otherwise);
     }
 
     /// Reports to the controller that an aggregator's storage disks are full.
@@ -208,7 +207,7 @@ impl World {
     pub(crate) fn meddle(&mut self, daemon: &Name, command: &Command) {
         if self.is_up(daemon) && !self.is_hung(daemon) {
             self.disturb(daemon, &format!("is given `{command}` by somebody"));
-            self.history.record_momentary_fault(self.network.now_us, Some(daemon));
+            self.history.record_momentary_fault(self.network.now_us, Some(daemon), FaultCategory::Impaired);
             if let Some(reply) = self.network.request_from_other_client(&self.hosts[daemon], command) {
                 self.record_executed(daemon, command, &reply);
             }
@@ -241,11 +240,15 @@ impl World {
     pub(crate) fn pause_daemons(&mut self, daemon: Option<&Name>) {
         let paused = daemon.cloned().unwrap_or_else(|| EVERY_DAEMON.into());
         self.disturb(&paused, "is paused");
+        self.history.record_fault_start(self.network.now_us, daemon, FaultCategory::Paused);
         self.exemptions.paused.insert(paused, Exemption::default());
         self.broadcast_exemptions();
     }
 
     pub(crate) fn end_pauses(&mut self) {
+        for daemon in self.exemptions.paused.keys().map(Some).chain([None]) {
+            self.history.record_fault_end(self.network.now_us, daemon, FaultCategory::Paused);
+        }
         if !std::mem::take(&mut self.exemptions.paused).is_empty() {
             self.broadcast_exemptions();
         }
@@ -254,9 +257,7 @@ impl World {
     /// Clears all faults of the configured daemons.
     pub(crate) fn end_faults(&mut self) {
         let daemons: Vec<Name> = self.cluster.daemons.keys().cloned().collect();
-        for daemon in std::mem::take(&mut self.breaking) {
-            self.history.record_fault_end(self.network.now_us, Some(&daemon), FaultCategory::Otherwise);
-        }
+        self.breaking.clear();
         self.network.deaf.clear();
         self.network.cached_hosts.clear();
         self.network.name_servers_down = false;
@@ -283,15 +284,17 @@ impl World {
     }
 
     /// Records the start of a daemon's failure.
-    fn fails(&mut self, daemon: &Name, what: &str) {
+    fn fails(&mut self, daemon: &Name, category: FaultCategory, what: &str) {
         self.disturb(daemon, what);
-        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Fails);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), category);
     }
 
     /// Records the end of a daemon's failure if the daemon is running, responsive and on the network.
     fn record_if_recovered(&mut self, daemon: &Name) {
         if self.is_up(daemon) && !self.is_hung(daemon) && !self.network.is_silent(self.host(daemon)) {
-            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Fails);
+            for category in FaultCategory::FAILURES {
+                self.history.record_fault_end(self.network.now_us, Some(daemon), category);
+            }
         }
     }
 

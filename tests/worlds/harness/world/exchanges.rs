@@ -67,7 +67,7 @@ impl World {
         let replies = commands[..received].iter().map(|command| self.execute(&daemon, command)).collect();
         if breaks {
             self.disturb(&daemon, "loses its connection to maestro");
-            self.history.record_fault_end(self.network.now_us, Some(&daemon), FaultCategory::Otherwise);
+            self.history.record_momentary_fault(self.network.now_us, Some(&daemon), FaultCategory::OutOfReach);
             if self.is_current(&daemon, connection) {
                 self.break_connection(&daemon);
             }
@@ -82,6 +82,10 @@ impl World {
             directory_text(&entries)
         });
         let latency_us = self.latency_us() + self.slow.get(&daemon).copied().unwrap_or(0);
+        if let Some(delay_us) = self.slow.get(&daemon) {
+            let longest_us = self.history.reply_delays_us.entry(daemon.clone()).or_default();
+            *longest_us = (*longest_us).max(*delay_us);
+        }
         let (process, sent_us) = (exchange.process, self.now_us());
         let answer = Answer { daemon, connection, process, replies, directory, sent_us };
         self.at(sent_us + latency_us, SimEvent::Answer(answer));

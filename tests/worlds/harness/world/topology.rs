@@ -21,6 +21,7 @@ impl World {
             }
         }
         self.topology = Arc::new(topology);
+        self.update_routes();
     }
 
     /// Returns the name under which the aggregators know a daemon.
