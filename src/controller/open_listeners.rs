@@ -143,3 +143,55 @@ impl Listener {
         self.trials = 0;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name};
+    use crate::desired::ListenerAuth::Open;
+    use crate::ldmsd::observation::ProducerState::{Connected, Disconnected};
+
+    const PORT: u16 = 412;
+
+    fn review(
+        listeners: &mut OpenListeners,
+        found: Option<(ProducerState, ListenerAuth)>,
+        second: u64,
+    ) -> ListenerAuth {
+        listeners.review(&Peering { daemon: &name("node"), port: PORT, found }, at(second).mono).0
+    }
+
+    fn sent_open() -> OpenListeners {
+        let mut listeners = OpenListeners::default();
+        let source = SourceView { ports_sent_open: [PORT].into(), ..SourceView::default() };
+        listeners.on_source(&name("node"), &source, at(0).mono);
+        listeners
+    }
+
+    #[test]
+    fn listener_is_open_until_its_daemon_restarts_whatever_a_stale_report_says() {
+        let mut listeners = sent_open();
+        assert_eq!(review(&mut listeners, None, 1), Open);
+        listeners.on_source(&name("node"), &SourceView::default(), at(10).mono);
+        assert_eq!(review(&mut listeners, Some((Connected, Open)), 11), ListenerAuth::Default);
+    }
+
+    #[test]
+    fn failing_connection_never_drops_the_authentication_of_a_listener_that_was_not_open() {
+        let mut listeners = OpenListeners::default();
+        for second in [0, 100] {
+            assert_eq!(
+                review(&mut listeners, Some((Disconnected, ListenerAuth::Default)), second),
+                ListenerAuth::Default
+            );
+        }
+    }
+
+    #[test]
+    fn trial_of_the_other_authentication_reaches_all_aggregators() {
+        let mut listeners = sent_open();
+        assert_eq!(review(&mut listeners, Some((Disconnected, Open)), 0), Open);
+        assert_eq!(review(&mut listeners, Some((Disconnected, Open)), 100), ListenerAuth::Default);
+        assert_eq!(listeners.take_changed(), [name("node")].into());
+    }
+}

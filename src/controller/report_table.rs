@@ -152,3 +152,34 @@ impl ReportTable {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name};
+
+    fn report() -> SamplerReport {
+        SamplerReport::new(&name("s-1"), BTreeMap::new(), BTreeSet::new())
+    }
+
+    fn published_table() -> ReportTable {
+        let mut table = ReportTable::default();
+        table.set_own(&name("s-1"), report());
+        assert_eq!(table.poll(at(0).mono).len(), 1);
+        table
+    }
+
+    #[test]
+    fn reports_are_published_again_after_a_lost_lease() {
+        let mut table = published_table();
+        table.republish();
+        assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: Some(_), .. }]));
+    }
+
+    #[test]
+    fn report_of_a_removed_daemon_is_withdrawn() {
+        let mut table = published_table();
+        table.forget(&name("s-1"));
+        assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: None, .. }]));
+    }
+}

@@ -90,8 +90,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::agent::DownReason;
     use crate::config::model::StoragePolicy;
-    use crate::controller::fakes::{at, collecting, name};
+    use crate::controller::fakes::{at, bring_down, collecting, name};
 
     #[test]
     fn aggregator_with_a_full_disk_is_drained_unless_all_disks_are_full() {
@@ -105,6 +106,14 @@ mod tests {
         failover.on_full_disks([name("a-1"), name("a-2")].into_iter().collect());
         assert_eq!(failover.poll(&state, at(14)), None, "no check is due");
         assert_eq!(failover.poll(&state, at(15)), Some(BTreeSet::new()));
+
+        failover.on_full_disks([name("a-1")].into_iter().collect());
+        bring_down(&mut state, "a-2", DownReason::Silent("test".into()), 16);
+        assert_eq!(
+            failover.poll(&state, at(20)),
+            Some(BTreeSet::new()),
+            "an aggregator that is down cannot store either"
+        );
     }
 
     #[test]

@@ -156,4 +156,14 @@ mod tests {
         assert!(!reachability.is_isolated());
         assert_eq!(reachability.unreachable.len(), 1);
     }
+
+    #[test]
+    fn drained_aggregators_that_are_switched_off_isolate_no_instance() {
+        let mut reachability = Reachability::default();
+        reachability.set_daemons(&names(["a", "b"]), names(["a", "b"]));
+        reachability.set_drained(names(["a", "b"]));
+        down(&mut reachability, "a");
+        down(&mut reachability, "b");
+        assert!(!reachability.is_isolated());
+    }
 }

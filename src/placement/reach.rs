@@ -109,4 +109,13 @@ mod tests {
             prop_assert_eq!(place_within(&units, &reaches, &aggregators, Tolerance::default()), placement);
         }
     }
+
+    #[test]
+    fn producers_with_a_choice_make_room_for_those_without() {
+        let only_first = Reach { targets: [0].into(), connected_to: [0].into() };
+        let reaches = [Some(&only_first), Some(&only_first), None, None];
+        let units = reaches.map(|_| Unit { weight: Weight::unit(), ..Unit::default() });
+        let placement = place_within(&units, &reaches, &[Aggregator::of(100, true); 2], Tolerance::default());
+        assert_eq!(placement.owners, [0, 0, 1, 1].map(Some));
+    }
 }

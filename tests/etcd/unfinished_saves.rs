@@ -240,3 +240,13 @@ async fn save_that_is_killed_after_any_transaction_is_invisible_and_repaired_by_
         assert_eq!(client.get("/orion/producers/", Some(all)).await.unwrap().count(), 3002, "after {transactions}");
     }
 }
+
+#[tokio::test]
+async fn group_that_shrinks_keeps_the_keys_between_the_removed_ones() {
+    let etcd = Etcd::start().await;
+    let store = store_of(&etcd);
+    save(&store, "orion", &with_group("agg-2")).await;
+    let every_other: Tree = with_group("agg-2").into_iter().step_by(2).collect();
+    save(&store, "orion", &every_other).await;
+    assert!(*load(&store, "orion").await.tree == every_other);
+}

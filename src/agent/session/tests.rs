@@ -24,6 +24,7 @@ struct Fixture {
     cfg_cntr: u64,
     /// The number of producers that the daemon claims to be connected to.
     connections: u64,
+    is_busy: bool,
 }
 
 impl Fixture {
@@ -44,6 +45,7 @@ impl Fixture {
             changes: Vec::new(),
             cfg_cntr: 0,
             connections: 0,
+            is_busy: false,
         }
     }
 
@@ -69,7 +71,11 @@ impl Fixture {
             Verb::PrdcrStats => format!(r#"{{"connected_count":{}}}"#, self.connections),
             _ => "[]".to_owned(),
         };
-        let response = Response { msg_no: 0, code: 0, attributes: vec![WireAttribute::json(text)] };
+        let response = if self.is_busy && (command.verb == Verb::CfgCntr || !command.verb.is_query()) {
+            Response { msg_no: 0, code: 16, attributes: vec![WireAttribute::text("Daemon busy.")] }
+        } else {
+            Response { msg_no: 0, code: 0, attributes: vec![WireAttribute::json(text)] }
+        };
         self.session.on_response(response, self.now)
     }
 
@@ -443,4 +449,19 @@ fn refusal_text_is_short_and_stays_on_one_line() {
     let (outcomes, _) = done(fixture.until_report());
     let [Outcome::Refused { text, .. }] = &outcomes[..] else { panic!("{outcomes:?}") };
     assert!(text.starts_with(r"no\n12:00:00 ERROR all is lost!") && text.len() < 400, "{text}");
+}
+
+#[test]
+fn busy_daemon_refuses_nothing_and_is_queried_in_full_afterwards() {
+    let mut fixture = Fixture::up();
+    fixture.is_busy = true;
+    fixture.order(start("n1"));
+    let (outcomes, observed) = done(fixture.until_report());
+    assert_eq!((outcomes, observed.is_busy), (vec![], Some(true)));
+
+    fixture.is_busy = false;
+    let freed_at = fixture.now;
+    let report = fixture.until_report();
+    assert!(matches!(&report, Report::Observed { observed, .. } if observed.updaters.is_some()), "{report:?}");
+    assert!(fixture.now <= freed_at + 2 * SECOND);
 }

@@ -111,3 +111,25 @@ pub(super) fn entries_by_operation(response: &TxnResponse) -> impl Iterator<Item
         _ => Vec::new(),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config_store::{EtcdOptions, EtcdStore};
+    use crate::simulation::testbed::Etcd;
+
+    #[tokio::test]
+    async fn all_pages_show_the_revision_of_the_first() {
+        let etcd = Etcd::start().await;
+        let mut client = etcd.client().await;
+        for key in ["/site/a", "/site/b"] {
+            client.put(key, "old", None).await.unwrap();
+        }
+        let options = EtcdOptions { endpoints: vec![etcd.endpoint()], ..EtcdOptions::default() };
+        let session = EtcdStore::new(&options).unwrap().session();
+        let mut pages = Pages { page_size: 1, ..Pages::of("/site/", 0) };
+        pages.next(&session).await.unwrap();
+        client.put("/site/b", "new", None).await.unwrap();
+        assert!(matches!(pages.next(&session).await, Ok(Page::Of(second)) if second[0].value() == b"old"));
+    }
+}

@@ -40,3 +40,24 @@ impl DaemonConfig {
             && self.job_set_readers(library, sets).iter().all(follows)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::config::parse::parse_valid;
+    use crate::desired::{IndexedCluster, Roles};
+    use crate::ldmsd::Observation;
+
+    #[test]
+    fn only_a_job_plugin_has_readers() {
+        let cluster = parse_valid(
+            "daemons: [ { names: node, hosts: node, endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+samplers: [ { daemons: node, plugins: [ { name: loadavg, interval: 1s, config: { job_set: node/jobs } } ] } ]",
+        );
+        let config = IndexedCluster::of(cluster.into()).daemon_config(
+            &"node".into(),
+            &Roles::default(),
+            &Observation::default(),
+        );
+        assert_eq!(["slurm_sampler", "meminfo"].map(|library| config.job_set_readers(library, &[]).len()), [1, 0]);
+    }
+}

@@ -4,7 +4,7 @@
 //! to each command, and the state that the daemon reports once the command has taken effect.
 //!
 //! - `sequences`: the scripted and the random sequences.
-//! - `site`: the addresses and paths that differ between runs.
+//! - `placeholders`: the addresses and paths that differ between runs.
 //! - `facts`: the parts of a reply that are compared.
 //! - `transcript`: the file format.
 //! - `record`: the recorder, an ignored test.

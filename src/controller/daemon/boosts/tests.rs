@@ -144,3 +144,11 @@ fn boost_that_never_starts_times_out() {
     assert_eq!(boosts.poll(&Observation::default(), at(10 * SECOND_US).mono).len(), 1);
     assert_eq!(boosts.poll(&Observation::default(), at(20 * SECOND_US).mono), []);
 }
+
+#[test]
+fn boost_of_a_few_sets_queries_only_those() {
+    let mut boosts = Boosts::default();
+    let request = request(["s-1".into()].into(), &[("s-1/a", "mem")], Some(5_000));
+    boosts.add(&[updater(".*", 10 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(0));
+    assert_eq!(boosts.active[0].set_names(&Observation::default()), Some(["s-1/a".to_owned()].into()));
+}
