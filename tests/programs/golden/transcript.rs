@@ -58,7 +58,7 @@ impl<'s> Transcript<'s> {
             (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z".into(), "<time>"),
             (r"commands/[^ ]*-([0-9a-f]{16}) ".into(), "<random>"),
             (r"127\.0\.0\.1:(\d{5})\b".into(), "<port>"),
-            (r"\b(?:process|pid) (\d+)".into(), "<pid>"),
+            (r"\b(?:process|pid|HUP) (\d+)".into(), "<pid>"),
             (r#""(?:at|since)_ms": ?(\d+)"#.into(), "<time>"),
             // The size varies with the number of digits in the network prefix of the site.
             (r#""yaml_bytes": ?(\d+)"#.into(), "<size>"),
