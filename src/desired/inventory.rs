@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::advertising::advertiser_in_use;
+use super::advertiser_names::advertiser_in_use;
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;

@@ -9,6 +9,7 @@
 //! Where the order of commands matters to a running daemon, the module that builds them documents it (producers,
 //! updaters, storage policies, plugins).
 
+mod advertiser_names;
 mod advertising;
 mod change;
 mod config;
@@ -37,7 +38,7 @@ mod updaters;
 mod withholding;
 mod write_only;
 
-pub(crate) use advertising::advertiser_in_use;
+pub(crate) use advertiser_names::advertiser_in_use;
 pub use change::{AppliedEntry, Change, Step, Subject};
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use super::advertising::{advertiser_entry, advertiser_in_use, opened, second_name};
+use super::advertiser_names::{advertiser_in_use, second_name};
+use super::advertising::{advertiser_entry, opened};
 use super::{AdvertiserWanted, DaemonConfig, IndexedCluster, LastApplied, Subject};
 use crate::config::model::AuthDomain;
 use crate::ldmsd::Observation;

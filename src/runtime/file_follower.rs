@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use anyhow::bail;
 
+use super::ConfigEvent;
 use super::large_removals::RemovalGuard;
-use super::{ConfigEvent, state_file_stem};
 use crate::config::model::Cluster;
 use crate::config::parse::{self, ClusterFile, Diagnostic, DiagnosticLevel, Purpose};
 use crate::config_store::{FileEvent, Flag, LocalCopies, read_file};
 use crate::report::catalog::configuration::{ConfigOrigin, FileInvalid, FileUnreadable};
 use crate::report::catalog::events::configuration::{FileErrors, FileWarning};
 use crate::report::{ClusterEvent, Condition};
+use crate::util::Name;
 
 pub(crate) struct FileFollower {
     path: PathBuf,
@@ -121,6 +122,12 @@ impl FileFollower {
             }
         }
     }
+}
+
+/// Returns the name under which the state directory keeps the data for a configuration file.
+pub(crate) fn state_file_stem(path: &Path) -> String {
+    let whole = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    Name::from(whole.display().to_string()).file_stem()
 }
 
 /// Summarizes the errors of a file without quoting it, because everybody may read conditions.

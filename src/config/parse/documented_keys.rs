@@ -13,7 +13,6 @@ use crate::config::model::{
 use crate::config::yaml::fields::QUERIED_KEYS;
 use crate::config::yaml::record::{Key, Record};
 use crate::ldmsd::{Attribute, Verb};
-use crate::simulation::testbed::golden;
 
 /// Mappings that do not occur in the reference cases.
 const OTHERS: &str = "
@@ -153,5 +152,5 @@ fn unknown_commands() -> Vec<String> {
 fn key_table_matches_the_declarations() {
     let help = "correct the declaration, or add what ldmsd has to src/ldmsd/attribute.rs";
     assert_eq!(unknown_commands(), [""; 0], "{help}");
-    golden::compare_file("src/guide/yaml_keys.md", &page());
+    crate::simulation::testbed::golden::compare_file("src/guide/yaml_keys.md", &page());
 }
