@@ -104,7 +104,7 @@ impl FileFollower {
         for warning in file.warnings {
             ClusterEvent::from(FileWarning { path: self.path.clone(), diagnostic: warning.to_string() }).log_only();
         }
-        // A command that goes on to fail must leave no directory behind.
+        // The flag must not create the directory, because the command may still fail.
         if is_checked && let Some(copies) = self.copies.as_ref().filter(|copies| copies.directory().exists()) {
             copies.set_flag(&state_file_stem(&self.path), Flag::Checked);
         }

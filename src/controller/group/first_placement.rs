@@ -60,7 +60,7 @@ impl GroupPlanner {
     ///
     /// Every aggregator must respond or refuse the connection, so that a slow one keeps what it already collects. In a
     /// group that is balanced by metric sets, the samplers must also report theirs. `settle_timeout` limits the wait.
-    /// It applies twice if the samples of all missing aggregators are arriving downstream.
+    /// The limit doubles if the samples of all missing aggregators are arriving downstream.
     fn settle_deadline(&self, context: PlanContext<'_>) -> Option<MonoTime> {
         let is_unknown = |aggregator| context.views.health(aggregator) == Health::Unknown;
         let is_incomplete = context.group.aggregators.iter().any(is_unknown) || !balancer::are_weights_known(context);

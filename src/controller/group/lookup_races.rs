@@ -1,7 +1,7 @@
 //! Finds the downstream aggregators that would lose metric sets permanently if a handover ended now.
 //!
 //! While two owners collect a producer, its sets travel on two paths, which meet on some level. Normally the old path
-//! holds the names there. If the sets were looked up anew meanwhile, for whatever reason, the new path may have won.
+//! holds the names there. If the sets were looked up again meanwhile, for whatever reason, the new path may have won.
 //! The old connection must then be closed before its sets are deleted ([`crate::ldmsd::operations::moving`]).
 
 use std::cell::LazyCell;

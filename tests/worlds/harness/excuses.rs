@@ -16,9 +16,9 @@ use super::world::{MS_US, SECOND_US, World};
 
 /// A crash costs the samples of this period, and each level after the second adds a second.
 const CRASH_US: u64 = 2 * SECOND_US;
-/// The same for a hang, or a loss of power or network.
+/// A hang, or a loss of power or network, costs the samples of this period.
 const HANG_US: u64 = 4 * SECOND_US;
-/// The same on the top level, where no downstream aggregator can reveal the failure.
+/// The period for a hang on the top level, where no downstream aggregator can reveal the failure.
 const HANG_AT_THE_TOP_US: u64 = 6 * SECOND_US;
 /// A downstream aggregator cannot update a set for this long after the set has moved.
 pub(crate) const HANDOVER_GAP_US: u64 = 1_500 * MS_US;

@@ -62,7 +62,7 @@ pub(crate) enum FaultCategory {
     Paused,
     /// No maestro runs, or the instances cannot be relied on to act.
     Unmanaged,
-    /// The instances divide the daemons anew.
+    /// The daemons are reassigned among the instances.
     Takeover,
 }
 
