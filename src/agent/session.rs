@@ -73,6 +73,8 @@ pub struct Session {
     stale: Scope,
     /// The metric sets of the last [`Message::QuerySets`]. They are queried with the next probe, so they delay nothing.
     requested_sets: Vec<String>,
+    /// Whether the last batch was a probe.
+    has_just_probed: bool,
     /// The [`Message::ListSets`] that has not been sent yet.
     requested_listing: Option<SetListing>,
     queued_orders: VecDeque<QueuedRequest>,
@@ -124,6 +126,7 @@ impl Session {
             schedule: PollSchedule::new(now),
             stale: Scope::default(),
             requested_sets: Vec::new(),
+            has_just_probed: false,
             requested_listing: None,
             queued_orders: VecDeque::new(),
             execution: None,

@@ -37,6 +37,7 @@ impl Session {
             Purpose::ReadBack(_) => self.execution.as_ref().is_some_and(|execution| execution.has_slow_commands),
             _ => self.stage != Stage::Up,
         };
+        self.has_just_probed = matches!(purpose, Purpose::Probe { .. });
         let batch = Batch { commands: commands.into(), directory };
         self.exchange = Some(Box::new(Exchange::new(purpose, batch.clone(), expects_slow_responses, now)));
         Some(batch)
@@ -46,6 +47,9 @@ impl Session {
     /// metric sets, and periodic polling.
     fn next_request(&mut self, now: MonoTime) -> Option<Request> {
         if self.execution.is_none() {
+            if self.is_turn_of_probe(now) {
+                return Some(self.periodic_request(now));
+            }
             self.start_next_order(now);
         }
         if self.execution.is_some() {
@@ -61,6 +65,15 @@ impl Session {
             return Some(self.periodic_request(now));
         }
         None
+    }
+
+    /// Returns whether a probe of metric sets goes before the other queries. A slow daemon always has one of those
+    /// waiting, and only the probes reveal that one of its producers hangs.
+    fn is_turn_of_probe(&self, now: MonoTime) -> bool {
+        !self.has_just_probed
+            && !self.requested_sets.is_empty()
+            && now >= self.schedule.next_probe()
+            && self.queued_orders.iter().all(|queued| queued.order.changes.is_empty())
     }
 
     fn start_next_order(&mut self, now: MonoTime) {
