@@ -86,6 +86,13 @@ impl Boosts {
         has_pending
     }
 
+    /// Ends the boosts that await new copies from this producer alone. Returns whether there were any.
+    pub(super) fn withdraw(&mut self, producer: &Name) -> bool {
+        let count = self.active.len();
+        self.active.retain(|boost| boost.kind == BoostKind::Probe || boost.config().producers.iter().ne([producer]));
+        self.active.len() < count
+    }
+
     /// Ends the boosts that have timed out, and returns those that the daemon should run now.
     pub(super) fn poll(&mut self, observed: &Observation, now: MonoTime) -> Vec<BoostConfig> {
         self.active.iter_mut().for_each(|boost| boost.observe(observed, now));

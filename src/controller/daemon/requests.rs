@@ -144,6 +144,12 @@ impl Reconciler {
         self.boosts.start_pending(now)
     }
 
+    /// Ends the temporary updaters for a producer, and those that it was about to get. Returns whether there were any.
+    pub(in crate::controller) fn withdraw_boosts(&mut self, producer: &Name) -> bool {
+        self.returns.forget(producer);
+        self.boosts.withdraw(producer)
+    }
+
     /// Records up to when this aggregator's sets were stored before the failure that is about to be reported.
     pub(in crate::controller) fn set_served_until(&mut self, time: Option<WallTime>) {
         self.view.served_until = time;

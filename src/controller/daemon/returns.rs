@@ -55,6 +55,10 @@ impl Returns {
         self.expected.insert(producer.clone(), Expected { returned_at: Some(now), served_until });
     }
 
+    pub(super) fn forget(&mut self, producer: &Name) {
+        self.expected.remove(producer);
+    }
+
     /// Returns the producers whose daemons have just come back, and whose sets may appear at any moment.
     pub(super) fn connecting(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
         let is_recent = move |expected: &Expected| expected.returned_at.is_some_and(|time| now < time + RETURN_TIME);

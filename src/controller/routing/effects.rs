@@ -82,6 +82,21 @@ impl Controller {
         }
     }
 
+    /// Ends the temporary updaters that await sets from an aggregator, if others have taken all its producers. It may
+    /// still offer their sets, which two temporary updaters would then look up on both paths at the same tick
+    /// ([`crate::ldmsd::operations::moving`]).
+    pub(super) fn withdraw_boosts_if_replaced(&mut self, upstream: &Name) {
+        let Some(owners) = self.state.planner_of(upstream).map(|planner| planner.owners()) else { return };
+        if owners.is_empty() || owners.values().any(|owner| owner == upstream) {
+            return;
+        }
+        for (aggregator, producer) in collectors(&self.state.site, upstream) {
+            if self.state.daemons.get_mut(aggregator).is_some_and(|daemon| daemon.withdraw_boosts(producer)) {
+                self.scheduler.reconcile_first(aggregator, (upstream, "has lost its producers"));
+            }
+        }
+    }
+
     /// Starts the temporary updaters that are waiting for a tick, which this maestro instance may not live to see.
     pub(in crate::controller) fn start_pending_boosts(&mut self, now: Now) {
         let aggregators = self.state.planners.keys().flat_map(|group| self.state.members(group));
@@ -126,6 +141,7 @@ impl Controller {
                 self.scheduler.reconcile_by(&aggregator, now.mono + RETURN_BATCH_DELAY, (daemon, "is up again"));
             }
         }
+        self.withdraw_boosts_if_replaced(daemon);
     }
 
     /// Passes the metric sets that have come back to an aggregator on to the next level.

@@ -4,7 +4,7 @@ use super::plan_inputs;
 use crate::agent::{DownReason, FailureKind};
 use crate::controller::advertisements::Reception;
 use crate::controller::failure_detector::{AgentError, Failure};
-use crate::controller::plan::PlanOutcome;
+use crate::controller::plan::{MovePhase, PlanOutcome};
 use crate::controller::{Controller, boosting, effective, plan_context, served_ticks};
 use crate::util::{Name, Now};
 
@@ -141,6 +141,9 @@ impl Controller {
             }
         }
         for (phase, moving) in &outcome.moved {
+            if *phase == MovePhase::Lost {
+                self.withdraw_boosts_if_replaced(&moving.from);
+            }
             let served_until =
                 served_ticks::at_move(&self.state, self.deletion_guard.disconnections(), *phase, &moving.from, now);
             self.apply_boosts(boosting::for_move(&self.state, *phase, moving, served_until), now);
