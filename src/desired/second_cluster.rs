@@ -58,11 +58,15 @@ impl IndexedCluster {
             return false;
         }
         let Some(group) = self.relations.group_of(aggregator) else { return false };
-        let is_peer = |daemon: &Name| {
-            !self.relations.is_advertising(daemon, group) && self.relations.groups_above(daemon).any(|by| by == group)
-        };
-        let mut prefixes = producer.sets.iter().filter_map(|set| set.instance.split_once('/'));
-        prefixes.any(|(prefix, _)| is_peer(&Name::from(prefix)))
+        producer.sets.iter().any(|set| self.peer_named_by(group, &set.instance).is_some())
+    }
+
+    /// Returns the daemon after which a metric set is named, if a group lists that daemon under `peers`.
+    pub(crate) fn peer_named_by(&self, group: &Name, set: &str) -> Option<&Name> {
+        let (daemon, _) = self.cluster.daemons.get_key_value(&Name::from(set.split_once('/')?.0))?;
+        let is_peer =
+            !self.relations.is_advertising(daemon, group) && self.relations.groups_above(daemon).any(|by| by == group);
+        is_peer.then_some(daemon)
     }
 
     /// Returns the producers of an aggregator that do not belong to this cluster.

@@ -100,8 +100,8 @@ impl GroupPlanner {
             let has_left =
                 |daemon: &&Name| *daemon != producer && !context.site.relations.is_advertising(daemon, context.name);
             let is_unlisted = listens && (sighting.connections > 0 || previous == Some(producer));
-            let unidentified =
-                previous.filter(has_left).or(is_unlisted.then_some(producer)).filter(|_| !gone.contains(producer));
+            let retired = previous.filter(has_left).or_else(|| context.site.peer_named_by(context.name, sighting.set?));
+            let unidentified = retired.or(is_unlisted.then_some(producer)).filter(|_| !gone.contains(producer));
             if let Some(daemon) = identified.get(producer).copied().or(unidentified) {
                 daemons.insert(producer.clone(), daemon.clone());
             }

@@ -48,7 +48,9 @@ fn common_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignmen
     let has_leftover_standbys = || {
         // After a restart without `--standby`, they are known only as misplaced producers.
         (!state.standbys.is_empty() || state.handovers.values().any(|handover| !handover.is_planned))
-            && context.up().flat_map(|(_, view)| view.producers.values()).any(|view| view.is_idle)
+            && context.up().any(|(name, daemon)| {
+                daemon.producers.iter().any(|(producer, view)| view.is_idle && state.owners.get(producer) != Some(name))
+            })
     };
     let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
     let common = Assignment {

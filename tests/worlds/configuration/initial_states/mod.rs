@@ -136,6 +136,8 @@ fn run_case(seed: u64, version: LdmsVersion) {
 fn states_that_once_failed_converge() {
     run_case(100_003, LdmsVersion::V44);
     run_case(67_801_453, LdmsVersion::V44);
+    run_case(55_126_753, LdmsVersion::V45);
+    run_case(86_620_867, LdmsVersion::V45);
     run_case(97_028_464, LdmsVersion::V45);
 }
 
