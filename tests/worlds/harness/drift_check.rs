@@ -284,7 +284,12 @@ fn check_plugins(config: &DaemonConfig, at: &mut InspectedDaemon<'_>, faults: &m
         let listed = if v44 { name.trim_start_matches("store_") } else { name };
         let is_wanted = config.plugins.contains_key(&to_prune.instance) && !v44;
         // LDMS 4.4 crashes if it unloads this store before its first row, and does not show whether that has come.
-        let must_stay = v44 && to_prune.library == "store_sos";
+        let is_fragile = v44 && to_prune.library == "store_sos";
+        // No ldmsd unloads a plugin that a policy uses, and the policies of other clients must stay.
+        let uses_it = |(policy, entry): (&String, &Value)| {
+            policy.starts_with("op-") && text_of(entry, "plugin") == to_prune.library
+        };
+        let must_stay = is_fragile || query(at, Verb::StrgpStatus).iter().any(uses_it);
         if shown.contains_key(listed) && !is_wanted && !must_stay && !wanted_by_library(&to_prune.library) {
             faults.push((name.to_owned(), "is still loaded".into()));
         }
@@ -426,6 +431,7 @@ pub(crate) fn misconfigured(config: &DaemonConfig, at: &InspectedDaemon<'_>) -> 
 pub(crate) fn wrong_unreported_attributes(config: &DaemonConfig, at: &mut InspectedDaemon<'_>) -> Vec<Fault> {
     let mut faults = Vec::new();
     let updaters = query(at, Verb::UpdtrStatus);
+    let policies = query(at, Verb::StrgpStatus);
     let has_rails = !at.is_v44();
     let mut check = |verb: Verb, name: &str, attribute: Attribute, wanted: Option<String>| {
         let Some(added) = executed(at, verb).filter(|c| c.get(Attribute::Name) == Some(name)).last() else {
@@ -454,7 +460,7 @@ pub(crate) fn wrong_unreported_attributes(config: &DaemonConfig, at: &mut Inspec
             check(Verb::UpdtrAdd, name, Attribute::Perm, wanted.perm.map(|perm| perm.to_string()));
         }
     }
-    for (name, wanted) in &config.policies {
+    for (name, wanted) in config.policies.iter().filter(|(name, _)| policies.contains_key(name.as_str())) {
         check(Verb::StrgpAdd, name, Attribute::Perm, wanted.policy.perm.map(|perm| perm.to_string()));
     }
     faults
