@@ -260,9 +260,8 @@ impl DeletionGuard {
         let total = lost.map_or(0, |lost| lost.total);
         let used_by = |aggregator: &Name| match lost.and_then(|lost| lost.total_at_connect.get(aggregator)) {
             Some(total_at_connect) => total - total_at_connect,
-            // The connection is older than this process, so assume that a quarter of its references are already used
-            // up.
-            None => total + capacity / 4,
+            // The connection is older than this process, so any number of its references may be used up.
+            None => total + capacity,
         };
         let used = fetching_aggregators.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
         Some(RefcountLoss { connections, capacity, used })

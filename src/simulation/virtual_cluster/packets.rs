@@ -203,7 +203,7 @@ impl VirtualCluster {
         let Some(last) = looked_up.last() else { return false };
         // Besides one reference for each set that is still looked up, a connection has four.
         let is_on_its_way = |mail: &&Packet| matches!(mail, Packet::SetDeleted { link, .. } if link == last);
-        let rest = copies(&self.links[last]) - self.mail.values().filter(is_on_its_way).count() - 1;
+        let rest = copies(&self.links[last]).saturating_sub(self.mail.values().filter(is_on_its_way).count() + 1);
         let Some(link) = self.links.get_mut(last) else { return false };
         link.excess_releases += looked_up.len() - 1;
         link.excess_releases > 3 + rest

@@ -10,8 +10,8 @@ use crate::harness::seeds::{chosen_seeds, run_seeds};
 use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
-/// With the last seed, an aggregator once dropped sets that had not been reported to maestro yet.
-const SEEDS: [u64; 4] = [0, 1, 3, 54];
+/// With seed 54, an aggregator once dropped sets that had not been reported to maestro yet.
+const SEEDS: [u64; 5] = [0, 1, 3, 54, 3_338_090];
 
 /// Returns, for each round, the largest number of samples that any set has lost on `top`.
 fn max_loss_per_round(world: &mut World, restart: impl Fn(&mut World)) -> Vec<u64> {
@@ -94,4 +94,22 @@ fn run_seed(seed: u64) -> Vec<String> {
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
     run_seeds(&chosen_seeds(0, &SEEDS), run_seed);
+}
+
+#[test]
+fn deletions_of_earlier_instances_cannot_add_up_to_a_deadlock() {
+    let mut world = converged_world(1, with_two_tops());
+    for aggregator in ["agg-2", "agg-3"] {
+        world.drain(&name(aggregator));
+    }
+    for node in ["node-2", "node-3", "node-4", "node-5", "node-6"] {
+        world.run_for(30 * SECOND_US);
+        world.start_maestro();
+        world.run_for(10 * SECOND_US);
+        world.toggle_sampler(&name(node));
+    }
+    world.run_for(10 * SECOND_US);
+    assert!(world.is_up(&name("agg-1")));
+    world.configure(with_two_tops());
+    world.assert_converges();
 }
