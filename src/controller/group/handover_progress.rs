@@ -10,7 +10,9 @@ use super::handover::{awaits_paused_downstream, needs_boost};
 use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::controller::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
-use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval, until_best_handover};
+use crate::controller::update_schedule::{
+    MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
+};
 use crate::controller::view::{CollectionState, ProducerView, offered_sets};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
@@ -189,9 +191,20 @@ fn next_step(
     if previous.seen_at < Some(handover.since) {
         return Step::WaitUntil(pending.deadline());
     }
-    if !previous.state().is_ready() || previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
-        // The previous owner collects nothing, so no sample can be lost.
+    if previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
         return Step::Stop;
+    }
+    if !previous.state().is_ready() {
+        // No sample can be lost. But the stop would wait for a gap between ticks, and a tick can make the sets ready.
+        let ticks = context.schedule.ticks_affecting(&context.site.relations, &key.from);
+        let up_since = context.views.up(&key.from).and_then(|view| view.since).unwrap_or_default();
+        let catch_up = up_since + TICK_MARGIN - context.now.mono;
+        let delay = catch_up + until_deletion_is_safe(context.now.wall + catch_up, &ticks, 0);
+        return if delay.is_zero() || context.is_down(&key.producer) {
+            Step::Stop
+        } else {
+            Step::WaitUntil(context.now.mono + delay)
+        };
     }
     match pending.successors_ready_since() {
         Some(ready_since) => pending.step_when_ready(ready_since),

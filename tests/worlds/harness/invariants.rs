@@ -12,6 +12,7 @@ use maestro::report::catalog::events::daemons::CommandAccepted;
 use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
 use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
+use regex::Regex;
 
 use super::agents::PROBE_DEADLINE_US;
 use super::history::FaultCategory;
@@ -280,7 +281,12 @@ impl World {
             // LDMS 4.4 cannot have a passive producer.
             let is_withheld =
                 self.numbering() == Numbering::V44 && configured.is_some_and(|it| it.kind == ProducerKind::Passive);
+            let updaters = self.topology.groups.get(group).into_iter().flat_map(|group| &group.updaters);
+            let selects =
+                |regex: &String| Regex::new(regex).is_ok_and(|regex| wholes().any(|name| regex.is_match(name)));
+            let is_selected = updaters.flat_map(|updater| &updater.producers).any(selects);
             let could = still
+                && is_selected
                 && !is_changing
                 && !is_withheld
                 && self.is_healthy(to)
