@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::daemon::{
-    Action, AuthPlugin, Conditions, Daemon, LdmsVersion, Listing, MetricSet, Reply, directory_text, read_directory,
+    Action, AuthPlugin, Conditions, Daemon, JobEvent, LdmsVersion, Listing, MetricSet, Reply, StoredRow,
+    directory_text, read_directory,
 };
 use crate::ldmsd::{Attribute, Command, Verb};
 use links::Link;
@@ -89,6 +90,8 @@ pub struct VirtualCluster {
     pub taken_ports: BTreeSet<u16>,
     /// All samples that were collected, in the order of their arrival.
     pub samples: Vec<Sample>,
+    /// All rows that any daemon has stored, in order.
+    pub rows: Vec<StoredRow>,
     /// When a metric set was last fetched, by collector, producer and set instance name.
     fetched_us: BTreeMap<(String, String, String), u64>,
     /// Daemons that exited without being killed by the test, with the reason.
@@ -126,6 +129,7 @@ impl VirtualCluster {
             listener_auth: BTreeMap::new(),
             taken_ports: BTreeSet::new(),
             samples: Vec::new(),
+            rows: Vec::new(),
             fetched_us: BTreeMap::new(),
             ended: Vec::new(),
         }
@@ -256,6 +260,13 @@ impl VirtualCluster {
             daemon.set_conditions(conditions.clone(), self.now_us);
         }
         self.conditions.insert(name.to_owned(), conditions);
+    }
+
+    pub fn on_job_event(&mut self, name: &str, event: JobEvent) {
+        if let Some(daemon) = self.daemons.get_mut(name) {
+            daemon.on_job_event(event, self.now_us);
+            self.run_actions_with_cause(name, false);
+        }
     }
 
     /// Leaks the name of a metric set in a daemon, so that new lookups of the set fail until the daemon restarts.
@@ -420,6 +431,7 @@ impl VirtualCluster {
                         self.post(Packet::SetDeleted { link, instance: instance.clone(), by_command });
                     }
                 }
+                Action::Stored(row) => self.rows.push(row),
                 Action::Collected { producer, instance, sampled_us } => {
                     let collector = name.to_owned();
                     let collected_us = self.now_us;

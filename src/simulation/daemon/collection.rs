@@ -201,7 +201,7 @@ impl Daemon {
     /// Returns whether the daemon has a set of this name, either its own or a copy. Names are unique, and the first
     /// lookup wins.
     pub(super) fn holds_set(&self, instance: &str) -> bool {
-        let own = self.plugins.values().filter_map(|plugin| plugin.set.as_ref()).any(|set| set.instance == instance);
+        let own = self.plugins.values().flat_map(|plugin| plugin.sets()).any(|set| set.instance == instance);
         own || self.looked_up.contains_key(instance) || self.leaked_names.contains(instance)
     }
 
@@ -223,7 +223,7 @@ impl Daemon {
     }
 
     fn own_current_sets(&self, now_us: u64) -> impl Iterator<Item = MetricSet> {
-        self.plugins.values().filter_map(move |plugin| plugin.current_set(now_us))
+        self.plugins.values().flat_map(move |plugin| plugin.current_sets(now_us))
     }
 
     fn copied_sets(&self) -> impl Iterator<Item = &MetricSet> {

@@ -12,6 +12,8 @@ pub struct Conditions {
     pub default_quota_bytes: Option<i64>,
     /// The memory for metric sets, in bytes. `None` is unlimited.
     pub set_memory_bytes: Option<u64>,
+    /// Applies to the plugins that are configured from now on.
+    pub image: NodeImage,
     /// Plugins that reject every configuration, for example because their host lacks the data source.
     pub refusing_plugins: BTreeSet<String>,
     /// Plugins that fail at each sample.
@@ -29,6 +31,8 @@ pub struct Conditions {
     pub is_other_user: bool,
     /// Files that the daemon cannot open: the `path` of a store plugin, a decomposition or a secret.
     pub missing_files: BTreeSet<String>,
+    /// The metrics that each `static` decomposition needs, by path. Other decompositions store every set.
+    pub static_decompositions: BTreeMap<String, Vec<String>>,
     /// Transports that are not installed, such as `rdma`.
     pub missing_transports: BTreeSet<String>,
     /// Host names that the daemon cannot resolve. It accepts the command that starts an advertised producer of such a
@@ -43,6 +47,14 @@ pub struct Conditions {
     /// The daemon is still reading its `-c` file, or runs its own failover. It responds to most commands with "Daemon
     /// busy", including `cfg_cntr`. On 4.4 and 4.5, `failover_start` and `failover_stop` change this field.
     pub is_busy: bool,
+}
+
+/// How the kernel of a host changes the metrics of all its sets.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct NodeImage {
+    pub added_metrics: u32,
+    /// As in [`MetricSet::revision`].
+    pub revision: u32,
 }
 
 impl Conditions {
@@ -88,7 +100,7 @@ impl Daemon {
 
     /// Returns the memory that the daemon's own sets and its copies use, in bytes.
     pub(super) fn set_memory_used_bytes(&self) -> u64 {
-        let own = self.plugins.values().filter_map(|plugin| plugin.set.as_ref());
+        let own = self.plugins.values().flat_map(|plugin| plugin.sets());
         let copies = self.looked_up.iter().filter_map(|(set, of)| Some(&self.producers.get(of)?.sets.get(set)?.copy));
         own.chain(copies).map(size_bytes).sum()
     }

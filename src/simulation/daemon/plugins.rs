@@ -2,7 +2,13 @@
 //! ([`crate::ldmsd::protocol::plugins`]). Each plugin behaves as its [`PluginFacts`] say.
 
 mod configuring;
+mod jobs;
 mod loading;
+
+use std::collections::BTreeMap;
+
+pub use self::jobs::JobEvent;
+use self::jobs::JobSet;
 
 use super::quantity::{interval_us as read_interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
@@ -27,7 +33,11 @@ pub(super) struct Plugin {
     /// Each sample fails, until the plugin is unloaded.
     is_broken: bool,
     /// The plugin's metric set. Its timestamp is that of the last sample before the plugin was last stopped.
-    pub(super) set: Option<MetricSet>,
+    set: Option<MetricSet>,
+    /// What the sets of a plugin look like that creates none in `config`.
+    job_template: Option<MetricSet>,
+    /// By job ID, or 0 for a set that all jobs share.
+    job_sets: BTreeMap<u64, JobSet>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -72,11 +82,28 @@ impl Plugin {
             needs_stop: false,
             is_broken: false,
             set: None,
+            job_template: None,
+            job_sets: BTreeMap::new(),
         }
     }
 
-    /// Returns the current state of the set, including its latest sample.
-    pub(super) fn current_set(&self, now_us: u64) -> Option<MetricSet> {
+    pub(super) fn sets(&self) -> impl Iterator<Item = &MetricSet> {
+        self.set.iter().chain(self.job_sets.values().map(|job| &job.set))
+    }
+
+    /// Returns the current state of all sets, including their latest samples.
+    pub(super) fn current_sets(&self, now_us: u64) -> impl Iterator<Item = MetricSet> {
+        self.current_set(now_us).into_iter().chain(self.current_job_sets(now_us))
+    }
+
+    /// Keeps the latest samples in the sets, before the plugin stops.
+    fn keep_samples(&mut self, now_us: u64) {
+        self.set = self.current_set(now_us);
+        let current: Vec<MetricSet> = self.current_job_sets(now_us).collect();
+        self.job_sets.values_mut().zip(current).for_each(|(job, set)| job.set = set);
+    }
+
+    fn current_set(&self, now_us: u64) -> Option<MetricSet> {
         let mut set = self.set.clone()?;
         if let Some(sampling) = self.running
             && let Some(latest_us) = sampling.latest_us(now_us)
@@ -180,7 +207,7 @@ impl Daemon {
         if plugin.running.is_none() {
             return Err(Reply::error(errno::EINVAL, format!("The sampler{instance} '{name}' is not running.")));
         }
-        plugin.set = plugin.current_set(now_us);
+        plugin.keep_samples(now_us);
         plugin.running = None;
         if let Some(set) = &plugin.set {
             self.actions.push(Action::SamplingStopped { instance: set.instance.clone() });
@@ -197,7 +224,7 @@ impl Daemon {
             {
                 continue;
             }
-            plugin.set = plugin.current_set(now_us);
+            plugin.keep_samples(now_us);
             if (in_transaction || plugin.is_broken)
                 && let Some(set) = &mut plugin.set
             {
@@ -279,16 +306,16 @@ impl Daemon {
     }
 
     pub(crate) fn own_sets(&self) -> usize {
-        self.plugins.values().filter(|plugin| plugin.set.is_some()).count()
+        self.plugins.values().flat_map(Plugin::sets).count()
     }
 
     pub(super) fn plugn_sets(&self) -> Reply {
         let samplers = self.plugins.iter().filter(|(_, plugin)| !plugin.is_store());
         let elements: Vec<String> = samplers
             .filter_map(|(name, plugin)| {
-                let set =
-                    plugin.set.as_ref().filter(|_| plugin.facts.result(Trial::ListSets) != Some(TrialResult::NoEffect));
-                let set = set.map_or_else(String::new, |set| format!(r#""{}""#, set.instance));
+                let sets =
+                    plugin.sets().filter(|_| plugin.facts.result(Trial::ListSets) != Some(TrialResult::NoEffect));
+                let set = sets.map(|set| format!(r#""{}""#, set.instance)).collect::<Vec<_>>().join(",");
                 let is_listed = !set.is_empty() || self.imitation != LdmsVersion::V44;
                 is_listed.then(|| format!(r#"{{"plugin":"{name}","sets":[{set}]}}"#))
             })

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::Action;
 use super::quantity::interval_us;
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
 use super::stores::{Row, accepts_row};
-use super::{Daemon, LdmsVersion, SECOND_US};
+use super::{Action, Daemon, LdmsVersion, SECOND_US};
 use crate::ldmsd::Attribute;
 
 #[derive(Debug)]
@@ -25,14 +24,27 @@ pub(super) struct Policy {
     /// The regular expressions for producer names, in the order in which they were added.
     producers: Vec<String>,
     metrics: Vec<String>,
-    /// The number of metrics in the first set that was stored.
-    first_metric_count: Option<u32>,
+    /// The digest of the first set that the policy has accepted.
+    digest: Option<u64>,
     /// How many samples have been stored, by set instance name.
     rows: BTreeMap<String, u64>,
     /// The number of rows sent to a Kafka broker.
     sent_rows: u64,
     /// When a row last refreshed librdkafka's statistics, in seconds, and the number of sent rows at that time.
     sender_stats: Option<(u64, u64)>,
+}
+
+/// A sample that a storage policy has stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredRow {
+    pub policy: String,
+    pub instance: String,
+    pub sampled_us: u64,
+}
+
+/// Returns whether a set has all `wanted` metrics. The names of real metrics are not simulated, and count as present.
+fn has_metrics(names: &[String], wanted: &[String]) -> bool {
+    wanted.iter().all(|metric| !metric.starts_with("metric_") || names.contains(metric))
 }
 
 impl Policy {
@@ -47,9 +59,15 @@ impl Policy {
     /// Handles a set that has been looked up. Without a decomposition, the first matching set fills an empty metric
     /// list, even if no sample is ever stored.
     pub(super) fn attach(&mut self, producer: &str, set: &MetricSet) {
-        if self.metrics.is_empty() && self.decomposition.is_none() && self.stores(producer, &set.schema) {
-            self.metrics = ["component_id", "job_id", "app_id"].map(str::to_owned).to_vec();
-            self.metrics.extend((3..set.metrics).map(|number| format!("metric_{number}")));
+        if self.digest.is_some() || self.decomposition.is_some() || !self.stores(producer, &set.schema) {
+            return;
+        }
+        let names = set.metric_names();
+        if self.metrics.is_empty() {
+            self.metrics.clone_from(&names);
+        }
+        if has_metrics(&names, &self.metrics) {
+            self.digest = Some(set.digest());
         }
     }
 
@@ -146,7 +164,7 @@ impl Daemon {
             has_leaked_reference: false,
             producers: Vec::new(),
             metrics: Vec::new(),
-            first_metric_count: None,
+            digest: None,
             rows: BTreeMap::new(),
             sent_rows: 0,
             sender_stats: None,
@@ -312,8 +330,7 @@ impl Daemon {
     /// Stores a sample. Without a decomposition, only sets with the same metrics as the first one are stored.
     pub(super) fn store_sample(&mut self, producer: &str, set: &MetricSet, now_us: u64) {
         let plugins = &self.plugins;
-        let policies = self.policies.values_mut();
-        for policy in policies.filter(|policy| policy.stores(producer, &set.schema)) {
+        for (name, policy) in self.policies.iter_mut().filter(|(_, policy)| policy.stores(producer, &set.schema)) {
             let Some(plugin) = plugins.get(&policy.plugin_instance) else { continue };
             let row = Row {
                 container: policy.container.as_deref().unwrap_or_default(),
@@ -331,8 +348,18 @@ impl Daemon {
             if policy.sender_stats.is_none_or(|(time_s, _)| now_s >= time_s + SENDER_STATS_INTERVAL_S) {
                 policy.sender_stats = Some((now_s, policy.sent_rows));
             }
-            let first = *policy.first_metric_count.get_or_insert(set.metrics);
-            if policy.decomposition.is_some() || first == set.metrics {
+            let is_accepted = match &policy.decomposition {
+                Some(path) => self
+                    .conditions
+                    .static_decompositions
+                    .get(path)
+                    .is_none_or(|columns| has_metrics(&set.metric_names(), columns)),
+                None => policy.digest == Some(set.digest()),
+            };
+            if is_accepted {
+                let row =
+                    StoredRow { policy: name.clone(), instance: set.instance.clone(), sampled_us: set.sampled_us };
+                self.actions.push(Action::Stored(row));
                 *policy.rows.entry(set.instance.clone()).or_default() += 1;
             }
         }

@@ -13,6 +13,8 @@ pub struct MetricSet {
     /// The size of the metadata, which a lookup transfers.
     pub meta_size_bytes: u32,
     pub metrics: u32,
+    /// Each revision gives the fourth metric another name.
+    pub revision: u32,
     pub perm: u32,
     /// The update hint, `interval:offset` in microseconds; without an offset the second part is empty.
     pub hint: Option<String>,
@@ -25,6 +27,22 @@ pub struct MetricSet {
 }
 
 impl MetricSet {
+    /// Returns the value that stands for the digest of the names and types of the metrics.
+    pub fn digest(&self) -> u64 {
+        u64::from(self.revision) << 32 | u64::from(self.metrics)
+    }
+
+    pub fn metric_names(&self) -> Vec<String> {
+        let name = |number| match number {
+            0 => "component_id".to_owned(),
+            1 => "job_id".to_owned(),
+            2 => "app_id".to_owned(),
+            3 if self.revision > 0 => format!("metric_3_v{}", self.revision),
+            _ => format!("metric_{number}"),
+        };
+        (0..self.metrics).map(name).collect()
+    }
+
     /// Formats the set as a directory entry. `from` is `L` for a local set and `R` for a copy.
     pub fn to_json(&self, from: char) -> String {
         let consistent = if self.sampled_us > 0 && !self.in_transaction { 'C' } else { ' ' };
@@ -36,7 +54,7 @@ impl MetricSet {
             r#"{{"name":"{}","schema":"{}","digest":"{:016X}","flags":"{consistent}{from} ","meta_size":{},"data_size":{},"heap_size":0,"uid":0,"gid":0,"perm":"-{}","card":{},"array_card":1,"meta_gn":2,"data_gn":3,"timestamp":{{"sec":{},"usec":{}}},"duration":{{"sec":{},"usec":{}}},"info":[{info}]}}"#,
             self.instance,
             self.schema,
-            self.metrics,
+            self.digest(),
             self.meta_size_bytes,
             self.data_size_bytes,
             permission_text(self.perm),
@@ -77,6 +95,8 @@ pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
         #[serde(default)]
         flags: String,
         #[serde(default)]
+        digest: String,
+        #[serde(default)]
         data_size: u32,
         #[serde(default)]
         meta_size: u32,
@@ -106,6 +126,7 @@ pub fn read_directory(text: &[u8]) -> Option<Vec<MetricSet>> {
         data_size_bytes: entry.data_size,
         meta_size_bytes: entry.meta_size,
         metrics: entry.card,
+        revision: entry.digest.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok()).unwrap_or(0),
         perm: entry.perm.bytes().skip(1).fold(0, |bits, byte| (bits << 1) | u32::from(byte != b'-')),
         hint: entry.info.into_iter().find(|info| info.key == "updt_hint_us").map(|info| info.value),
         sampled_us: entry.timestamp.sec * 1_000_000 + entry.timestamp.usec,

@@ -45,7 +45,9 @@ impl Daemon {
             TrialResult::Works => self.create_set(facts, options).map_err(refuse)?,
             TrialResult::NoEffect => None,
         };
+        let job_template = if set.is_none() { self.describe_set(&facts.library, options) } else { None };
         let Some(plugin) = self.plugins.get_mut(name) else { return Err(refuse(errno::ENOENT)) };
+        plugin.job_template = job_template;
         plugin.configured = true;
         plugin.set = set;
         if let Some(set) = &mut plugin.set {
@@ -57,6 +59,26 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
+    fn describe_set(&self, library: &str, options: &str) -> Option<MetricSet> {
+        let image = self.conditions.image;
+        let shape = SetShape::of(library);
+        Some(MetricSet {
+            instance: option(options, "instance")?.to_owned(),
+            schema: option(options, "schema").unwrap_or(library).to_owned(),
+            data_size_bytes: shape.data_size_bytes,
+            meta_size_bytes: shape.meta_size_bytes,
+            metrics: option(options, "metrics").map_or(shape.metrics, |names| 3 + names.split(',').count() as u32)
+                + image.added_metrics,
+            revision: image.revision,
+            perm: option(options, "perm")
+                .map_or(self.services.default_set_perm, |perm| u32::from_str_radix(perm, 8).unwrap_or(0)),
+            hint: None,
+            sampled_us: 0,
+            in_transaction: false,
+            duration_us: self.conditions.sample_durations_us.get(library).copied().unwrap_or(0),
+        })
+    }
+
     /// Returns the metric set of a plugin that creates one, or the error code of `config`.
     fn create_set(&self, facts: &PluginFacts, options: &str) -> Result<Option<MetricSet>, i32> {
         let library = facts.library.as_str();
@@ -65,21 +87,7 @@ impl Daemon {
         }
         // A sampler that could not be configured in the trials lacked a device, which every simulated host has.
         let makes_set = facts.works(Trial::Sample) || (facts.kind == "sampler" && !facts.works(Trial::Config));
-        let Some(instance) = option(options, "instance").filter(|_| makes_set) else { return Ok(None) };
-        let shape = SetShape::of(library);
-        let set = MetricSet {
-            instance: instance.to_owned(),
-            schema: option(options, "schema").unwrap_or(library).to_owned(),
-            data_size_bytes: shape.data_size_bytes,
-            meta_size_bytes: shape.meta_size_bytes,
-            metrics: option(options, "metrics").map_or(shape.metrics, |names| 3 + names.split(',').count() as u32),
-            perm: option(options, "perm")
-                .map_or(self.services.default_set_perm, |perm| u32::from_str_radix(perm, 8).unwrap_or(0)),
-            hint: None,
-            sampled_us: 0,
-            in_transaction: false,
-            duration_us: self.conditions.sample_durations_us.get(library).copied().unwrap_or(0),
-        };
+        let Some(set) = self.describe_set(library, options).filter(|_| makes_set) else { return Ok(None) };
         if self.holds_set(&set.instance) {
             Err(errno::EEXIST)
         } else if self.has_room_for(&set) {

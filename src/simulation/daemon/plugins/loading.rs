@@ -57,8 +57,8 @@ impl Daemon {
         } else {
             self.unloaded_libraries.insert(&facts.library);
         }
-        if let Some(set) = self.plugins.remove(name).and_then(|plugin| plugin.set) {
-            self.actions.push(Action::Withdraw { instance: set.instance });
+        for set in self.plugins.remove(name).iter().flat_map(Plugin::sets) {
+            self.actions.push(Action::Withdraw { instance: set.instance.clone() });
         }
         Ok(Reply::ok())
     }
