@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
+use super::view::DaemonViews;
 use crate::config::model::Ticks;
 use crate::controller::data_health::{GapEstimate, SetCopies, SetCopy, newest_arrived};
 use crate::ldmsd::timing::SETTLING_TIME;
@@ -113,12 +114,27 @@ impl Outage {
                     && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
                     && !interval.is_zero()
                 {
-                    estimate.add(sampler, copy.ticks(interval), fetch_ticks, self.delivered_until..resumed_at);
+                    let mut since = self.delivered_until;
+                    if state.daemons.report(sampler).is_some_and(|report| report.set(set).is_none()) {
+                        // A job may have begun or ended during the outage.
+                        if upstream.is_none() && !is_offered(state, group, producer, set) {
+                            continue;
+                        }
+                        since = since.max(now.wall_at(copy.first_seen_at)).min(resumed_at);
+                    }
+                    estimate.add(sampler, copy.ticks(interval), fetch_ticks, since..resumed_at);
                 }
             }
         }
         estimate.gap()
     }
+}
+
+/// Returns whether a producer offers a metric set to an aggregator of a group that is up.
+fn is_offered(state: &ClusterState, group: &Name, producer: &Name, set: &str) -> bool {
+    let up = state.members(group).iter().filter(|member| state.daemons.is_up(member));
+    let found = up.filter_map(|member| state.daemons.observed(member)?.producers.get(producer));
+    found.flat_map(|found| &found.sets).any(|offered| offered.instance == set)
 }
 
 /// Returns the time up to which an aggregator's samples have reached the downstream level, or `None` if maestro has not

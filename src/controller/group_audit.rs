@@ -122,7 +122,7 @@ fn most_producers_deliver(state: &ClusterState, planner: &GroupPlanner) -> bool 
 /// Returns every schema seen so far, or `None` if a plugin has not created a set anywhere and so may create any schema.
 fn all_schemas(state: &ClusterState) -> Option<BTreeSet<&str>> {
     let mut without_sets = state.daemons.reports().profiles().flat_map(|profile| &profile.plugins_without_sets);
-    if without_sets.any(|plugin| !state.plugin_stats.has_sampled(plugin)) {
+    if without_sets.any(|plugin| !state.plugin_stats.samples_somewhere(plugin)) {
         return None;
     }
     Some(state.plugin_stats.schemas().collect())

@@ -154,10 +154,23 @@ impl<'a> PlanContext<'a> {
         self.views.of(self.daemon_of(producer)?)
     }
 
-    /// Returns whether the daemon behind a producer has sampler plugins, and does not aggregate.
+    /// Returns whether the daemon behind a producer has periodic plugins, and does not aggregate.
     pub(super) fn is_sampler(self, producer: &Name) -> bool {
-        self.daemon_of(producer)
-            .is_some_and(|daemon| self.site.group_of(daemon).is_none() && self.site.should_sample(daemon))
+        self.daemon_of(producer).is_some_and(|daemon| {
+            self.site.group_of(daemon).is_none() && self.site.should_sample(daemon) && !self.site.may_be_idle(daemon)
+        })
+    }
+
+    /// Returns whether a producer may be without metric sets, because all samplers behind it wait for jobs, mounts or
+    /// messages.
+    pub(super) fn may_be_idle(self, producer: &Name) -> bool {
+        let Some(daemon) = self.daemon_of(producer) else { return false };
+        let Some((group, view)) = self.site.group_of(daemon).zip(self.views.up(daemon)) else {
+            return self.site.may_be_idle(daemon);
+        };
+        let started = view.producers.iter().filter(|(_, view)| view.is_connected && !view.is_idle);
+        let mut sources = started.filter_map(|(name, _)| group.producers.get(name)).peekable();
+        sources.peek().is_some() && sources.all(|source| self.site.may_be_idle(&source.daemon))
     }
 
     /// Returns whether the daemon behind a producer is known to be down.

@@ -5,6 +5,8 @@
 //! fluctuate, and a running share cannot shrink, because a daemon drops a set only when it stops the producer
 //! ([`crate::ldmsd::operations::shares`]). A new set joins the lightest share. After a restart, maestro reads the
 //! splits back from the updaters.
+//!
+//! A sampler with job sets is not split, because each job would replace the updaters of its shares.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use super::plan::PlanContext;
 use super::state::ClusterState;
 use super::view::SetsView;
 use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, parse_share_name};
+use crate::ldmsd::observation::ObservedProducerSet;
 use crate::placement::{Aggregator, Weight, cut, lightest_share};
 use crate::util::Name;
 use crate::util::alternation::names_in;
@@ -79,6 +82,10 @@ impl ProducerSplits {
         self.reweighed_groups = state.planners.keys().cloned().collect();
     }
 
+    pub(super) fn has_any(&self, group: &Name) -> bool {
+        self.groups.get(group).is_some_and(|splits| !splits.is_empty())
+    }
+
     pub(super) fn on_weights_changed(&mut self, group: &Name) {
         self.reweighed_groups.insert(group.clone());
     }
@@ -139,13 +146,22 @@ impl ProducerSplits {
             // The shares stand for the same daemon as the whole producer.
             let producer = context.group.producers.get(whole).or_else(|| shares_of(context.group, whole).next());
             let Some(sets) = producer.and_then(|producer| sampler_sets(context, producer)) else { continue };
-            for (set, (schema, _)) in &sets.each {
+            let mut current: BTreeMap<&String, &str> =
+                sets.each.iter().map(|(set, (schema, _))| (set, &**schema)).collect();
+            if producer.is_some_and(|producer| context.site.has_job_sets(&producer.daemon)) {
+                current.extend(offered_to_shares(context, whole).map(|set| (&set.instance, &*set.schema)));
+                for share in shares.values_mut().filter(|_| !sets.each.is_empty()) {
+                    // The updaters lose the names of ended jobs when the next job replaces them anyway.
+                    share.retain(|set, _| current.contains_key(set));
+                }
+            }
+            for (set, schema) in current {
                 if shares.values().any(|share| share.contains_key(set)) {
                     continue;
                 }
                 let weights: Vec<Weight> = shares.values().map(|share| sets.load_of(share).weight).collect();
                 if let Some(share) = lightest_share(&weights).and_then(|index| shares.values_mut().nth(index)) {
-                    share.insert(set.clone(), schema.clone());
+                    share.insert(set.clone(), schema.to_owned());
                     has_new_sets = true;
                 }
             }
@@ -193,10 +209,24 @@ fn can_split(group: &AggregatorGroup) -> bool {
 /// Returns the weight of each set of a producer, or `None` if the producer cannot be split.
 fn splittable_weights(context: PlanContext<'_>, producer: &Producer) -> Option<Vec<Weight>> {
     let sets = sampler_sets(context, producer)?;
-    if producer.share.is_some() || producer.kind != ProducerKind::Active || sets.each.len() < 2 {
+    if producer.share.is_some()
+        || producer.kind != ProducerKind::Active
+        || sets.each.len() < 2
+        || context.site.has_job_sets(&producer.daemon)
+    {
         return None;
     }
     Some(sets.each.values().map(|(_, weight)| *weight).collect())
+}
+
+/// Returns the sets that a split producer offers. Unlike the weights, they include the sets of jobs.
+fn offered_to_shares<'a>(context: PlanContext<'a>, whole: &'a Name) -> impl Iterator<Item = &'a ObservedProducerSet> {
+    let aggregators = context.up().filter_map(move |(name, _)| context.views.observed(name));
+    aggregators
+        .flat_map(move |observed| {
+            shares_of(context.group, whole).filter_map(|share| observed.producers.get(&share.name))
+        })
+        .flat_map(|found| &found.sets)
 }
 
 fn sampler_sets<'a>(context: PlanContext<'a>, producer: &Producer) -> Option<&'a SetsView> {

@@ -3,7 +3,7 @@
 //! Daemons with the same [`Profile`] are stored and published together. A cluster of identical nodes therefore costs a
 //! few keys in etcd, and a cluster at rest costs no writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -95,9 +95,11 @@ impl ReportTable {
         self.remote.retain(|daemon, _| is_configured(daemon));
     }
 
-    /// Returns the profiles of all daemons. A profile may occur more than once.
+    /// Returns the profiles of the daemons that are up. A profile may occur more than once.
     pub(super) fn profiles(&self) -> impl Iterator<Item = &Profile> {
-        self.kinds.keys().chain(self.remote.values().map(|report| &report.profile)).map(Arc::as_ref)
+        let mut seen = HashSet::new();
+        let all = self.kinds.keys().chain(self.remote.values().map(|report| &report.profile));
+        all.filter(move |profile| profile.down.is_none() && seen.insert(Arc::as_ptr(profile))).map(Arc::as_ref)
     }
 
     /// Makes the next publication complete, because the earlier ones may have expired with the etcd lease.

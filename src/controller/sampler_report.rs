@@ -1,7 +1,7 @@
 //! Describes a sampler's metric sets for the checks of its aggregators and stores.
 //!
 //! The checks read only this report, so they work alike whichever maestro instance manages the daemon. A report holds
-//! nothing that changes with each sample, because each change is written to etcd.
+//! nothing that changes with each sample or job, because each change is written to etcd.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,8 +22,17 @@ pub(crate) struct Profile {
     pub(super) down: Option<DownReason>,
     /// By set name, without the daemon's [`SamplerReport::stem`].
     pub(crate) sets: BTreeMap<String, SetReport>,
-    /// The sampler plugins that have not created a set.
+    /// The sets that come and go with jobs, by schema. An entry outlasts its jobs.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) job_sets: BTreeMap<String, SetReport>,
+    /// The sampler plugins that have no entry in `sets`.
     pub(super) plugins_without_sets: BTreeSet<Name>,
+}
+
+impl Profile {
+    pub(super) fn all_sets(&self) -> impl Iterator<Item = &SetReport> {
+        self.sets.values().chain(self.job_sets.values())
+    }
 }
 
 /// One metric set on its sampler.
@@ -39,6 +48,7 @@ pub(crate) struct SetReport {
     pub(super) access: Option<SetAccess>,
     pub(super) has_lists: bool,
     pub(super) plugin: Option<Name>,
+    /// `None` if the set may stand still.
     pub(super) interval: Option<Duration>,
     /// The plugin is still sampling when the set is fetched, so ldmsd discards the fetch.
     pub(super) is_too_slow: bool,
@@ -64,7 +74,23 @@ impl SamplerReport {
         let stem = if sets.keys().all(|set| set.starts_with(first)) { first } else { "" };
         let stem = if stem == daemon.as_str() { daemon.clone() } else { Name::from(stem) };
         let sets = sets.into_iter().map(|(name, set)| (name[stem.len()..].to_owned(), set)).collect();
-        SamplerReport { stem, profile: Arc::new(Profile { down: None, sets, plugins_without_sets }) }
+        SamplerReport { stem, profile: Arc::new(Profile { sets, plugins_without_sets, ..Profile::default() }) }
+    }
+
+    /// Adds the sets of the current jobs, and keeps the entries for earlier jobs of the same process.
+    pub(super) fn with_job_sets(
+        mut self,
+        mut job_sets: BTreeMap<String, SetReport>,
+        previous: Option<&SamplerReport>,
+    ) -> SamplerReport {
+        for (schema, earlier) in
+            previous.filter(|previous| previous.is_up()).into_iter().flat_map(|previous| &previous.profile.job_sets)
+        {
+            // The size depends on the name of the set.
+            job_sets.entry(schema.clone()).or_insert_with(|| earlier.clone()).size_bytes = earlier.size_bytes;
+        }
+        Arc::make_mut(&mut self.profile).job_sets = job_sets;
+        self
     }
 
     /// Creates the report of a daemon that is down, from its previous report if there is one.
@@ -82,6 +108,11 @@ impl SamplerReport {
 
     pub(super) fn set(&self, name: &str) -> Option<&SetReport> {
         self.profile.sets.get(name.strip_prefix(self.stem.as_str())?)
+    }
+
+    /// Like [`Self::set`], but also finds the set of a job.
+    pub(super) fn describe(&self, name: &str, schema: &str) -> Option<&SetReport> {
+        self.set(name).or_else(|| self.profile.job_sets.get(schema))
     }
 
     /// Returns all sets, with their full names.

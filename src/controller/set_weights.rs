@@ -34,6 +34,7 @@ pub(super) fn outdated_samplers(state: &ClusterState, aggregator: &Name) -> BTre
             if let Some(producer) = group.producers.get(name)
                 && let Some(sampler) = state.daemons.of(&producer.daemon)
                 && sampler.source.sets.as_ref().is_some_and(|sets| sets.load.sets != seen.offered)
+                && !state.site.has_job_sets(&producer.daemon)
             {
                 samplers.insert(producer.daemon.clone());
             }

@@ -17,6 +17,7 @@ use crate::agent::AgentSettings;
 use crate::config::model::{AggregatorGroup, Producer, StoragePolicy};
 use crate::controller::data_health::{Decompositions, PluginStats};
 use crate::desired::{Assignment, IndexedCluster, Subject};
+use crate::ldmsd::plugin_library::Expectation;
 use crate::report::status::Refusal;
 use crate::util::Name;
 
@@ -152,8 +153,8 @@ impl ClusterState {
     }
 
     /// Returns what a sampler reports about one of its metric sets.
-    pub(super) fn set_on(&self, sampler: &Name, set: &str) -> Option<&SetReport> {
-        self.daemons.report(sampler)?.set(set)
+    pub(super) fn set_on(&self, sampler: &Name, set: &str, schema: &str) -> Option<&SetReport> {
+        self.daemons.report(sampler)?.describe(set, schema)
     }
 
     /// Returns the longest time until a change on a sampler shows in its report.
@@ -168,8 +169,7 @@ impl ClusterState {
     /// is named like the schema, or otherwise that of the slowest plugin.
     pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
         if let Some(report) = self.daemons.report(sampler) {
-            let set = report.set(set)?;
-            return if self.plugin_stats.is_event_driven(set.plugin.as_ref()?) { None } else { set.interval };
+            return report.describe(set, schema)?.interval;
         }
         let cluster = &self.site.cluster;
         let groups = self.site.relations.sampler_groups_of(sampler);
@@ -178,7 +178,8 @@ impl ClusterState {
             .filter_map(|group| cluster.samplers.get(group))
             .flat_map(|group| &group.plugins)
             .filter_map(|key| {
-                let plugin = cluster.plugins.get(key)?;
+                let plugin =
+                    cluster.plugins.get(key).filter(|plugin| plugin.library().expectation() != Expectation::OnEvent)?;
                 Some((plugin.plugin == schema, plugin.interval.as_ref()?.duration()?))
             })
             .max()?;

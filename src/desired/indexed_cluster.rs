@@ -7,6 +7,7 @@ use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::PerNodeOptions;
 use crate::config::model::{AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations};
+use crate::ldmsd::plugin_library::PluginProperty;
 use crate::util::Name;
 use crate::util::regex::Pattern;
 use crate::util::shared::ShrinkToFit;
@@ -87,6 +88,21 @@ impl IndexedCluster {
         let IndexedCluster { cluster, relations, .. } = self;
         let has_plugins = relations.plugins_of(cluster, daemon).any(|plugin| !plugin.stores());
         has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
+    }
+
+    /// Returns whether all plugins of a sampler wait for a job, a mount or a message, so that it may have no metric set.
+    pub(crate) fn may_be_idle(&self, daemon: &Name) -> bool {
+        let mut plugins = self.relations.plugins_of(&self.cluster, daemon).filter(|plugin| !plugin.stores()).peekable();
+        self.relations.group_of(daemon).is_none()
+            && plugins.peek().is_some()
+            && plugins.all(|plugin| plugin.library().expectation().may_be_idle())
+    }
+
+    /// Returns whether metric sets of a daemon come and go with jobs.
+    pub(crate) fn has_job_sets(&self, daemon: &Name) -> bool {
+        self.relations
+            .plugins_of(&self.cluster, daemon)
+            .any(|plugin| plugin.library().has(PluginProperty::HasSetsPerJob))
     }
 
     /// Returns whether the configuration leaves open whether a daemon has metric sets of its own. The daemon may load

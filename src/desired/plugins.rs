@@ -27,9 +27,7 @@ use super::last_applied::LastApplied;
 use super::store_plugins::{self, Restriction};
 use crate::config::model::Ticks;
 use crate::ldmsd::observation::{ObservedPlugin, UpdateHint};
-use crate::ldmsd::{
-    Attribute, Command, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, PluginRole, Verb,
-};
+use crate::ldmsd::{Attribute, Command, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb};
 use crate::util::alternation::alternations;
 use crate::util::{Interval, Name};
 
@@ -299,8 +297,7 @@ pub struct SamplerPlugin {
     pub name: Name,
     pub ticks: Ticks,
     pub has_exclusive_thread: bool,
-    /// Whether the library is known to sample only when a job, a mount or a message appears.
-    pub is_event_driven: bool,
+    pub(crate) library: PluginLibrary,
 }
 
 /// Returns the plugins of a daemon that should sample.
@@ -322,13 +319,9 @@ pub fn samplers(
             name,
             ticks: Ticks::of(Some(&interval), offset)?,
             has_exclusive_thread: schedule.exclusive_thread,
-            is_event_driven: is_event_driven(&wanted.plugin),
+            library: PluginLibrary::named(&wanted.plugin),
         })
     })
-}
-
-pub(super) fn is_event_driven(library: &str) -> bool {
-    PluginLibrary::named(library).role() != PluginRole::Periodic
 }
 
 fn schedule_key(name: &Name) -> String {

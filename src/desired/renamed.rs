@@ -6,7 +6,7 @@
 use super::config::{DaemonConfig, PluginWanted};
 use super::indexed_cluster::IndexedCluster;
 use super::inventory::instance_name;
-use super::plugins::is_event_driven;
+use crate::ldmsd::plugin_library::PluginLibrary;
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
 
@@ -29,7 +29,10 @@ impl IndexedCluster {
         numbering: Numbering,
     ) -> Option<Renamed> {
         // An event-driven plugin names its sets after the events. A restart gives those sets an update hint too.
-        let periodic = config.plugins.iter().filter(|(_, wanted)| !is_event_driven(&wanted.plugin));
+        let periodic = config
+            .plugins
+            .iter()
+            .filter(|(_, wanted)| !PluginLibrary::named(&wanted.plugin).expectation().may_be_idle());
         let mut plugins = periodic.filter(|(_, wanted)| wanted.schedule.is_some());
         plugins.find_map(|(instance, wanted)| {
             let name = instance_name(instance, &wanted.plugin, numbering);

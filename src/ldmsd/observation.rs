@@ -4,6 +4,7 @@
 //! configurations and subscriptions are missing, because daemons do not report them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use litemap::LiteMap;
@@ -13,6 +14,7 @@ use super::status::field::{flag, is_running, number, number_or_zero, optional_te
 pub use super::status::{SetAccess, SetState, UpdateHint};
 use super::status::{SetInfo, SetOrigin};
 use super::{LdmsVersion, Numbering};
+use crate::ldmsd::plugin_library::PluginLibrary;
 use crate::util::shared::ShrinkToFit;
 use crate::util::{Name, UpdaterMode};
 
@@ -330,6 +332,13 @@ pub struct PluginSets {
     pub sets: Vec<String>,
 }
 
+impl ObservedPlugin {
+    /// LDMS 4.4 has no instances, so it names a plugin after its library.
+    pub(crate) fn library(&self) -> PluginLibrary {
+        PluginLibrary::named(self.plugin.as_deref().unwrap_or(&self.name))
+    }
+}
+
 /// A metric set that a sampler plugin publishes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObservedSet {
@@ -343,6 +352,8 @@ pub struct ObservedSet {
 /// The newest sample in the metric sets of a plugin.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NewestSample {
+    /// A hash of the name of the set. It tells the sets of successive jobs apart before they have a sample.
+    pub set_id: u64,
     /// The timestamp of the sample, by the daemon's clock; 0 if the plugin has not sampled yet.
     pub time_us: u64,
     /// The plugin began the sample at `time_us` and has not finished it.
@@ -409,7 +420,12 @@ impl Observation {
             let is_unfinished = set.timestamp_us > 0 && !set.consistent;
             Some((
                 plugin.plugin.clone(),
-                NewestSample { time_us: set.timestamp_us, is_unfinished, duration_us: set.duration_us },
+                NewestSample {
+                    set_id: BuildHasherDefault::<DefaultHasher>::default().hash_one(&set.name),
+                    time_us: set.timestamp_us,
+                    is_unfinished,
+                    duration_us: set.duration_us,
+                },
             ))
         };
         plugins.iter().filter_map(newest).collect()

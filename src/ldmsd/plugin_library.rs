@@ -23,6 +23,27 @@ pub(crate) enum PluginRole {
     Store,
 }
 
+/// What a healthy sampler plugin does.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Expectation {
+    /// It has a metric set, which advances at each interval.
+    Periodic,
+    /// It may have no set, but the sets that it has advance at each interval.
+    WhilePresent,
+    /// It may have no set, and its sets may stand still.
+    OnEvent,
+    /// Only its samples can tell, because it is a site's own plugin.
+    #[default]
+    Unknown,
+}
+
+impl Expectation {
+    /// Returns whether the plugin may be waiting for a job, a mount or a message.
+    pub(crate) fn may_be_idle(self) -> bool {
+        matches!(self, Expectation::WhilePresent | Expectation::OnEvent)
+    }
+}
+
 /// What a plugin can do, needs or does wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PluginProperty {
@@ -62,6 +83,12 @@ pub(crate) enum PluginProperty {
     HasAbout200Metrics,
     /// Messages trigger the samples, so the plugin creates metric sets even without an interval.
     SamplesMessages,
+    /// A metric set stays, without new samples, after its job has ended.
+    KeepsEndedSets,
+    /// The plugin creates a metric set for each job, process or kind of message.
+    HasSetsPerJob,
+    /// The names of the plugin's schemas contain this word, unless the configuration overrides them.
+    SchemasContain(&'static str),
     /// The plugin subscribes to streams, and receives nothing until that service is enabled.
     ReadsStreams,
     /// The plugin subscribes to messages. On LDMS 4.4, it subscribes to streams instead.
@@ -107,6 +134,8 @@ pub(crate) enum PluginProperty {
     FailsWithMetricList,
     /// A container permanently keeps the columns of the first metric set of each schema.
     KeepsColumns,
+    /// The plugin appends to the file of an earlier policy, whatever its columns, unless files roll over.
+    AppendsToFile,
     /// An ldmsd that dies while it writes leaves the container locked.
     LocksContainer,
     /// Rows do not contain the producer name, so only `component_id` identifies their node.
@@ -140,6 +169,24 @@ impl PluginLibrary {
 
     pub(crate) fn role(self) -> PluginRole {
         self.role
+    }
+
+    pub(crate) fn expectation(self) -> Expectation {
+        let may_stand_still = self.has(PluginProperty::SamplesMessages) || self.has(PluginProperty::KeepsEndedSets);
+        match self.role {
+            PluginRole::Periodic if self.is_standard() => Expectation::Periodic,
+            PluginRole::Periodic => Expectation::Unknown,
+            PluginRole::EventDriven if self.is_standard() && !may_stand_still => Expectation::WhilePresent,
+            PluginRole::EventDriven | PluginRole::Consumer | PluginRole::Store => Expectation::OnEvent,
+        }
+    }
+
+    /// Returns the word of [`PluginProperty::SchemasContain`].
+    pub(crate) fn schema_word(self) -> Option<&'static str> {
+        self.entry?.always.iter().find_map(|property| match property {
+            PluginProperty::SchemasContain(word) => Some(*word),
+            _ => None,
+        })
     }
 
     /// Returns whether the plugin stores metric sets, streams or messages, as opposed to sampling.

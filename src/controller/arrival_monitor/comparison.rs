@@ -60,15 +60,15 @@ pub(super) fn compare_with_upstream(
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
         starved_policy_for_schema: &|schema| starved_policy(state, name, schema),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
-        metrics_digest: &|sampler, set| state.set_on(sampler, set)?.metrics,
-        size_bytes: &|sampler, set| Some(state.set_on(sampler, set)?.size_bytes),
+        metrics_digest: &|sampler, set| state.set_on(sampler, set, "")?.metrics,
+        size_bytes: &|sampler, set, schema| Some(state.set_on(sampler, set, schema)?.size_bytes),
         decompositions: &state.decompositions,
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
     };
     let (mut missing, arrived) = find_missing_sets(&level);
     // ldmsd passes no unfinished sample to a store, so the store is not to blame. The plugin is reported instead.
     missing.retain(|each| {
-        let is_too_slow = || state.set_on(&each.sampler, &each.set).is_some_and(|set| set.is_too_slow);
+        let is_too_slow = || state.set_on(&each.sampler, &each.set, &each.schema).is_some_and(|set| set.is_too_slow);
         !(matches!(each.cause, Cause::NotStored { .. }) && is_too_slow())
     });
     let changed_columns = level.aggregators.iter().filter_map(|&(aggregator, copies)| {
@@ -115,7 +115,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
             let cause = Cause::Plugin { plugin, fault };
             missing.extend(sets.into_iter().map(|set| Missing {
                 cause: cause.clone(),
-                schema: state.set_on(sampler, &set).map_or("", |set| &set.schema).into(),
+                schema: daemon.observed().published.get(&set).map_or("", |set| &set.schema).into(),
                 set: set.into(),
                 sampler: sampler.clone(),
                 policy: None,

@@ -46,7 +46,9 @@ fn unlisted_sets(state: &ClusterState, name: &Name, now: MonoTime) -> Vec<Missin
         let (Some(sampler), Some(aggregator)) = (state.daemons.report(daemon), state.daemons.get(owner)) else {
             continue;
         };
-        let lacks_none = view.offered >= sampler.profile.sets.len() && !state.is_aggregator(daemon);
+        let lacks_none = view.offered >= sampler.profile.sets.len()
+            && !state.is_aggregator(daemon)
+            && sampler.profile.job_sets.is_empty();
         if lacks_none || !sampler.is_up() || view.state() != CollectionState::Fresh || view.flow.age.is_none() {
             continue;
         }

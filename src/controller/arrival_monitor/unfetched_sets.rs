@@ -85,6 +85,6 @@ impl UnfetchedSets {
 /// Returns the interval of a metric set, if its sampler is taking samples of it as far as is known.
 fn interval_while_sampling(state: &ClusterState, sampler: &Name, set: &str) -> Option<Duration> {
     let set = state.daemons.report(sampler).filter(|report| report.is_up())?.set(set)?;
-    let is_sampling = !set.is_overdue && !set.is_too_slow && state.plugin_stats.is_periodic(set.plugin.as_ref()?);
+    let is_sampling = !set.is_overdue && !set.is_too_slow;
     set.interval.filter(|interval| is_sampling && !interval.is_zero())
 }

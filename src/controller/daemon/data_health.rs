@@ -115,12 +115,6 @@ impl Reconciler {
         let mut faults = Vec::new();
         for overdue in self.sampling.faults(plugin_stats, &refused) {
             let OverduePlugin { name: plugin, fault, schedule, last_sample_at: since } = overdue;
-            let has_never_sampled =
-                fault == SamplingFault::Silent || (fault == SamplingFault::Blocked && schedule.is_none());
-            // A refused plugin has been reported already, and an event-driven plugin may have had no event yet.
-            if has_never_sampled && (refused.contains(plugin) || self.sampling.is_event_driven(plugin)) {
-                continue;
-            }
             // The refusal is the cause, and must not be taken for a device that the node lacks.
             if fault == SamplingFault::Absent && self.lacks_set_memory(plugin) {
                 continue;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::own_sets::has_sets_per_job;
 use super::{ObserveOutcome, Reconciler};
 use crate::agent::Observed;
 use crate::controller::update_schedule::interval_of;
@@ -17,6 +18,8 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// The assumed interval at which a sampler's sets are fetched, if the configuration does not show it.
 const DEFAULT_FETCH_INTERVAL: Duration = Duration::from_secs(1);
+/// The size of one sample of all job sets of a plugin. Their real size would move producers with each job.
+const ASSUMED_JOB_BYTES: u64 = 4_096;
 
 impl Reconciler {
     /// Merges a full or partial observation into the observed state and the view. Returns what has changed.
@@ -170,14 +173,16 @@ impl Reconciler {
         let group = site.relations.groups_above(self.name()).find_map(|group| site.cluster.groups.get(group));
         let updaters = group.into_iter().flat_map(|group| &group.updaters);
         let fetch_interval = updaters.filter_map(interval_of).min().unwrap_or(DEFAULT_FETCH_INTERVAL);
-        let weigh = |(name, set): (&String, &PublishedSet)| {
+        let weigh = |(name, set): (&str, &PublishedSet)| {
             let mut plugins = self.observed.plugins.iter();
             let plugin = plugins.find(|(_, plugin)| plugin.sets.iter().any(|own| own.instance == *name));
             let interval = plugin.and_then(|(plugin, _)| self.interval_of_set(plugin, name)).unwrap_or(fetch_interval);
-            (name.clone(), (set.schema.clone(), Weight::of(set.data_size_bytes, micros(interval))))
+            (name.to_owned(), (set.schema.clone(), Weight::of(set.data_size_bytes, micros(interval))))
         };
-        let each: BTreeMap<String, (String, Weight)> = self.observed.published.iter().map(weigh).collect();
-        let weight = each.values().map(|(_, weight)| *weight).sum();
+        let each: BTreeMap<String, (String, Weight)> = self.lasting_sets().map(weigh).collect();
+        let job_plugins = self.observed.plugins.values().filter(|plugin| has_sets_per_job(plugin));
+        let of_jobs = job_plugins.map(|_| Weight::of(ASSUMED_JOB_BYTES, micros(fetch_interval)));
+        let weight = each.values().map(|(_, weight)| *weight).chain(of_jobs).sum();
         SetsView { load: Load { weight, sets: each.len() }, each }
     }
 }

@@ -1,14 +1,14 @@
 //! Builds the report on a daemon's own metric sets, which the checks of other daemons read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use super::Reconciler;
 use crate::controller::data_health::PluginStats;
 use crate::controller::sampler_report::{SamplerReport, SetReport};
 use crate::desired::IndexedCluster;
-use crate::ldmsd::PluginLibrary;
 use crate::ldmsd::observation::{ObservedPlugin, PublishedSet};
+use crate::ldmsd::plugin_library::PluginProperty;
 use crate::util::Name;
 
 impl Reconciler {
@@ -22,23 +22,50 @@ impl Reconciler {
         if !self.is_up() {
             return Some(SamplerReport::down(self.name(), self.view.source.down.clone()?, previous));
         }
-        let published = self.observed.published.iter();
-        let mut sets: BTreeMap<&str, SetReport> = published.map(|(name, set)| (name.as_str(), describe(set))).collect();
+        let mut sets: BTreeMap<&str, SetReport> =
+            self.lasting_sets().map(|(name, set)| (name, describe(set))).collect();
+        let mut job_sets = BTreeMap::new();
         let faults = self.faults(plugin_stats);
         for (plugin, observed) in &self.observed.plugins {
+            let library = observed.library();
+            let follows_timer = self.sampling.follows_timer(plugin, library, plugin_stats);
+            let is_overdue = faults.iter().any(|fault| fault.plugin == *plugin);
             for name in observed.sets.iter().map(|set| set.instance.as_str()) {
-                let set = sets.entry(name).or_default();
+                let set = if !library.has(PluginProperty::HasSetsPerJob) {
+                    sets.entry(name).or_default()
+                } else if follows_timer && let Some(published) = self.observed.published.get(name) {
+                    job_sets.entry(published.schema.clone()).or_insert_with(|| describe(published))
+                } else {
+                    continue;
+                };
                 set.plugin = Some(plugin.clone());
-                set.interval = self.interval_of_set(plugin, name);
+                set.interval = self.interval_of_set(plugin, name).filter(|_| follows_timer);
                 set.is_too_slow = self.missed_fetch_delay(site, plugin, name).is_some();
-                set.is_overdue = faults.iter().any(|fault| fault.plugin == *plugin);
+                set.is_overdue = is_overdue;
             }
         }
         let lacks_sets = |plugin: &&ObservedPlugin| {
-            plugin.sets.is_empty() && !PluginLibrary::named(plugin.plugin.as_deref().unwrap_or_default()).stores()
+            (plugin.sets.is_empty() || has_sets_per_job(plugin)) && !plugin.library().stores()
         };
         let without_sets = self.observed.plugins.values().filter(lacks_sets).map(|plugin| plugin.name.clone());
-        Some(SamplerReport::new(self.name(), sets, without_sets.collect()))
+        Some(SamplerReport::new(self.name(), sets, without_sets.collect()).with_job_sets(job_sets, previous))
+    }
+
+    /// Returns the daemon's own metric sets, except those that come and go with jobs.
+    pub(super) fn lasting_sets(&self) -> impl Iterator<Item = (&str, &PublishedSet)> {
+        let plugins = || self.observed.plugins.values();
+        // A job can start between two queries, so a set without a plugin counts as a job's.
+        let lasting: Option<HashSet<&String>> = plugins().any(has_sets_per_job).then(|| {
+            plugins()
+                .filter(|plugin| !has_sets_per_job(plugin))
+                .flat_map(|plugin| &plugin.sets)
+                .map(|set| &set.instance)
+                .collect()
+        });
+        let published = self.observed.published.iter();
+        published
+            .filter(move |(name, _)| lasting.as_ref().is_none_or(|lasting| lasting.contains(name)))
+            .map(|(name, set)| (name.as_str(), set))
     }
 
     /// Returns the sampling interval of a plugin's metric set: from the set's hint, or else as the plugin was started.
@@ -48,6 +75,10 @@ impl Reconciler {
             None => self.sampling.interval(plugin),
         }
     }
+}
+
+pub(super) fn has_sets_per_job(plugin: &ObservedPlugin) -> bool {
+    plugin.library().has(PluginProperty::HasSetsPerJob)
 }
 
 fn describe(set: &PublishedSet) -> SetReport {

@@ -37,6 +37,8 @@ pub(crate) enum SamplingFault {
     Absent,
     /// The plugin has never sampled on any daemon.
     Silent,
+    /// The same for a site's own plugin, which may be waiting for an event.
+    Unproven,
     /// The plugin has begun a sample and does not finish it.
     Hung,
     /// The plugin is running but begins no sample: its thread is stuck in another plugin, or in this one.

@@ -108,7 +108,9 @@ pub(crate) fn sampling_fault(fault: SamplingFault, plugin: Name, samplers: NameS
         SamplingFault::Stopped => PluginStopped { plugin, samplers, lost_sets }.into(),
         SamplingFault::Hung => PluginHung { plugin, samplers, lost_sets }.into(),
         SamplingFault::Blocked => PluginBlocked { plugin, samplers, lost_sets }.into(),
-        SamplingFault::Silent => PluginNoSamples { plugin, samplers, lost_sets }.into(),
+        SamplingFault::Silent | SamplingFault::Unproven => {
+            PluginNoSamples { plugin, samplers, lost_sets, is_periodic: fault == SamplingFault::Silent }.into()
+        }
         SamplingFault::Absent => PluginIdle { plugin, samplers }.into(),
     }
 }

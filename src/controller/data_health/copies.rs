@@ -37,6 +37,8 @@ pub(crate) struct SetCopy {
     pub previous_sampled_at: Option<WallTime>,
     /// Since when polls have shown the same readiness and the same sample.
     pub since: MonoTime,
+    /// When a poll first showed this copy.
+    pub first_seen_at: MonoTime,
     /// The time of the last poll that included this copy.
     pub seen_at: MonoTime,
     /// The last poll that did not yet show the newest sample; `None` if no sample has arrived since the first poll.
@@ -58,6 +60,7 @@ impl SetCopy {
             sampled_at: WallTime::from_timestamp(polled.sampled_us()),
             previous_sampled_at: None,
             since: now,
+            first_seen_at: now,
             seen_at: now,
             fetched_after: None,
             is_known: false,
@@ -66,6 +69,7 @@ impl SetCopy {
         let Some(previous) = previous else { return copy };
         copy.producer = previous.producer;
         copy.previous_sampled_at = previous.sampled_at;
+        copy.first_seen_at = previous.first_seen_at;
         copy.is_known = true;
 
         let has_newer_sample = previous.is_ready
@@ -176,7 +180,7 @@ impl SetCopies {
             let keeps_watched_sets = if is_full_poll {
                 self.watched(producer).any(|(_, copy)| copy.since == progress.since)
             } else {
-                self.watched.contains_key(producer)
+                self.watched(producer).next().is_some()
             };
             if !keeps_watched_sets {
                 self.watched.insert(producer.clone(), freshest_sets);

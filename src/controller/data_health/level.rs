@@ -38,8 +38,8 @@ pub(crate) struct Level<'a> {
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
     pub metrics_digest: &'a dyn Fn(&Name, &str) -> Option<u64>,
-    /// Takes a sampler and a set name, and returns the memory that a copy of the set needs if that is known.
-    pub size_bytes: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    /// Takes a sampler, a set name and a schema, and returns the memory that a copy of the set needs if that is known.
+    pub size_bytes: &'a dyn Fn(&Name, &str, &str) -> Option<u64>,
     pub decompositions: &'a Decompositions,
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,

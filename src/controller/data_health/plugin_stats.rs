@@ -1,10 +1,10 @@
-//! Learns from all samplers how each plugin behaves: whether it samples periodically or only on events, and which
-//! schemas exist.
+//! Learns from all samplers where each plugin samples, and whether a site's own plugin does so periodically.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::ldmsd::plugin_library::Expectation;
 use crate::util::Name;
 
 /// The number of samples that are needed to classify a plugin as periodic or event-driven.
@@ -33,6 +33,7 @@ pub(crate) struct PluginStats {
     has_changed: bool,
     /// The classification of each plugin by other instances. It applies until this instance has seen enough samples.
     learned: BTreeMap<Name, PluginBehavior>,
+    with_sets: BTreeSet<Name>,
     has_lists_by_schema: BTreeMap<String, bool>,
 }
 
@@ -119,19 +120,26 @@ impl PluginStats {
         self.has_changed |= before != Some(counts.behavior());
     }
 
-    /// Returns whether a plugin has sampled on any daemon.
-    pub(crate) fn has_sampled(&self, plugin: &Name) -> bool {
-        self.behavior(plugin).is_some()
+    /// Replaces the plugins that have a metric set on a daemon that is up.
+    pub(crate) fn set_plugins_with_sets(&mut self, plugins: BTreeSet<Name>) {
+        self.with_sets = plugins;
     }
 
-    /// Returns whether a plugin is known to sample only when an event occurs.
-    pub(crate) fn is_event_driven(&self, plugin: &Name) -> bool {
-        self.behavior(plugin) == Some(PluginBehavior::EventDriven)
+    /// Returns whether a plugin has sampled, and still has a metric set on some daemon.
+    pub(crate) fn samples_somewhere(&self, plugin: &Name) -> bool {
+        self.with_sets.contains(plugin) && self.behavior(plugin).is_some()
     }
 
-    /// Returns whether a plugin is known to sample at its configured interval.
-    pub(crate) fn is_periodic(&self, plugin: &Name) -> bool {
-        self.behavior(plugin) == Some(PluginBehavior::Periodic)
+    /// Returns what to expect of a plugin. The statistics decide only what the plugin table, `listed`, leaves open.
+    pub(crate) fn expectation(&self, plugin: &Name, listed: Expectation) -> Expectation {
+        if listed != Expectation::Unknown {
+            return listed;
+        }
+        match self.behavior(plugin) {
+            Some(PluginBehavior::Periodic) => Expectation::Periodic,
+            Some(PluginBehavior::EventDriven) => Expectation::OnEvent,
+            Some(PluginBehavior::Unclassified) | None => Expectation::Unknown,
+        }
     }
 
     fn behavior(&self, plugin: &Name) -> Option<PluginBehavior> {

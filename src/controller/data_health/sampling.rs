@@ -1,9 +1,8 @@
 //! Tracks whether the plugins of one sampler are sampling, and decides when to restart them.
 //!
 //! No request reports whether a plugin is running, and ldmsd stops a plugin permanently after one failure. Each plugin
-//! is therefore judged by the newest sample of its metric sets, and by how the same plugin behaves on all daemons
-//! ([`PluginStats`]). A periodic plugin is reported when its samples stop. A plugin that waits for a job, a mount or a
-//! message is not, however busy it was before.
+//! is therefore judged by the newest sample of its metric sets, against its [`Expectation`]. A plugin that waits for a
+//! job, a mount or a message is never reported, however busy it was before.
 //!
 //! A plugin that hangs shows the same unfinished sample at each poll ([`crate::ldmsd::operations::blocking`]).
 
@@ -22,6 +21,7 @@ use super::{NewSample, PluginStats, SamplingFault};
 use crate::config::model::Ticks;
 use crate::desired::SamplerPlugin;
 use crate::ldmsd::observation::NewestSample;
+use crate::ldmsd::plugin_library::{Expectation, PluginLibrary, PluginProperty};
 use crate::util::shared::ShrinkToFit;
 use crate::util::time::{MonoTime, WallTime};
 use crate::util::{ExponentialBackoff, Name};
@@ -53,7 +53,7 @@ pub(crate) enum Restart {
 pub(crate) struct OverduePlugin<'a> {
     pub name: &'a Name,
     pub fault: SamplingFault,
-    /// When the plugin should sample; `None` if it has never sampled.
+    /// When the plugin should sample; `None` if it has never sampled, or has nothing to sample.
     pub schedule: Option<Ticks>,
     /// An estimate, on maestro's clock.
     pub last_sample_at: MonoTime,
@@ -92,7 +92,7 @@ impl SamplingTracker {
     /// Sets the plugins that should sample. Plugins that were already configured keep their history.
     pub(crate) fn set_plugins(&mut self, plugins: impl Iterator<Item = SamplerPlugin>, now: MonoTime) {
         let mut previous = std::mem::take(&mut self.plugins);
-        let configured = plugins.map(|SamplerPlugin { name, ticks, has_exclusive_thread, is_event_driven }| {
+        let configured = plugins.map(|SamplerPlugin { name, ticks, has_exclusive_thread, library }| {
             let interval = ticks.interval();
             let plugin = match previous.remove(&name) {
                 Some(plugin) if plugin.interval == interval => plugin,
@@ -101,7 +101,16 @@ impl SamplingTracker {
                     PluginState { interval, waiting_since: now, estimated_sampled_at: now, ..PluginState::default() }
                 }
             };
-            (name, PluginState { offset_us: ticks.offset_us, has_exclusive_thread, is_event_driven, ..plugin })
+            (
+                name,
+                PluginState {
+                    offset_us: ticks.offset_us,
+                    has_exclusive_thread,
+                    expectation: library.expectation(),
+                    has_sets_per_job: library.has(PluginProperty::HasSetsPerJob),
+                    ..plugin
+                },
+            )
         });
         self.plugins = configured.collect::<LiteMap<_, _>>().dense();
     }
@@ -143,7 +152,7 @@ impl SamplingTracker {
         for (name, plugin) in self.plugins.iter_mut() {
             let sample = newest.get(name);
             let sampled_at = sample.and_then(|sample| WallTime::from_timestamp(sample.time_us));
-            plugin.has_sets = sample.is_some();
+            plugin.record_set(sample, now);
             plugin.has_samples = sampled_at.is_some();
             let Some((sample, sampled_at)) = sample.zip(sampled_at) else { continue };
             if plugin.sampled_at == Some(sampled_at) {
@@ -160,7 +169,9 @@ impl SamplingTracker {
                 plugin.finished_at = Some(now);
             }
             plugin.record_timing(sampled_at, sample);
-            if let Some(is_on_schedule) = plugin.is_on_schedule(sampled_at) {
+            if plugin.expectation != Expectation::OnEvent
+                && let Some(is_on_schedule) = plugin.is_on_schedule(sampled_at)
+            {
                 new_samples.push(NewSample { plugin: name.clone(), is_on_schedule });
             }
             plugin.record_new_sample(sampled_at, previous_poll, now);
@@ -209,7 +220,7 @@ impl SamplingTracker {
     }
 
     /// Marks a plugin as interrupted (no longer sampling), and decides whether to restart it now. Returns `None` to
-    /// wait. A plugin that has never sampled is left alone.
+    /// wait. A plugin that hangs before its first sample is left alone.
     ///
     /// Unless `start_is_safe`, the commands would wait for a hung plugin, so only a plugin that has stopped is
     /// restarted.
@@ -222,7 +233,8 @@ impl SamplingTracker {
     ) -> Option<Restart> {
         let polled_at = self.last_poll();
         let has_unfinished_sample = self.unfinished.contains_key(name);
-        let plugin = self.plugins.get_mut(name).filter(|plugin| plugin.has_ever_sampled())?;
+        let plugin =
+            self.plugins.get_mut(name).filter(|plugin| plugin.has_ever_sampled() || fault == SamplingFault::Stopped)?;
         plugin.is_interrupted = true;
         if !start_is_safe && (has_unfinished_sample || fault != SamplingFault::Stopped) {
             plugin.run_state = RunState::Unknown;
@@ -236,7 +248,7 @@ impl SamplingTracker {
             return None;
         }
         let may_reload = plugin.reloaded_at.is_none_or(|reloaded_at| now >= reloaded_at + MIN_RELOAD_INTERVAL);
-        let needs_reload = plugin.run_state == RunState::Stopped && !has_unfinished_sample;
+        let needs_reload = plugin.run_state == RunState::Stopped && !has_unfinished_sample && !plugin.has_sets_per_job;
         Some(if needs_reload && may_reload { Restart::Reload } else { Restart::Start })
     }
 
@@ -255,7 +267,8 @@ impl SamplingTracker {
                 let apparent_fault = self.apparent_fault(name, plugin, plugin_stats, refused.contains(name))?;
                 if self.is_blocked(name, plugin, apparent_fault) { SamplingFault::Blocked } else { apparent_fault }
             };
-            Some(OverduePlugin { name, fault, schedule: plugin.ticks(), last_sample_at: plugin.estimated_sampled_at })
+            let schedule = plugin.ticks().filter(|_| fault.is_interruption());
+            Some(OverduePlugin { name, fault, schedule, last_sample_at: plugin.estimated_sampled_at })
         })
     }
 
@@ -267,33 +280,30 @@ impl SamplingTracker {
         plugin_stats: &PluginStats,
         is_refused: bool,
     ) -> Option<SamplingFault> {
-        // ldmsd has confirmed that the plugin runs, and nothing shows that it should sample regularly.
-        if plugin.run_state == RunState::Running && !plugin_stats.is_periodic(name) {
+        let samples_elsewhere = plugin_stats.samples_somewhere(name);
+        // The rejection is the cause, unless it only means that this node lacks a device.
+        if is_refused && !plugin.has_samples && !samples_elsewhere {
             return None;
-        }
-        if plugin.is_interrupted {
-            return Some(SamplingFault::Stopped);
         }
         let stalled_for = self.last_poll() - plugin.waiting_since;
         let is_overdue = is_late(stalled_for, plugin.interval);
-        // A plugin can fail before it has taken enough samples to be classified.
-        let seems_periodic = plugin.is_on_tick && !plugin.is_event_driven && !plugin_stats.is_event_driven(name);
-        if !plugin_stats.is_periodic(name) && !seems_periodic {
-            let is_silent = is_overdue
-                && !plugin.has_ever_sampled()
-                && !plugin_stats.has_sampled(name)
-                && is_late(stalled_for, plugin.interval * MIN_SAMPLES_TO_CLASSIFY);
-            return is_silent.then_some(SamplingFault::Silent);
-        }
-        if !is_overdue && !is_refused {
-            return None;
-        }
-        // A plugin deletes its own sets when the mount or the process that they describe goes away.
+        let is_silent = !samples_elsewhere && is_late(stalled_for, plugin.interval * MIN_SAMPLES_TO_CLASSIFY);
+        // A plugin deletes its own sets when the device that they describe goes away.
         let has_deleted_its_sets = !plugin.has_samples && !is_refused && plugin.start_attempts == 0;
-        if !plugin.has_ever_sampled() || has_deleted_its_sets {
-            Some(SamplingFault::Absent)
-        } else {
-            Some(SamplingFault::Stopped)
+        match plugin_stats.expectation(name, plugin.expectation) {
+            Expectation::OnEvent => None,
+            Expectation::WhilePresent if !plugin.has_sets() => is_refused.then_some(SamplingFault::Absent),
+            // ldmsd has confirmed that the plugin runs, and nothing shows that it should sample regularly.
+            Expectation::Unknown if plugin.run_state == RunState::Running => None,
+            _ if plugin.is_interrupted => Some(SamplingFault::Stopped),
+            Expectation::WhilePresent => is_overdue.then_some(SamplingFault::Stopped),
+            Expectation::Unknown if !plugin.has_ever_sampled() => is_silent.then_some(SamplingFault::Unproven),
+            // A plugin can fail before it has taken enough samples to be classified.
+            Expectation::Unknown if !plugin.is_on_tick => None,
+            _ if !is_overdue && !is_refused => None,
+            _ if plugin.has_ever_sampled() && !has_deleted_its_sets => Some(SamplingFault::Stopped),
+            _ if samples_elsewhere || plugin.has_ever_sampled() => Some(SamplingFault::Absent),
+            _ => is_silent.then_some(SamplingFault::Silent),
         }
     }
 
@@ -320,7 +330,7 @@ impl SamplingTracker {
             RunState::Running => true,
             RunState::Stopped => false,
             RunState::Unknown => {
-                plugin.has_sets
+                plugin.has_sets()
                     && !plugin.has_exclusive_thread
                     && self.plugins.iter().any(|(other_name, other)| holds_shared_thread(other_name, other))
             }
@@ -366,9 +376,13 @@ impl SamplingTracker {
         expected.map(|plugin| last_poll + plugin.interval).min()
     }
 
-    /// Returns whether a plugin's library is known to sample only on events.
-    pub(crate) fn is_event_driven(&self, plugin: &Name) -> bool {
-        self.plugins.get(plugin).is_some_and(|plugin| plugin.is_event_driven)
+    /// Returns whether the metric sets of a plugin should advance at each interval.
+    pub(crate) fn follows_timer(&self, name: &Name, library: PluginLibrary, plugin_stats: &PluginStats) -> bool {
+        match plugin_stats.expectation(name, library.expectation()) {
+            Expectation::Periodic | Expectation::WhilePresent => true,
+            Expectation::OnEvent => false,
+            Expectation::Unknown => self.plugins.get(name).is_none_or(|plugin| plugin.is_on_tick),
+        }
     }
 
     /// Returns how long a plugin takes for a sample; `None` if that is negligible, or the plugin is interrupted.

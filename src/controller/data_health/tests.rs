@@ -97,7 +97,7 @@ impl Fixture {
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
                 metrics_digest,
-                size_bytes: &|_, _| None,
+                size_bytes: &|_, _, _| None,
                 starved_policy_for_schema: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
             });
             problems.extend(group_by_cause(&name, missing, &aggregators));

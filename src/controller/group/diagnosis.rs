@@ -132,7 +132,11 @@ impl<'a> Diagnosis<'a> {
         };
         match state {
             CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false } => None,
-            CollectionState::NoSets | CollectionState::NotReady if self.context.awaits_missed_tick(owner, name) => None,
+            CollectionState::NoSets | CollectionState::NotReady
+                if self.context.awaits_missed_tick(owner, name) || self.context.may_be_idle(name) =>
+            {
+                None
+            }
             CollectionState::NoSets => {
                 self.should_have_sets(self.context.daemon_of(name)?).then_some(UncollectedReason::NoSets)
             }
@@ -168,6 +172,7 @@ impl<'a> Diagnosis<'a> {
         !self.planner.state.has_delivered
             && context.now.mono < self.group_since() + timeout
             && !self.has_nothing_to_collect(name)
+            && !context.may_be_idle(name)
             && context.source(name).is_none_or(|view| view.since.is_none())
             && view_on_owner().is_some_and(|view| view.flow.age.is_none() && !view.is_idle)
     }

@@ -139,6 +139,9 @@ impl Delivery {
     }
 
     fn record_missing(&mut self, context: PlanContext<'_>, producer: &Name, collection: CollectionState) {
+        if collection == CollectionState::NoSets && context.may_be_idle(producer) {
+            return;
+        }
         if !context.is_down(producer) {
             self.pending += 1;
         }

@@ -35,15 +35,17 @@ impl Controller {
     }
 
     pub(in crate::controller) fn poll_arrival_monitor(&mut self, now: Now) {
-        match self.arrival_monitor.poll(&self.state, now) {
-            Some(Survey::Started(requests)) => {
+        let Some(survey) = self.arrival_monitor.poll(&self.state, now) else { return };
+        let sets = self.state.daemons.reports().profiles().flat_map(|profile| profile.all_sets());
+        self.state.plugin_stats.set_plugins_with_sets(sets.filter_map(|set| set.plugin.clone()).collect());
+        match survey {
+            Survey::Started(requests) => {
                 for SurveyRequest { aggregator, session, include_stores, senders } in requests {
                     let message = Message::ListSets { session, stores: include_stores, senders };
                     self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }
-            Some(Survey::Finished(evaluation)) => self.apply_evaluation(evaluation, now),
-            None => {}
+            Survey::Finished(evaluation) => self.apply_evaluation(evaluation, now),
         }
     }
 

@@ -234,10 +234,12 @@ impl Controller {
     }
 
     /// Brings the report of one of this maestro instance's daemons up to date.
-    pub(super) fn update_report(&mut self, daemon: &Name, now: Now) {
+    pub(super) fn update_report(&mut self, daemon: &Name, is_reconfigured: bool, now: Now) {
         let state = &self.state;
         let Some(reconciler) = state.daemons.get(daemon) else { return };
-        if let Some(report) = reconciler.report(&state.site, &state.plugin_stats, state.daemons.reports().get(daemon))
+        // The sets of earlier jobs say nothing about a new configuration.
+        let previous = state.daemons.reports().get(daemon).filter(|_| !is_reconfigured);
+        if let Some(report) = reconciler.report(&state.site, &state.plugin_stats, previous)
             && self.state.daemons.reports_mut().set_own(daemon, report)
         {
             self.on_report_changed(daemon, now);
@@ -247,7 +249,7 @@ impl Controller {
     /// Handles a new report of a daemon, whichever maestro instance manages it.
     pub(super) fn on_report_changed(&mut self, daemon: &Name, now: Now) {
         let Some(report) = self.state.daemons.reports().get(daemon) else { return };
-        for set in report.profile.sets.values().filter(|set| !set.schema.is_empty()) {
+        for set in report.profile.all_sets().filter(|set| !set.schema.is_empty()) {
             self.state.plugin_stats.record_schema(&set.schema, set.has_lists);
         }
         // The names of its sets may identify the daemon's producer.

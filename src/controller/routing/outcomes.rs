@@ -12,7 +12,7 @@ impl Controller {
             self.record_samples(daemon, samples, now);
         }
         if !outcome.is_unchanged || outcome.samples.is_some() {
-            self.update_report(daemon, now);
+            self.update_report(daemon, outcome.order_completed, now);
         }
         if !outcome.is_unchanged {
             self.scheduler.reconcile_by(daemon, now.mono, "its state has changed");
@@ -31,7 +31,8 @@ impl Controller {
         if outcome.order_interrupted {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);
         }
-        if outcome.needs_replan {
+        let has_splits = self.state.site.relations.group_of(daemon).is_some_and(|group| self.splits.has_any(group));
+        if outcome.needs_replan || (outcome.set_count_changed && has_splits) {
             self.plan_group_soon(daemon, "has changed", now);
         }
         if outcome.needs_replan || outcome.set_count_changed {

@@ -52,7 +52,7 @@ impl Controller {
         }
         self.apply_reconciliation(daemon, outcome, now);
         self.apply_boosts(boosts, now);
-        self.update_report(daemon, now);
+        self.update_report(daemon, false, now);
         self.queue_peers_of_open_listeners(now);
     }
 

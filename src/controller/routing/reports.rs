@@ -47,7 +47,7 @@ impl Controller {
         if let Some(warning) = crash_loop {
             reconciler.on_crash_backoff();
             self.record_outage(daemon);
-            self.update_report(daemon, now);
+            self.update_report(daemon, false, now);
             self.emit([warning]);
             return;
         }

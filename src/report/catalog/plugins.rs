@@ -82,9 +82,10 @@ conditions! {
     }
 
     /// A plugin has never taken a sample on any daemon.
-    PLUGIN_NO_SAMPLES = PluginNoSamples { plugin: Name, samplers: NameSet, lost_sets: usize } => {
+    PLUGIN_NO_SAMPLES = PluginNoSamples { plugin: Name, samplers: NameSet, lost_sets: usize, is_periodic: bool } => {
         let what = format!("plugin {plugin} has never taken a sample on {}", list(samplers));
-        let condition = Condition::critical(*lost_sets, what).advice(
+        let condition = if *is_periodic { Condition::critical(*lost_sets, what) } else { Condition::warning(what) };
+        let condition = condition.advice(
             "ldmsd accepted the plugin's configuration. Check that the nodes have something to sample, and that no \
              required option is missing (procnetdev needs `ifaces`, for example).",
         );

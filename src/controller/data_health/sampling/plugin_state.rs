@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::config::model::Ticks;
 use crate::ldmsd::observation::NewestSample;
+use crate::ldmsd::plugin_library::Expectation;
 use crate::util::time::{MonoTime, WallTime, fraction, micros};
 
 /// A sample is on schedule if it deviates by at most the interval divided by this number.
@@ -39,8 +40,12 @@ pub(super) struct PluginState {
     /// The configured delay of each sample from a multiple of the interval.
     pub(super) offset_us: u64,
     pub(super) has_exclusive_thread: bool,
-    /// Whether the library is known to sample only on events.
-    pub(super) is_event_driven: bool,
+    /// According to the plugin table.
+    pub(super) expectation: Expectation,
+    /// A reload would make the plugin forget the running jobs.
+    pub(super) has_sets_per_job: bool,
+    /// As in [`NewestSample`], at the last poll.
+    pub(super) set_id: Option<u64>,
     /// Whether the newest sample began on a tick of the configured schedule.
     pub(super) is_on_tick: bool,
     /// How long a sample takes. The value changes only when two consecutive samples are both longer or both shorter.
@@ -51,8 +56,6 @@ pub(super) struct PluginState {
     pub(super) first_sample: Option<FirstSample>,
     /// The timestamp of the most recent `first_sample` that no second sample followed, so that it must have failed.
     pub(super) failed_sample_at: Option<WallTime>,
-    /// Whether the last poll showed a metric set of the plugin.
-    pub(super) has_sets: bool,
     /// Whether the last poll showed a sample in one of the plugin's metric sets.
     pub(super) has_samples: bool,
     /// The timestamp of the newest sample, by the daemon's clock; `None` if this maestro instance has not seen one.
@@ -77,8 +80,27 @@ pub(super) struct PluginState {
 }
 
 impl PluginState {
+    pub(super) fn has_sets(&self) -> bool {
+        self.set_id.is_some()
+    }
+
     pub(super) fn has_ever_sampled(&self) -> bool {
         self.sampled_at.is_some() || self.was_interrupted
+    }
+
+    /// Records which set has the newest sample. A plugin that may be idle owes no sample while it has no set, and a new
+    /// set has a full interval for its first one.
+    pub(super) fn record_set(&mut self, sample: Option<&NewestSample>, now: MonoTime) {
+        let previous = std::mem::replace(&mut self.set_id, sample.map(|sample| sample.set_id));
+        if !self.expectation.may_be_idle() {
+            return;
+        }
+        if sample.is_none() {
+            (self.is_interrupted, self.was_interrupted, self.run_state) = (false, false, RunState::Unknown);
+        }
+        if self.set_id != previous && !self.is_interrupted {
+            (self.waiting_since, self.estimated_sampled_at) = (now, now);
+        }
     }
 
     /// Returns the schedule of the samples, or `None` without a sample or an interval.

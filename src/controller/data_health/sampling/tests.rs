@@ -14,7 +14,7 @@ fn plugin() -> Name {
 
 fn every_second() -> SamplerPlugin {
     let ticks = Ticks { offset_us: 0, interval_us: SECOND_US };
-    SamplerPlugin { name: plugin(), ticks, has_exclusive_thread: false, is_event_driven: false }
+    SamplerPlugin { name: plugin(), ticks, has_exclusive_thread: false, library: PluginLibrary::named("site_sampler") }
 }
 
 /// Returns a tracker whose only plugin should sample every second from `now` on.
@@ -25,17 +25,18 @@ fn tracker_at(now: MonoTime) -> SamplingTracker {
 }
 
 fn finished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
-    [(plugin(), NewestSample { time_us, is_unfinished: false, duration_us: 0 })].into_iter().collect()
+    [(plugin(), NewestSample { set_id: 0, time_us, is_unfinished: false, duration_us: 0 })].into_iter().collect()
 }
 
 fn unfinished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
-    [(plugin(), NewestSample { time_us, is_unfinished: true, duration_us: 0 })].into_iter().collect()
+    [(plugin(), NewestSample { set_id: 0, time_us, is_unfinished: true, duration_us: 0 })].into_iter().collect()
 }
 
 /// Polls two daemons every two seconds, and returns their faults at the end. `timestamps_at` takes the elapsed
 /// seconds, and returns the newest timestamp of each daemon in microseconds, or 0 for none.
 fn faults_after(seconds: u64, timestamps_at: impl Fn(u64) -> [u64; 2]) -> [Option<SamplingFault>; 2] {
     let mut stats = PluginStats::default();
+    stats.set_plugins_with_sets([plugin()].into());
     let mut trackers = [SamplingTracker::default(), SamplingTracker::default()];
     for second in (0..seconds).step_by(2) {
         let now = at(1 + second);
@@ -58,7 +59,7 @@ fn periodic_plugin_is_reported_where_it_stopped_or_never_sampled() {
     );
     assert_eq!(faults_after(30, |second| [on_time(second), 0]), [None, Some(SamplingFault::Absent)]);
     assert_eq!(faults_after(30, |second| [on_time(second.min(10)); 2]), [Some(SamplingFault::Stopped); 2]);
-    assert_eq!(faults_after(30, |_| [0, 0]), [Some(SamplingFault::Silent); 2]);
+    assert_eq!(faults_after(30, |_| [0, 0]), [Some(SamplingFault::Unproven); 2]);
 }
 
 #[test]
