@@ -8,13 +8,13 @@ mod hidden_sets;
 mod undelivered_sets;
 mod unfetched_sets;
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+pub(super) use comparison::{ArrivedSets, surveyed_copies};
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::comparison::{
-    Comparison, compare_with_upstream, group_problems, stuck_connection, surveyed_copies, unsampled_sets,
-};
+use self::comparison::{Comparison, compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
 use self::hidden_sets::HiddenSets;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
@@ -22,13 +22,13 @@ use super::daemon::Reconciler;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::slowest_ticks;
 use super::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
-use crate::config::model::Ticks;
+use crate::config::model::{Routes, Ticks};
 use crate::controller::data_health::{
     Cause, Columns, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits,
 };
 use crate::ldmsd::Observation;
 use crate::report::catalog::events::daemons::PluginSamplesLost;
-use crate::report::{ClusterEvent, ConditionId};
+use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::times;
 use crate::util::{MonoTime, Name, Now};
 
@@ -112,8 +112,11 @@ pub(super) struct SurveyRequest {
 pub(super) struct Evaluation {
     /// Whether [`ArrivalMonitor::alerts`] may have changed.
     pub(super) alerts_changed: bool,
-    /// The events for the alerts and the losses that have ended.
-    pub(super) resolved: Vec<ClusterEvent>,
+    pub(super) endings: Endings,
+    /// The events for lost samples that belong to no ending.
+    pub(super) losses: Vec<ClusterEvent>,
+    /// The metric sets that have reached each group.
+    pub(super) arrived: BTreeMap<Name, ArrivedSets>,
     /// The connections on which the fetch of a metric set never completes.
     pub(super) stuck: BTreeSet<Connection>,
     /// The groups in which the producer limit of an aggregator has changed.
@@ -246,11 +249,12 @@ impl ArrivalMonitor {
         planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
 
         let previous_suspects = std::mem::take(&mut self.suspects);
+        let routes = Routes::of(&state.site.cluster, &state.site.relations);
         let mut arrived = BTreeMap::new();
         let mut missing_by_group = Vec::new();
         let mut changed_columns = Vec::new();
         for (group, planner) in planners {
-            let comparison = compare_with_upstream(state, group, &arrived);
+            let comparison = compare_with_upstream(state, &routes, group, &arrived);
             let Comparison { mut missing, arrived: arrived_here, changed_columns: columns } = comparison;
             arrived.insert(group, arrived_here);
             changed_columns.extend(columns);
@@ -258,7 +262,7 @@ impl ArrivalMonitor {
             missing_by_group.push((group, planner, missing));
         }
         let explained = missing_by_group.iter().flat_map(|(.., missing)| missing).map(|each| Arc::clone(&each.set));
-        let mut undelivered = self.undelivered_sets.find(state, &arrived, &explained.collect(), now.mono);
+        let mut undelivered = self.undelivered_sets.find(state, &routes, &arrived, &explained.collect(), now.mono);
 
         let mut stuck = BTreeSet::new();
         let mut limits = BTreeMap::new();
@@ -278,12 +282,13 @@ impl ArrivalMonitor {
         alerts.extend(unsampled.into_iter().map(|found| Alert::new(found, None)));
 
         let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
-        let mut resolved = self.replace_alerts(state, alerts, now);
+        let (endings, mut losses) = self.replace_alerts(state, alerts, &arrived, now);
         let recovered_at = self.last_evaluated_at.midpoint(now.mono);
-        resolved.extend(self.unfetched_sets.update(state, recovered_at, self.unseen_until, now));
+        losses.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
-        Evaluation { alerts_changed, resolved, stuck, groups_to_replan, changed_columns }
+        let arrived = arrived.into_iter().map(|(group, sets)| (group.clone(), sets)).collect();
+        Evaluation { alerts_changed, endings, losses, arrived, stuck, groups_to_replan, changed_columns }
     }
 
     /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.
@@ -291,7 +296,7 @@ impl ArrivalMonitor {
     /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must
     /// agree.
     fn confirm(&mut self, missing: &Missing, previous_suspects: &BTreeSet<(Cause, Arc<str>)>) -> bool {
-        if matches!(missing.cause, Cause::SameName | Cause::NotFetched { .. } | Cause::NotStored { .. }) {
+        if matches!(missing.cause, Cause::SameName | Cause::NotStored { .. }) {
             return true;
         }
         let suspect = (missing.cause.clone(), Arc::clone(&missing.set));
@@ -300,10 +305,26 @@ impl ArrivalMonitor {
         is_confirmed
     }
 
-    /// Replaces the active alerts. Returns the events, with the number of lost samples, for the alerts that have ended.
-    fn replace_alerts(&mut self, state: &ClusterState, alerts: Vec<Alert>, now: Now) -> Vec<ClusterEvent> {
+    /// Replaces the active alerts. Returns how the others have ended, and the losses of plugins that have not recovered.
+    fn replace_alerts(
+        &mut self,
+        state: &ClusterState,
+        alerts: Vec<Alert>,
+        arrived: &BTreeMap<&Name, ArrivedSets>,
+        now: Now,
+    ) -> (Endings, Vec<ClusterEvent>) {
         let previous_alerts = std::mem::take(&mut self.alerts);
+        let mut unstored_since = HashMap::new();
+        for missing in previous_alerts.values().flat_map(|alert| &alert.problem.sets) {
+            if matches!(missing.cause, Cause::NotStored { .. }) {
+                unstored_since.insert(&missing.set, missing.since);
+            }
+        }
         for mut alert in alerts {
+            // The copy of an unstored set keeps advancing, so it does not show when the loss began.
+            for missing in &mut alert.problem.sets {
+                missing.since = unstored_since.get(&missing.set).copied().unwrap_or(missing.since);
+            }
             let is_unseen = |missing: &Missing| missing.sampled.is_some() && missing.since <= self.unseen_until;
             alert.began_unseen = alert.problem.sets.iter().any(is_unseen);
             let condition = &mut alert.problem.condition;
@@ -318,9 +339,20 @@ impl ArrivalMonitor {
         let still_missing: HashSet<Arc<str>> = missing.map(|missing| Arc::clone(&missing.set)).collect();
         // The sets recovered at some time between the last two surveys.
         let estimated_recovery = self.last_evaluated_at.midpoint(now.mono);
-        let mut resolved = Vec::new();
+        let (mut endings, mut losses) = (Endings::new(), Vec::new());
         for (id, mut previous) in previous_alerts {
             let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluated_at);
+            let is_replaced = self.alerts.values().any(|alert| alert.group == previous.group);
+            let arrives = |set: &Arc<str>| {
+                !still_missing.contains(set)
+                    && previous
+                        .group
+                        .as_ref()
+                        .is_none_or(|group| arrived.get(group).is_some_and(|sets| sets.contains_key(set)))
+            };
+            let sets = &previous.problem.sets;
+            let has_recovered =
+                if sets.is_empty() { !is_replaced } else { sets.iter().any(|missing| arrives(&missing.set)) };
             previous.problem.sets.retain(|missing| !still_missing.contains(&missing.set));
             previous.count_lost_samples(state, estimated_recovery, now);
             if let Some(ongoing) = self.alerts.get_mut(&id) {
@@ -330,15 +362,15 @@ impl ArrivalMonitor {
                 continue;
             }
             let gap = previous.lost.gap();
-            let event = match idle_plugin {
-                None => previous.problem.condition.resolved(),
-                // The plugin has not recovered, so only the loss is reported.
-                Some(plugin) if gap.is_some() => PluginSamplesLost { plugin }.into(),
-                Some(_) => continue,
-            };
-            resolved.push(event.with(gap).with_unknown_loss(previous.began_unseen));
+            let condition = &previous.problem.condition;
+            let with_loss = |event: ClusterEvent| event.with(gap.clone()).with_unknown_loss(previous.began_unseen);
+            if let Some(plugin) = idle_plugin {
+                losses.extend(gap.is_some().then(|| with_loss(PluginSamplesLost { plugin }.into())));
+            } else {
+                endings.insert(id, with_loss(if has_recovered { condition.resolved() } else { condition.withdrawn() }));
+            }
         }
-        resolved
+        (endings, losses)
     }
 
     /// Replaces the producer limits. Returns the groups in which a limit has changed.

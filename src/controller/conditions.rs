@@ -14,7 +14,7 @@ use super::state::ClusterState;
 use crate::report::catalog::daemon_settings::ConflictingWriter;
 use crate::report::catalog::daemons::while_paused;
 use crate::report::catalog::plugins::PluginIdle;
-use crate::report::{Condition, ConditionId};
+use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
 use crate::util::time::earlier;
 use crate::util::{MonoTime, Name, Now};
 
@@ -40,6 +40,8 @@ pub(super) struct Conditions {
     has_changed: bool,
     /// The totals that the other instances have published, by instance.
     remote: BTreeMap<Name, Findings>,
+    log: ConditionLog,
+    endings: Endings,
     /// When the conditions must be published again.
     deadline: Option<MonoTime>,
 }
@@ -53,7 +55,14 @@ struct Entry {
 impl Conditions {
     /// Replaces all findings at a location. A finding that is new there counts from `since`.
     pub(super) fn replace(&mut self, location: Location, findings: Vec<Finding>, since: MonoTime) {
-        self.remove_if(&location, |id| findings.iter().all(|finding| finding.id != *id));
+        let is_cured = |id: &ConditionId| findings.iter().all(|finding| finding.id != *id);
+        let ids = self.findings.get(&location).into_iter().flatten().map(|entry| &entry.finding.id);
+        for condition in ids.filter(|id| is_cured(id)).filter_map(|id| self.log.get(id)) {
+            self.endings
+                .entry(condition.id())
+                .or_insert_with(|| condition.resolved().with_unknown_loss(condition.lost > Some(0)));
+        }
+        self.remove_if(&location, is_cured);
         self.add(location, findings, since);
     }
 
@@ -65,6 +74,9 @@ impl Conditions {
         let entries = self.findings.entry(location).or_default();
         for finding in findings {
             if let Some(entry) = entries.iter_mut().find(|entry| entry.finding.id == finding.id) {
+                if (&entry.finding.objects, entry.finding.unstored_sets) != (&finding.objects, finding.unstored_sets) {
+                    self.deadline = earlier(self.deadline, Some(entry.since + REPORT_DELAY));
+                }
                 entry.finding = finding;
             } else {
                 entries.push(Entry { finding, since });
@@ -79,10 +91,18 @@ impl Conditions {
         self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code == ConflictingWriter::CODE);
     }
 
-    /// Removes the findings of all groups. The next audit adds those that the new configuration has not fixed.
-    pub(super) fn on_configured(&mut self) {
-        self.findings.retain(|location, _| matches!(location, Location::Daemon(_)));
-        self.invalidate();
+    /// Records how some alerts have ended, for the next publication.
+    pub(super) fn add_endings(&mut self, endings: Endings) {
+        self.endings.extend(endings);
+    }
+
+    /// Returns the events for the conditions that have started or ended since the last call.
+    #[must_use]
+    pub(super) fn log(&mut self, current: BTreeMap<ConditionId, Condition>) -> Vec<ClusterEvent> {
+        let mut events = self.log.update(current, &mut self.endings);
+        // The condition of a drained sampler ends early, and its loss is counted later.
+        events.extend(std::mem::take(&mut self.endings).into_values().filter(|ending| ending.gap.is_some()));
+        events
     }
 
     /// Removes the findings at the locations that this maestro instance no longer manages.

@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::report::catalog::metric_sets::{BlindSpot, NotVerified};
 use crate::report::{Condition, ConditionId};
 use crate::util::NameSet;
 
@@ -40,6 +41,17 @@ impl Finding {
     pub(super) fn new<C: Into<Condition>>(entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static) -> Finding {
         let describe = Box::new(move |extent| entry(extent).into());
         Finding { id: describe(FindingTotals::default()).id(), objects: NameSet::default(), unstored_sets: 0, describe }
+    }
+
+    /// Creates the finding that a storage policy or an updater of a group cannot be checked for some samplers.
+    pub(super) fn unverified(subject: String, reason: BlindSpot, samplers: NameSet) -> Finding {
+        Finding::new(move |all| NotVerified {
+            groups: all.places,
+            subject: subject.clone(),
+            reason,
+            samplers: all.objects,
+        })
+        .with_objects(samplers)
     }
 
     pub(super) fn with_objects(self, objects: NameSet) -> Finding {

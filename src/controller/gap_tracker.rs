@@ -3,8 +3,10 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashMap};
 use std::iter::successors;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::plan::CompletedTakeover;
 use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
 use super::view::DaemonViews;
@@ -29,12 +31,12 @@ pub(super) struct GapTracker {
 }
 
 /// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Outage {
     /// The samples taken up to this time were delivered.
     delivered_until: WallTime,
     /// The metric sets that the aggregator held when it failed.
-    copies: SetCopies,
+    copies: Arc<SetCopies>,
 }
 
 impl GapTracker {
@@ -56,12 +58,16 @@ impl GapTracker {
         let was_unresponsive = since < now.mono;
         let observed = if was_unresponsive { observed_delivery(state, aggregator, &schedules, now) } else { None };
         let delivered_until = observed.unwrap_or_else(|| newest_arrived(&schedules, now.wall_at(since)));
-        self.outages.insert(aggregator.clone(), Outage { delivered_until, copies });
+        self.outages.insert(aggregator.clone(), Outage { delivered_until, copies: Arc::new(copies) });
     }
 
-    /// Ends the outage of an aggregator. Returns `None` if it is unknown what the aggregator was collecting.
-    pub(super) fn take_outage(&mut self, aggregator: &Name) -> Option<Outage> {
-        self.outages.remove(aggregator)
+    /// Returns `None` if it is unknown what the failed aggregator was collecting. A complete takeover ends the outage.
+    pub(super) fn outage_of(&mut self, takeover: &CompletedTakeover) -> Option<Outage> {
+        if takeover.is_complete {
+            self.outages.remove(&takeover.aggregator)
+        } else {
+            self.outages.get(&takeover.aggregator).cloned()
+        }
     }
 
     pub(super) fn retain(&mut self, state: &ClusterState) {
@@ -98,7 +104,7 @@ impl Outage {
             let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
             let upstream = state.aggregator(source);
-            let copies = upstream.map_or(&self.copies, |upstream| upstream.copies());
+            let copies = upstream.map_or(self.copies(), |upstream| upstream.copies());
             for (set, copy) in copies.all() {
                 if !copy.is_ready || copy.sampled_at.is_none() {
                     continue;

@@ -227,6 +227,8 @@ pub(super) struct CompletedTakeover {
     pub(super) failed_at: MonoTime,
     /// When each producer's metric sets became ready on its new aggregator.
     pub(super) ready_at: BTreeMap<Name, MonoTime>,
+    /// If `false`, more producers of the same failure may follow.
+    pub(super) is_complete: bool,
 }
 
 /// The progress of a move, which decides where its metric sets need a boost, a temporary fast updater

@@ -25,7 +25,7 @@ pub(crate) struct Profile {
     /// The sets that come and go with jobs, by schema. An entry outlasts its jobs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) job_sets: BTreeMap<String, SetReport>,
-    /// The sampler plugins that have no entry in `sets`.
+    /// The sampler plugins that have no entry in `sets`. Only earlier releases read this.
     pub(super) plugins_without_sets: BTreeSet<Name>,
 }
 

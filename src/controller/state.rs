@@ -14,10 +14,10 @@ use super::settings::Settings;
 use super::update_schedule::UpdateSchedule;
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::AgentSettings;
-use crate::config::model::{AggregatorGroup, Producer, StoragePolicy};
+use crate::config::model::{AggregatorGroup, Producer, StoragePolicy, schema_matcher};
 use crate::controller::data_health::{Decompositions, PluginStats};
 use crate::desired::{Assignment, IndexedCluster, Subject};
-use crate::ldmsd::plugin_library::Expectation;
+use crate::ldmsd::Expectation;
 use crate::report::status::Refusal;
 use crate::util::Name;
 
@@ -138,8 +138,33 @@ impl ClusterState {
         refusals.map(move |(subject, refusal)| {
             let policies = self.site.group_of(daemon).into_iter().flat_map(|group| &group.stores);
             let disabled = policies.filter(|(name, policy)| self.policy_needs(name, policy, subject));
-            Refusal { policies: disabled.map(|(name, _)| name.clone()).collect(), ..refusal.clone() }
+            Refusal {
+                policies: disabled
+                    .map(|(name, _)| name)
+                    .chain(self.policies_starved_by(daemon, subject))
+                    .cloned()
+                    .collect(),
+                ..refusal.clone()
+            }
         })
+    }
+
+    /// Returns the storage policies that get nothing from a daemon, because it rejects one of its sampler plugins.
+    fn policies_starved_by(&self, daemon: &Name, subject: &Subject) -> Vec<&Name> {
+        let Subject::Plugin(name) = subject else { return Vec::new() };
+        let cluster = &self.site.cluster;
+        let plugin = self
+            .site
+            .relations
+            .plugins_of(cluster, daemon)
+            .find(|plugin| plugin.instance == *name || plugin.plugin == **name);
+        let has_samples = self.daemons.get(daemon).is_some_and(|daemon| daemon.sampling().has_samples(name));
+        let plugin = plugin.filter(|plugin| !plugin.library().expectation().may_be_idle() && !has_samples);
+        let Some(schema) = plugin.and_then(|plugin| plugin.schema().or(plugin.option("schema"))) else {
+            return Vec::new();
+        };
+        let policies = cluster.groups.values().flat_map(|group| &group.stores);
+        policies.filter(|(_, policy)| schema_matcher(policy)(schema)).map(|(name, _)| name).collect()
     }
 
     fn policy_needs(&self, name: &Name, policy: &StoragePolicy, subject: &Subject) -> bool {

@@ -7,7 +7,7 @@ use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::PerNodeOptions;
 use crate::config::model::{AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations};
-use crate::ldmsd::plugin_library::PluginProperty;
+use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 use crate::util::regex::Pattern;
 use crate::util::shared::ShrinkToFit;

@@ -6,8 +6,7 @@
 use super::config::{DaemonConfig, PluginWanted};
 use super::indexed_cluster::IndexedCluster;
 use super::inventory::instance_name;
-use crate::ldmsd::plugin_library::PluginLibrary;
-use crate::ldmsd::{Numbering, Observation};
+use crate::ldmsd::{Numbering, Observation, PluginLibrary};
 use crate::util::Name;
 
 /// A plugin whose metric sets would be renamed.

@@ -17,6 +17,7 @@ mod other_instances;
 mod page;
 mod paths;
 mod server;
+mod status_log;
 mod systemd;
 
 pub use client::{QueryError, get_json};

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::connections::serve;
 use super::control_loop::{ControlLoop, ControlQuery, Overview};
-use super::{ConfigSource, Metrics, Notify, notify_command, paths, systemd};
+use super::{ConfigSource, Metrics, Notify, notify_command, paths, status_log, systemd};
 use crate::report::EventRecorder;
 use crate::report::catalog::events::service::HttpListening;
 use crate::report::catalog::host::{ListenFailed, ListenLoopbackOnly};
@@ -55,6 +55,7 @@ impl HttpServer {
                 systemd::run(control_loop).await;
             });
         }
+        tasks.spawn(status_log::run(ControlLoop::new(sender.clone()), recorder.clone()));
         if let Some(notify) = notify {
             tasks.spawn(notify_command::run(notify, ControlLoop::new(sender.clone()), recorder.clone()));
         }

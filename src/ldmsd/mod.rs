@@ -29,6 +29,6 @@ pub use config_hazard::ConfigHazard;
 pub use hazards::Hazard;
 pub use line::LineError;
 pub use observation::Observation;
-pub(crate) use plugin_library::{PluginLibrary, PluginProperty, PluginRole};
+pub(crate) use plugin_library::{Expectation, PluginLibrary, PluginProperty, PluginRole};
 pub use verb::{Numbering, Verb};
 pub use version::LdmsVersion;

@@ -121,6 +121,11 @@ impl Condition {
         }
     }
 
+    /// Returns the event for an end that need not be a recovery: the daemon may be down, or the diagnosis has changed.
+    pub fn withdrawn(&self) -> ClusterEvent {
+        ClusterEvent { what: format!("no longer reported: {}", self.what), ..self.resolved() }
+    }
+
     /// Returns the event for the end of the condition.
     pub fn resolved(&self) -> ClusterEvent {
         let what = self.resolution.clone();

@@ -69,19 +69,17 @@ impl EventRecorder {
         }
     }
 
-    /// Removes a condition without logging a resolution, because it no longer applies or another one replaces it.
+    /// Ends a condition without claiming a recovery, because it no longer applies or another one replaces it.
     pub(crate) fn withdraw(&self, id: impl Into<ConditionId>) {
-        lock(&self.0.in_process).remove(&id.into());
+        let removed = lock(&self.0.in_process).remove(&id.into());
+        if let Some(condition) = removed {
+            self.emit(condition.withdrawn());
+        }
     }
 
-    /// Replaces the conditions of the cluster, and logs those that are new.
+    /// Replaces the conditions of the cluster. The controller logs their starts and ends.
     pub(crate) fn set_cluster_conditions(&self, all: BTreeMap<ConditionId, Condition>) {
-        let before = std::mem::replace(&mut *lock(&self.0.in_cluster), all.clone());
-        for (id, condition) in all {
-            if !before.contains_key(&id) {
-                self.emit(condition.started());
-            }
-        }
+        *lock(&self.0.in_cluster) = all;
     }
 
     /// Records and logs an event. The same event for thousands of daemons takes only a few lines of the log.

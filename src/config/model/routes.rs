@@ -91,6 +91,38 @@ impl<'a> Routes<'a> {
         self.can_reach(daemon, set, &|group, producer| self.is_stored_in(group, producer, set.schema))
     }
 
+    /// Returns whether an updater of a group fetches a set; `None` if only ldmsd can tell.
+    pub(crate) fn is_pulled(&self, group: &Name, producer: &Name, set: SetIdentity<'_>) -> Option<bool> {
+        let updaters = &self.groups.get(group)?.updaters;
+        let is_pulled =
+            updaters.iter().flatten().any(|updater| updater.has(producer) && updater.may_fetch(set.name, set.schema));
+        (is_pulled || updaters.iter().all(Option::is_some)).then_some(is_pulled)
+    }
+
+    /// Returns the storage policies, each with its group, that would store a set of a group's producer if all updaters
+    /// pulled it.
+    pub(crate) fn policies_awaiting(
+        &self,
+        group: &Name,
+        producer: &Name,
+        schema: &str,
+    ) -> BTreeSet<(&'a Name, &'a Name)> {
+        let Some((&group, rules)) = self.groups.get_key_value(group) else { return BTreeSet::new() };
+        let own = self.cluster.groups[group].stores.keys().zip(&rules.policies);
+        let own = own.filter(|(_, policy)| policy.matches(schema, producer)).map(|(name, _)| (group, name));
+        let hops = rules.classes.iter().flat_map(|class| self.next_hops(class[0]));
+        own.chain(hops.flat_map(|(next, _, producer)| self.policies_awaiting(next, &producer, schema))).collect()
+    }
+
+    /// Returns a storage policy, with its group, that would store a set which the updaters bring to no store.
+    pub(crate) fn unserved_policy(&self, daemon: &Name, set: SetIdentity<'_>) -> Option<(&'a Name, &'a Name)> {
+        if self.can_reach_store(daemon, set) {
+            return None;
+        }
+        self.next_hops(daemon)
+            .find_map(|(group, _, producer)| self.policies_awaiting(group, &producer, set.schema).pop_first())
+    }
+
     /// Returns whether a group fetches a set under some placement. `is_goal` takes the group and its producer.
     fn can_reach(&self, daemon: &Name, set: SetIdentity<'_>, is_goal: &dyn Fn(&Name, &Name) -> bool) -> bool {
         self.next_hops(daemon).any(|(group, rules, producer)| {

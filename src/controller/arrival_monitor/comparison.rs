@@ -1,10 +1,11 @@
 //! Applies the rules of [`crate::controller::data_health`] to the results of a survey (a poll of all metric sets on all
 //! aggregators).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use crate::config::model::schema_matcher;
+use crate::config::model::{Routes, SetIdentity};
 use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::{
     Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
@@ -15,7 +16,7 @@ use crate::controller::update_schedule::fetch_interval;
 use crate::util::Name;
 
 /// The metric sets that have reached a group, by set name.
-pub(super) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
+pub(in crate::controller) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
 
 #[derive(Default)]
 pub(super) struct Comparison {
@@ -28,6 +29,7 @@ pub(super) struct Comparison {
 /// Finds the metric sets that a group lacks, and those that have reached it. `arrived` has the upstream groups' sets.
 pub(super) fn compare_with_upstream(
     state: &ClusterState,
+    routes: &Routes<'_>,
     name: &Name,
     arrived: &BTreeMap<&Name, ArrivedSets>,
 ) -> Comparison {
@@ -47,7 +49,10 @@ pub(super) fn compare_with_upstream(
                 && daemon.view().producers.get(producer).is_some_and(|view| view.ready == 0)
         })
     };
+    let pulled = LazyCell::new(|| pulled_schemas(state, routes));
     let level = Level {
+        routes,
+        name,
         cluster: &state.site.cluster,
         group,
         aggregators: surveyed_copies(state, name),
@@ -58,7 +63,7 @@ pub(super) fn compare_with_upstream(
         upstream_sets: &upstream_sets,
         fetch_interval: fetch_interval(group),
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
-        starved_policy_for_schema: &|schema| starved_policy(state, name, schema),
+        pulls_schema: &|group, schema| pulled.contains(&(group, schema)) || surveyed_copies(state, group).is_empty(),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         metrics_digest: &|sampler, set| state.set_on(sampler, set, "")?.metrics,
         size_bytes: &|sampler, set, schema| Some(state.set_on(sampler, set, schema)?.size_bytes),
@@ -79,7 +84,10 @@ pub(super) fn compare_with_upstream(
 }
 
 /// Returns the metric sets of each aggregator of a group that has responded to a survey.
-pub(super) fn surveyed_copies<'a>(state: &'a ClusterState, group: &Name) -> Vec<(&'a Name, &'a SetCopies)> {
+pub(in crate::controller) fn surveyed_copies<'a>(
+    state: &'a ClusterState,
+    group: &Name,
+) -> Vec<(&'a Name, &'a SetCopies)> {
     state
         .members(group)
         .iter()
@@ -128,21 +136,24 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
     missing
 }
 
-/// Names a storage policy, in `group` or on a later level, that matches `schema` but receives no set of that schema.
-fn starved_policy(state: &ClusterState, group: &Name, schema: &str) -> Option<String> {
-    let relations = &state.site.relations;
-    let level = relations.level_of(group);
-    for (name, candidate) in &state.site.cluster.groups {
-        if name != group && relations.level_of(name) <= level {
-            continue;
-        }
-        // A policy that is restricted to certain producers may legitimately receive nothing.
-        let mut unrestricted = candidate.stores.values().filter(|policy| policy.producers.is_empty());
-        let Some(policy) = unrestricted.find(|policy| schema_matcher(policy)(schema)) else { continue };
-        let mut sets = surveyed_copies(state, name).into_iter().flat_map(|(_, copies)| copies.all());
-        if !sets.any(|(_, copy)| copy.is_ready && *copy.schema == *schema) {
-            return Some(format!("policy {} of {name}", policy.name));
+/// Returns the schemas of the sets that each group is offered, and that the updaters of all levels bring to it.
+fn pulled_schemas<'a>(state: &'a ClusterState, routes: &Routes<'_>) -> HashSet<(&'a Name, &'a str)> {
+    let mut pulled = HashSet::new();
+    let mut planners: Vec<&Name> = state.planners.keys().collect();
+    planners.sort_by_key(|group| state.site.relations.level_of(group));
+    for group in planners {
+        for (set, copy) in surveyed_copies(state, group).into_iter().flat_map(|(_, copies)| copies.all()) {
+            let schema = &*copy.schema;
+            let source = state.site.cluster.daemon_behind(group, &copy.producer);
+            let upstream = source
+                .filter(|source| state.set_on(source, set, schema).is_none())
+                .and_then(|source| state.site.relations.group_of(source));
+            if upstream.is_none_or(|upstream| pulled.contains(&(upstream, schema)))
+                && routes.is_pulled(group, &copy.producer, SetIdentity { name: set, schema }) != Some(false)
+            {
+                pulled.insert((group, schema));
+            }
         }
     }
-    None
+    pulled
 }

@@ -22,6 +22,7 @@ impl UndeliveredSets {
     pub(super) fn find<'a>(
         &mut self,
         state: &'a ClusterState,
+        routes: &Routes<'_>,
         arrived: &BTreeMap<&'a Name, ArrivedSets>,
         explained: &HashSet<Arc<str>>,
         now: MonoTime,
@@ -31,8 +32,7 @@ impl UndeliveredSets {
         if cluster.groups.values().all(|group| group.stores.is_empty()) {
             return Vec::new();
         }
-        let routes = Routes::of(cluster, &state.site.relations);
-        let delivered = delivered_sets(state, &routes);
+        let delivered = delivered_sets(state, routes);
         let interval = longest_arrival_interval(&state.site);
         let mut undelivered = Vec::new();
         for (&group, arrived) in arrived {
@@ -87,7 +87,10 @@ fn delivered_sets<'a>(state: &'a ClusterState, routes: &Routes<'_>) -> HashSet<&
         let copies = surveyed_copies(state, group).into_iter().flat_map(|(_, copies)| copies.all());
         let stored =
             copies.filter(|(_, copy)| copy.is_ready && routes.is_stored_in(group, &copy.producer, &copy.schema));
-        delivered.extend(stored.map(|(set, _)| set));
+        let pulled = stored.filter(|(set, copy)| {
+            routes.is_pulled(group, &copy.producer, SetIdentity { name: set, schema: &copy.schema }) != Some(false)
+        });
+        delivered.extend(pulled.map(|(set, _)| set));
     }
     delivered
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::comparison::surveyed_copies;
+use super::comparison::{ArrivedSets, surveyed_copies};
 use crate::controller::data_health::{GapEstimate, SetCopy};
 use crate::controller::state::ClusterState;
 use crate::controller::update_schedule::slowest_ticks;
@@ -33,6 +33,7 @@ impl UnfetchedSets {
     pub(super) fn update(
         &mut self,
         state: &ClusterState,
+        arrived: &BTreeMap<&Name, ArrivedSets>,
         recovered_at: MonoTime,
         unseen_until: MonoTime,
         now: Now,
@@ -40,7 +41,7 @@ impl UnfetchedSets {
         let mut previous = std::mem::take(&mut self.0);
         let mut events = Vec::new();
         let report_delay = state.report_delay();
-        for group in state.planners.keys() {
+        for (&group, arrived) in arrived {
             let Some(fetch_ticks) = state.group(group).and_then(slowest_ticks) else { continue };
             let fetch_interval = Duration::from_micros(fetch_ticks.interval_us);
             for (aggregator, copies) in surveyed_copies(state, group) {
@@ -50,7 +51,11 @@ impl UnfetchedSets {
                 let mut began_unseen = false;
                 for (set, copy) in copies.all().filter(|(_, copy)| copy.is_ready && (has_stalls || is_unchanged(copy)))
                 {
-                    let Some(name) = state.site.cluster.daemon_behind(group, &copy.producer) else { continue };
+                    let Some(name) =
+                        state.site.cluster.daemon_behind(group, &copy.producer).filter(|_| arrived.contains_key(set))
+                    else {
+                        continue;
+                    };
                     let Some(interval) = interval_while_sampling(state, name, set) else { continue };
                     let key = (aggregator.clone(), Arc::clone(set));
                     match previous.remove(&key) {

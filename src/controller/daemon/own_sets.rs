@@ -7,8 +7,8 @@ use super::Reconciler;
 use crate::controller::data_health::PluginStats;
 use crate::controller::sampler_report::{SamplerReport, SetReport};
 use crate::desired::IndexedCluster;
+use crate::ldmsd::PluginProperty;
 use crate::ldmsd::observation::{ObservedPlugin, PublishedSet};
-use crate::ldmsd::plugin_library::PluginProperty;
 use crate::util::Name;
 
 impl Reconciler {

@@ -13,7 +13,7 @@ use crate::desired::{
     Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Subject, changes,
     invalidate_message_subscriptions, samplers, withhold_premature_policies,
 };
-use crate::report::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved, WriterConflictEnded};
+use crate::report::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved};
 use crate::util::Now;
 
 impl Reconciler {
@@ -103,11 +103,9 @@ impl Reconciler {
         outcome.requeue_by(self.resync.next_deadline());
     }
 
-    /// Reports the end of a conflict with another writer.
+    /// Ends a conflict with another writer that has timed out.
     fn expire_conflict(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
-        if self.conflicts.expire(now.mono) {
-            outcome.events.push(WriterConflictEnded { daemon: self.name().clone() }.into());
-        }
+        self.conflicts.expire(now.mono);
         outcome.requeue_by(self.conflicts.next_deadline());
     }
 

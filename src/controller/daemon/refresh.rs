@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::agent::Scope;
-use crate::util::time::earlier;
 use crate::util::{MonoTime, Name};
 
 /// The shortest time between two requested polls of a sampler's metric sets.
@@ -19,6 +18,8 @@ pub(super) struct RefreshRequests {
     /// The producers to poll at once.
     producers: BTreeSet<Name>,
     counter_read_at: Option<MonoTime>,
+    /// ldmsd fills the updaters and storage policies in without a command, so no counter shows that.
+    selection_poll_at: Option<MonoTime>,
 }
 
 impl RefreshRequests {
@@ -30,6 +31,11 @@ impl RefreshRequests {
 
     pub(super) fn request_producer_poll(&mut self, now: MonoTime) {
         self.producer_poll_at = Some(now);
+    }
+
+    /// Requests a poll of the producers of the updaters, and of the metrics of the storage policies.
+    pub(super) fn request_selection_poll(&mut self) {
+        self.selection_poll_at = Some(MonoTime::ORIGIN);
     }
 
     pub(super) fn request_poll_of(&mut self, producer: Name) {
@@ -56,6 +62,8 @@ impl RefreshRequests {
             self.set_poll_at = None;
             self.last_set_poll_at = Some(now);
             Some(Scope { plugins: true, ..Scope::default() })
+        } else if self.selection_poll_at.take().is_some() {
+            Some(Scope { updaters: true, policies: true, ..Scope::default() })
         } else if self.producer_poll_at.take().is_some() {
             Some(Scope { all_producers: true, ..Scope::default() })
         } else if self.counter_read_at.is_some_and(|deadline| deadline <= now) {
@@ -68,6 +76,9 @@ impl RefreshRequests {
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        earlier(earlier(self.set_poll_at, self.producer_poll_at), self.counter_read_at)
+        [self.set_poll_at, self.producer_poll_at, self.counter_read_at, self.selection_poll_at]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }

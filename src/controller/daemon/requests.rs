@@ -39,6 +39,11 @@ impl Reconciler {
         let services = after.relations.services_of(&after.cluster, self.name());
         self.lacks_services |= !services.is_subset(&previous_services);
         let group = after.group_of(&self.target.daemon);
+        // A listener has added its producers to the updaters since they were last queried.
+        let previous = before.group_of(&self.target.daemon).filter(|previous| !previous.listeners.is_empty());
+        if previous.zip(group).is_some_and(|(previous, group)| previous.updaters != group.updaters) {
+            self.refresh.request_selection_poll();
+        }
         let is_configured = |producer: &Name| group.is_some_and(|group| group.producers.contains_key(producer));
         self.reconnections.retain(is_configured);
         self.moved_hosts.retain(is_configured);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy};
-use crate::config::model::Coverage;
+use crate::config::model::SetIdentity;
 use crate::util::Name;
 
 /// A set is late if it has had no new sample for two periods plus this margin.
@@ -27,18 +27,22 @@ pub(crate) fn is_late(stalled_for: Duration, period: Duration) -> bool {
 
 /// Returns the metric sets that a group lacks, and the sets that have reached it, by name.
 pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
-    let coverages: Vec<Coverage> = level.group.updaters.iter().filter_map(Coverage::of).collect();
     let mut missing = Vec::new();
     let mut arrived = Vec::new();
     for copies in copies_sorted_by_set(level).chunk_by(|left, right| left.set == right.set) {
         let Some(&LocatedCopy { set, .. }) = copies.first() else { continue };
         let check = SetCheck { level, set, copies, upstream: level.upstream_sets.get(set) };
+        // A copy that was fetched once stays ready, so only the configuration shows that it is no longer pulled.
+        if copies.iter().all(|located| check.is_pulled(located.copy) == Some(false)) {
+            missing.extend(check.diagnose_unpulled());
+            continue;
+        }
         if check.has_name_conflict() {
             missing.extend(copies.iter().filter_map(|located| check.missing(Cause::SameName, located.copy)));
             continue;
         }
         let Some(newest) = check.newest_ready_copy() else {
-            missing.extend(check.diagnose_unready(&coverages));
+            missing.extend(check.diagnose_unready());
             continue;
         };
         let Some(sampler) = check.sampler_of(newest.copy) else { continue };
@@ -103,6 +107,28 @@ impl SetCheck<'_> {
         Some(self.level.missing(cause, self.set, copy, sampler.clone()))
     }
 
+    fn is_pulled(&self, copy: &SetCopy) -> Option<bool> {
+        self.level.routes.is_pulled(
+            self.level.name,
+            &copy.producer,
+            SetIdentity { name: self.set, schema: &copy.schema },
+        )
+    }
+
+    /// Reports a set that no updater of the group pulls, if a storage policy lacks it as a result. A set that is stored
+    /// elsewhere is missed only by a policy that gets no set of its schema.
+    fn diagnose_unpulled(&self) -> Option<Missing> {
+        let Level { routes, name, .. } = self.level;
+        let copy = self.copies.iter().find(|located| self.is_assigned(located))?.copy;
+        let sampler = self.sampler_of(copy)?;
+        let is_stored = || routes.can_reach_store(sampler, SetIdentity { name: self.set, schema: &copy.schema });
+        let mut awaiting = routes.policies_awaiting(name, &copy.producer, &copy.schema).into_iter();
+        let (group, policy) =
+            awaiting.find(|(group, _)| !is_stored() || !(self.level.pulls_schema)(group, &copy.schema))?;
+        let cause = Cause::NotFetched { policy: format!("policy {policy} of {group}") };
+        Some(Missing { policy: Some(policy.clone()), ..self.missing(cause, copy)? })
+    }
+
     /// Returns whether different samplers have offered the set name in two consecutive polls.
     fn has_name_conflict(&self) -> bool {
         if self.copies.len() < 2 {
@@ -136,17 +162,14 @@ impl SetCheck<'_> {
 
     /// Explains why the set is not ready on any aggregator, although it has been offered for at least two polls.
     /// Returns `None` if the set is not needed, or still has time to become ready.
-    fn diagnose_unready(&self, coverages: &[Coverage]) -> Option<Missing> {
+    fn diagnose_unready(&self) -> Option<Missing> {
         let located = self.copies.iter().find(|located| self.is_assigned(located))?;
         if located.unchanged_for() < self.ready_timeout() {
             return None;
         }
         let copy = located.copy;
-        let has_updater =
-            coverages.iter().any(|coverage| coverage.has(&copy.producer) && coverage.may_fetch(self.set, &copy.schema));
-        if !has_updater {
-            let policy = (self.level.starved_policy_for_schema)(&copy.schema)?;
-            return self.missing(Cause::NotFetched { policy }, copy);
+        if self.is_pulled(copy) != Some(true) {
+            return None;
         }
         let aggregator = located.aggregator.clone();
         let memory = located.aggregator_sets.memory;

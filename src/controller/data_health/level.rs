@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Cause, SetCopies, SetCopy};
-use crate::config::model::{AggregatorGroup, Cluster, Ticks, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Cluster, Routes, Ticks, UpdaterMode};
 use crate::util::Name;
 use crate::util::time::{MonoTime, WallTime};
 
@@ -19,6 +19,8 @@ pub type Decompositions = BTreeMap<String, BTreeSet<u64>>;
 /// A group of aggregators, with the context that is needed to check its metric sets.
 pub(crate) struct Level<'a> {
     pub cluster: &'a Cluster,
+    pub routes: &'a Routes<'a>,
+    pub name: &'a Name,
     pub group: &'a AggregatorGroup,
     /// The members that have been polled, each with its metric sets.
     pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
@@ -32,8 +34,8 @@ pub(crate) struct Level<'a> {
     pub fetch_interval: Option<Duration>,
     /// Takes a sampler, a set name and a schema, and returns the set's sampling interval if it is known.
     pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
-    /// Takes a schema, and names a storage policy, here or downstream, that matches it but receives no set of it.
-    pub starved_policy_for_schema: &'a dyn Fn(&str) -> Option<String>,
+    /// Takes any group and a schema, and returns whether the group pulls a set of that schema.
+    pub pulls_schema: &'a dyn Fn(&Name, &str) -> bool,
     /// Takes a schema, and returns whether its sets contain lists.
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
@@ -80,7 +82,7 @@ pub(crate) struct Missing {
     pub set: Arc<str>,
     pub schema: Arc<str>,
     pub sampler: Name,
-    /// The storage policy that does not store the set, although the set arrives.
+    /// The storage policy that lacks the set, if other policies may have it.
     pub policy: Option<Name>,
     /// The set's sampling schedule, if it is known.
     pub sampled: Option<Ticks>,

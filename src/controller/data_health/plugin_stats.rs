@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ldmsd::plugin_library::Expectation;
+use crate::ldmsd::Expectation;
 use crate::util::Name;
 
 /// The number of samples that are needed to classify a plugin as periodic or event-driven.
@@ -34,7 +34,7 @@ pub(crate) struct PluginStats {
     /// The classification of each plugin by other instances. It applies until this instance has seen enough samples.
     learned: BTreeMap<Name, PluginBehavior>,
     with_sets: BTreeSet<Name>,
-    has_lists_by_schema: BTreeMap<String, bool>,
+    schemas_with_lists: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -90,18 +90,14 @@ impl PluginStats {
 
     /// Returns whether the metric sets of a schema are known to contain lists.
     pub(crate) fn has_lists(&self, schema: &str) -> bool {
-        self.has_lists_by_schema.get(schema).is_some_and(|has_lists| *has_lists)
-    }
-
-    /// Returns all schemas that have ever been recorded.
-    pub(crate) fn schemas(&self) -> impl Iterator<Item = &str> {
-        self.has_lists_by_schema.keys().map(String::as_str)
+        self.schemas_with_lists.contains(schema)
     }
 
     pub(crate) fn record_schema(&mut self, schema: &str, has_lists: bool) {
-        // Checking first avoids an allocation for a schema that is already known.
-        if self.has_lists_by_schema.get(schema) != Some(&has_lists) {
-            self.has_lists_by_schema.insert(schema.to_owned(), has_lists);
+        if !has_lists {
+            self.schemas_with_lists.remove(schema);
+        } else if !self.has_lists(schema) {
+            self.schemas_with_lists.insert(schema.to_owned());
         }
     }
 

@@ -21,7 +21,7 @@ use super::{NewSample, PluginStats, SamplingFault};
 use crate::config::model::Ticks;
 use crate::desired::SamplerPlugin;
 use crate::ldmsd::observation::NewestSample;
-use crate::ldmsd::plugin_library::{Expectation, PluginLibrary, PluginProperty};
+use crate::ldmsd::{Expectation, PluginLibrary, PluginProperty};
 use crate::util::shared::ShrinkToFit;
 use crate::util::time::{MonoTime, WallTime};
 use crate::util::{ExponentialBackoff, Name};
@@ -355,6 +355,11 @@ impl SamplingTracker {
     /// Returns whether the daemon has reported a plugin as running, although the plugin has no new samples.
     pub(crate) fn runs_without_samples(&self, plugin: &Name) -> bool {
         self.plugins.get(plugin).is_some_and(|plugin| plugin.run_state == RunState::Running)
+    }
+
+    /// Returns whether the last poll showed a sample in a metric set of a plugin.
+    pub(crate) fn has_samples(&self, plugin: &Name) -> bool {
+        self.plugins.get(plugin).is_some_and(|plugin| plugin.has_samples)
     }
 
     /// Returns whether a poll at or after `since` has proved that a plugin finished a new sample.

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::*;
 use crate::agent::Collected;
-use crate::config::model::{Cluster, MatchField, SetMatch};
+use crate::config::model::{Cluster, MatchField, Relations, Routes, SetMatch};
 use crate::config::parse;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SetMemory, SetState, StoredSet};
@@ -98,7 +98,9 @@ impl Fixture {
                 has_lists: &|_| true,
                 metrics_digest,
                 size_bytes: &|_, _, _| None,
-                starved_policy_for_schema: &|schema| (schema == "vmstat").then(|| "policy vmstat of top".to_owned()),
+                pulls_schema: &|_, _| false,
+                routes: &Routes::of(&self.cluster, &Relations::of(&self.cluster)),
+                name: &name,
             });
             problems.extend(group_by_cause(&name, missing, &aggregators));
             upstream_sets = arrived;

@@ -140,7 +140,7 @@ impl<'a> Diagnosis<'a> {
             CollectionState::NoSets => {
                 self.should_have_sets(self.context.daemon_of(name)?).then_some(UncollectedReason::NoSets)
             }
-            CollectionState::NotReady | CollectionState::StandsBy
+            CollectionState::NotReady | CollectionState::StandsBy | CollectionState::Late
                 if !self.context.is_matched_by_updater(&self.coverage, owner, name) =>
             {
                 None

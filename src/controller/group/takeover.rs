@@ -7,6 +7,7 @@ use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
 use super::takeover_retry::Attempts;
+use crate::config::model::Coverage;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
 use crate::placement::Candidate;
 use crate::report::ClusterEvent;
@@ -133,33 +134,42 @@ impl Takeover {
         }
         let mut ready_at = BTreeMap::new();
         let mut missing = NameSet::default();
+        let updaters: Vec<_> = context.group.updaters.iter().map(Coverage::of).collect();
         for producer in &self.producers {
             let view = state.owners.get(producer).and_then(|owner| context.views.running(owner, producer));
             if let Some(view) = view.filter(|view| view.state().is_ready()) {
                 ready_at.insert(producer.clone(), view.ready_since);
-            } else {
+            } else if !has_nothing_to_deliver(state, context, &updaters, producer) {
                 missing.insert(producer.clone());
             }
         }
         let elapsed = context.now.mono - self.failed_at;
-        if missing.is_empty() {
-            outcome.taken_over.push(CompletedTakeover {
-                aggregator: self.aggregator.clone(),
-                failed_at: self.failed_at,
-                ready_at,
-            });
-            return Progress::Complete;
-        }
         let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
         if let Some(returned_at) = owners.filter_map(|owner| context.views.up(owner)?.since).max() {
             self.awaited_until = self.awaited_until.max(returned_at + timeout(context));
         }
+        let is_complete = missing.is_empty();
+        let becomes_overdue = !is_complete && elapsed >= timeout(context) && !self.is_overdue;
+        if becomes_overdue {
+            self.is_overdue = true;
+            outcome.events.push(self.overdue_event(state, context, missing.clone(), elapsed));
+        }
+        // The loss of the producers that have arrived does not wait for those that may never do so.
+        if !ready_at.is_empty() && (is_complete || becomes_overdue || context.now.mono >= self.awaited_until) {
+            self.producers.retain(|producer| !ready_at.contains_key(producer));
+            outcome.taken_over.push(CompletedTakeover {
+                aggregator: self.aggregator.clone(),
+                failed_at: self.failed_at,
+                ready_at,
+                is_complete,
+            });
+        }
+        if is_complete {
+            return Progress::Complete;
+        }
         let deadlines = [self.failed_at + timeout(context), self.awaited_until];
         outcome.requeue_by(deadlines.into_iter().find(|deadline| *deadline > context.now.mono));
-        if elapsed >= timeout(context) && !self.is_overdue {
-            self.is_overdue = true;
-            outcome.events.push(self.overdue_event(state, context, missing, elapsed));
-        }
+
         Progress::Ongoing
     }
 
@@ -195,6 +205,26 @@ impl Takeover {
         }
         .into()
     }
+}
+
+/// Returns whether a producer is connected to its new owner, and has no metric set that the updaters would pull.
+fn has_nothing_to_deliver(
+    state: &GroupState,
+    context: PlanContext<'_>,
+    updaters: &[Option<Coverage>],
+    producer: &Name,
+) -> bool {
+    let Some(owner) = state.owners.get(producer) else { return false };
+    let Some(view) = context.views.running(owner, producer).filter(|view| view.is_connected) else { return false };
+    if view.offered > 0 {
+        return !context.is_matched_by_updater(updaters, owner, producer);
+    }
+    let is_configured = context.source(producer).is_some_and(|view| view.source.is_configured);
+    let report = context.daemon_of(producer).and_then(|daemon| context.views.report(daemon));
+    context.may_be_idle(producer)
+        || (is_configured
+            && context.is_sampler(producer)
+            && report.is_some_and(|report| report.profile.sets.is_empty()))
 }
 
 fn timeout(context: PlanContext<'_>) -> Duration {

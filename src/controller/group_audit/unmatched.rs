@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::model::{AggregatorGroup, Coverage, MatchField, StoragePolicy, Updater, schema_matcher};
+use super::schemas::Schemas;
+use crate::config::model::{AggregatorGroup, Coverage, MatchField, SetMatch, StoragePolicy, Updater, schema_matcher};
 use crate::config::yaml::diagnostic::nearest;
 use crate::controller::finding::Finding;
-use crate::ldmsd::Observation;
-use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet};
-use crate::report::catalog::metric_sets::{MatchedField, Mismatch, UpdaterMatchesNothing};
+use crate::report::catalog::metric_sets::{BlindSpot, MatchedField, Mismatch, UpdaterMatchesNothing};
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
 use crate::util::regex::{self, Pattern, matches_any};
 use crate::util::{Name, NameSet};
@@ -15,121 +14,152 @@ use crate::util::{Name, NameSet};
 /// The maximum number of names that are searched for a similar one.
 const MAX_CANDIDATES: usize = 1_000;
 
-/// Returns a finding for each storage policy and updater of a group that matches nothing.
-///
-/// `observed` is the state of the group's aggregators that are up. `known_schemas` are all schemas seen in the cluster,
-/// or `None` if there may be more. Nothing is found while the schema of a collected set is unknown.
-pub(super) fn find(
-    group: &AggregatorGroup,
-    observed: &[&Observation],
-    known_schemas: Option<BTreeSet<&str>>,
-) -> Vec<Finding> {
-    let producers: Vec<(&Name, &ObservedProducer)> = observed
-        .iter()
-        .flat_map(|observed| &observed.producers)
-        .filter(|(_, producer)| !producer.sets.is_empty())
-        .collect();
-    let sets = || producers.iter().flat_map(|(_, producer)| &producer.sets);
-    let schemas: BTreeSet<&str> = sets().map(|set| &*set.schema).collect();
-    if schemas.is_empty() || schemas.contains("") {
-        return Vec::new();
-    }
-    let known_schemas: Option<BTreeSet<&str>> = known_schemas.map(|known| known.union(&schemas).copied().collect());
+pub(super) struct OfferedSet<'a> {
+    pub(super) name: &'a str,
+    pub(super) schema: &'a str,
+    pub(super) producer: &'a Name,
+}
 
-    let mut findings = Vec::new();
-    for policy in group.stores.values() {
-        let mismatch = missing_producers(policy, group).or_else(|| missing_schema(policy, known_schemas.as_ref()?));
-        let Some(mismatch) = mismatch else { continue };
-        let unstored_sets = match (mismatch.field, mismatch.suggestion.as_deref()) {
-            (MatchedField::Schema, Some(schema))
-                if !group.stores.values().any(|other| schema_matcher(other)(schema)) =>
-            {
-                sets().filter(|set| *set.schema == *schema).count()
-            }
-            _ => 0,
-        };
+/// The metric sets that a group is offered now, and those that it may be offered later.
+pub(super) struct Supply<'a> {
+    pub(super) group: &'a AggregatorGroup,
+    pub(super) offered: Vec<OfferedSet<'a>>,
+    /// Takes the name of a set, and returns its sampler if the set has reached the group.
+    pub(super) sampler_of: &'a dyn Fn(&str) -> Option<Name>,
+    /// Visits all daemons, so it is called only if the offered sets leave a doubt.
+    pub(super) schemas: &'a dyn Fn() -> &'a Schemas<'a>,
+    /// Takes an expression, and returns whether a producer that it matches may still advertise itself.
+    pub(super) may_advertise: &'a dyn Fn(&str) -> bool,
+}
+
+impl Supply<'_> {
+    /// Returns a finding for each storage policy and updater that matches nothing, or that cannot be checked.
+    pub(super) fn findings(&self) -> Vec<Finding> {
+        let mut schemas = BTreeSet::new();
+        schemas.extend(self.offered.iter().map(|set| set.schema));
+        let policies = self.group.stores.values().filter_map(|policy| self.check_policy(policy, &schemas));
+        policies.chain(self.group.updaters.iter().filter_map(|updater| self.check_updater(updater, &schemas))).collect()
+    }
+
+    fn check_policy(&self, policy: &StoragePolicy, offered: &BTreeSet<&str>) -> Option<Finding> {
+        let selector = policy.schema.as_deref().or(policy.regex.as_deref())?;
+        let subject = || format!("storage policy {}", policy.name);
+        if selector.contains("${") || (policy.schema.is_none() && Pattern::new(selector).is_none()) {
+            return Some(Finding::unverified(subject(), BlindSpot::Expression, NameSet::default()));
+        }
+        let matches = schema_matcher(policy);
+        if let Some(mismatch) = self.missing_producers(policy) {
+            return Some(self.unmatched_policy(policy, mismatch, Some(&matches)));
+        }
+        if offered.iter().any(|schema| matches(schema)) {
+            return None;
+        }
+        let schemas = (self.schemas)();
+        if schemas.known.iter().any(|schema| matches(schema)) {
+            return None;
+        }
+        let sources = schemas.possible_sources(selector);
+        if !sources.is_empty() {
+            return Some(Finding::unverified(subject(), BlindSpot::NoSetsYet, sources));
+        }
+        let mismatch = mismatch(MatchedField::Schema, selector, schemas.known.union(offered).copied());
+        Some(match mismatch.suggestion.clone() {
+            Some(suggestion) => self.unmatched_policy(policy, mismatch, Some(&|schema| schema == suggestion)),
+            None => self.unmatched_policy(policy, mismatch, None),
+        })
+    }
+
+    /// Describes a policy that matches nothing, with the samplers whose sets no policy stores. `is_intended` selects
+    /// the schemas that the policy was probably written for, if that can be told.
+    fn unmatched_policy(
+        &self,
+        policy: &StoragePolicy,
+        mismatch: Mismatch,
+        is_intended: Option<&dyn Fn(&str) -> bool>,
+    ) -> Finding {
+        let others = self.group.stores.values().filter(|other| other.name != policy.name);
+        let others: Vec<_> = others.map(schema_matcher).collect();
+        let unstored = self.offered.iter().filter(|set| {
+            is_intended.is_none_or(|is_intended| is_intended(set.schema))
+                && !others.iter().any(|stores| stores(set.schema))
+        });
+        let samplers: Vec<Name> = unstored.filter_map(|set| (self.sampler_of)(set.name)).collect();
         let policy = policy.name.clone();
         let finding = Finding::new(move |all| StoragePolicyMatchesNothing {
             groups: all.places,
             policy: policy.clone(),
             mismatch: mismatch.clone(),
             unstored_sets: all.unstored_sets,
+            samplers: all.objects,
         });
-        findings.push(finding.with_unstored_sets(unstored_sets));
+        finding
+            .with_unstored_sets(if is_intended.is_some() { samplers.len() } else { 0 })
+            .with_objects(samplers.into_iter().collect())
     }
-    for updater in &group.updaters {
-        let Some(mismatch) = why_nothing_is_fetched(updater, group, &producers, &schemas) else { continue };
-        let updater = updater.name.clone();
-        findings.push(Finding::new(move |all| UpdaterMatchesNothing {
+
+    /// Returns a mismatch if a storage policy is restricted to producers that its group cannot have. An expression that
+    /// ldmsd misreads is not waiting for an advertisement.
+    fn missing_producers(&self, policy: &StoragePolicy) -> Option<Mismatch> {
+        let first_pattern = policy.producers.first()?;
+        let names = self.group.producers.keys();
+        let may_match = |pattern: &String| {
+            matches_any(pattern, names.clone())
+                || (regex::warnings(pattern).is_empty() && (self.may_advertise)(pattern))
+        };
+        if policy.producers.iter().any(may_match) {
+            return None;
+        }
+        Some(mismatch(MatchedField::Producer, first_pattern, names.map(Name::as_str)))
+    }
+
+    fn check_updater(&self, updater: &Updater, offered: &BTreeSet<&str>) -> Option<Finding> {
+        let name = updater.name.clone();
+        let Some(coverage) = Coverage::of(updater) else {
+            return Some(Finding::unverified(format!("updater {name}"), BlindSpot::Expression, NameSet::default()));
+        };
+        let mismatch = self.why_nothing_is_fetched(updater, &coverage, offered)?;
+        Some(Finding::new(move |all| UpdaterMatchesNothing {
             groups: all.places,
-            updater: updater.clone(),
+            updater: name.clone(),
             mismatch: mismatch.clone(),
-        }));
+        }))
     }
-    findings
-}
 
-/// Returns a mismatch if a storage policy is restricted to producers that its group cannot have.
-///
-/// A producer of any name may still advertise itself. But an expression that ldmsd misreads, and that matches no current
-/// producer, is not waiting for one.
-fn missing_producers(policy: &StoragePolicy, group: &AggregatorGroup) -> Option<Mismatch> {
-    let first_pattern = policy.producers.first()?;
-    let names = group.producers.keys();
-    let may_match = |pattern: &String| {
-        (!group.listeners.is_empty() && regex::warnings(pattern).is_empty()) || matches_any(pattern, names.clone())
-    };
-    if policy.producers.iter().any(may_match) {
-        return None;
-    }
-    Some(mismatch(MatchedField::Producer, first_pattern, names.map(Name::as_str)))
-}
-
-/// Returns a mismatch if a storage policy matches none of the schemas.
-fn missing_schema(policy: &StoragePolicy, schemas: &BTreeSet<&str>) -> Option<Mismatch> {
-    let explain = |wanted: &str| mismatch(MatchedField::Schema, wanted, schemas.iter().copied());
-    if let Some(schema) = policy.schema.as_deref().filter(|schema| !has_variable(schema)) {
-        return (!schemas.contains(schema)).then(|| explain(schema));
-    }
-    let pattern = policy.regex.as_deref().filter(|pattern| !has_variable(pattern))?;
-    let regex = Pattern::new(pattern)?;
-    (!schemas.iter().any(|schema| regex.is_match(schema))).then(|| explain(pattern))
-}
-
-/// Only the daemon knows the value of a variable.
-fn has_variable(text: &str) -> bool {
-    text.contains("${")
-}
-
-/// Returns `None` if an updater matches a metric set, or may match one later.
-fn why_nothing_is_fetched(
-    updater: &Updater,
-    group: &AggregatorGroup,
-    producers: &[(&Name, &ObservedProducer)],
-    schemas: &BTreeSet<&str>,
-) -> Option<Mismatch> {
-    let coverage = Coverage::of(updater)?;
-    let mut candidates: Vec<&ObservedProducerSet> = Vec::new();
-    for (_, producer) in producers.iter().filter(|(name, _)| coverage.has(name)) {
-        if producer.sets.iter().any(|set| coverage.fetches(set)) {
+    /// Returns `None` if an updater matches a metric set, or may match one later.
+    fn why_nothing_is_fetched(
+        &self,
+        updater: &Updater,
+        coverage: &Coverage,
+        offered: &BTreeSet<&str>,
+    ) -> Option<Mismatch> {
+        let candidates = || self.offered.iter().filter(|set| coverage.has(set.producer));
+        if candidates().any(|set| coverage.may_fetch(set.name, set.schema)) {
             return None;
         }
-        candidates.extend(producer.sets.iter().take(MAX_CANDIDATES.saturating_sub(candidates.len())));
-    }
-    if candidates.is_empty() {
-        // The updater's producers may be down, or may not have advertised themselves yet.
-        if !group.listeners.is_empty() || group.producers.keys().any(|name| coverage.has(name)) {
-            return None;
+        if candidates().next().is_none() {
+            // The updater's producers may be down, or may not have advertised themselves yet.
+            let names = self.group.producers.keys();
+            if names.clone().any(|name| coverage.has(name))
+                || updater.producers.iter().any(|pattern| (self.may_advertise)(pattern))
+            {
+                return None;
+            }
+            return Some(mismatch(MatchedField::Producer, updater.producers.first()?, names.map(Name::as_str)));
         }
-        let names = group.producers.keys().map(Name::as_str);
-        return Some(mismatch(MatchedField::Producer, updater.producers.first()?, names));
+        let schemas = (self.schemas)();
+        let may_appear = |wanted: &SetMatch| match wanted.field {
+            MatchField::Instance => schemas.awaits_sets,
+            MatchField::Schema => {
+                schemas.known.iter().any(|schema| coverage.may_fetch("", schema))
+                    || !schemas.possible_sources(&wanted.regex).is_empty()
+            }
+        };
+        let wanted = updater.sets.first().filter(|_| !updater.sets.iter().any(may_appear))?;
+        Some(match wanted.field {
+            MatchField::Schema => mismatch(MatchedField::Schema, &wanted.regex, offered.iter().copied()),
+            MatchField::Instance => mismatch(MatchedField::Instance, &wanted.regex, candidates().map(|set| set.name)),
+        })
     }
-    let wanted = updater.sets.first()?;
-    let (field, names) = match wanted.field {
-        MatchField::Schema => (MatchedField::Schema, schemas.clone()),
-        MatchField::Instance => (MatchedField::Instance, candidates.iter().map(|set| set.instance.as_str()).collect()),
-    };
-    Some(mismatch(field, &wanted.regex, names.into_iter()))
 }
 
 /// Describes a pattern that matches nothing, with the name that was probably intended, or otherwise the existing names.
@@ -148,7 +178,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::config::model::SetMatch;
     use crate::controller::fakes::{cluster, producer};
     use crate::controller::finding::FindingTotals;
     use crate::ldmsd::observation::SetState;
@@ -157,17 +186,13 @@ mod tests {
     fn findings_after<T: Clone + 'static>(change: impl FnOnce(&mut AggregatorGroup)) -> Vec<T> {
         let mut group = cluster(3, 1).groups.values().next().unwrap().clone();
         change(&mut group);
-        let set = |schema: &str| ObservedProducerSet {
-            instance: format!("s/{schema}"),
-            schema: schema.into(),
-            state: SetState::Ready,
-        };
-        let collected = ObservedProducer { sets: vec![set("meminfo"), set("loadavg")], ..producer(true, 0, 0) };
-        let producers = BTreeMap::from([("s-1-ep".into(), collected)]);
-        let observed = Observation { producers, ..Observation::default() };
-        let details =
-            |finding: &Finding| finding.condition(FindingTotals::default()).details.get::<T>().unwrap().clone();
-        find(&group, &[&observed], Some(BTreeSet::new())).iter().map(details).collect()
+        let (producer, schemas) = (Name::from("s-1-ep"), Schemas::default());
+        let offered =
+            ["meminfo", "loadavg"].map(|schema| OfferedSet { name: schema, schema, producer: &producer }).into();
+        let supply =
+            Supply { group: &group, offered, sampler_of: &|_| None, schemas: &|| &schemas, may_advertise: &|_| false };
+        let details = |finding: &Finding| finding.condition(FindingTotals::default()).details.get::<T>().cloned();
+        supply.findings().iter().filter_map(details).collect()
     }
 
     fn storing(schema: Option<&str>, regex: Option<&str>) -> Vec<Mismatch> {

@@ -50,8 +50,8 @@ impl Controller {
                 self.emit([event]);
             }
         }
-        self.conditions.on_configured();
-        self.group_audit.on_configured(&self.state, collisions, now.mono);
+        self.conditions.invalidate();
+        self.group_audit.on_configured(&self.state, collisions);
     }
 
     /// Rebuilds the cluster in effect, and queues all groups and daemons.
@@ -147,7 +147,7 @@ impl Controller {
             arrival_monitor,
             gap_tracker,
             takeover_arrivals,
-            group_audit,
+            group_audit: _,
             conditions,
             source_publisher,
             actions,
@@ -170,7 +170,6 @@ impl Controller {
         arrival_monitor.retain(state);
         gap_tracker.retain(state);
         takeover_arrivals.retain(state);
-        group_audit.retain(state);
         conditions.retain(state);
         actions.extend(source_publisher.retain(state));
     }

@@ -54,7 +54,13 @@ impl Controller {
         if evaluation.alerts_changed {
             self.conditions.invalidate();
         }
-        self.emit(evaluation.resolved);
+        self.conditions.add_endings(evaluation.endings);
+        self.emit(evaluation.losses);
+        for group in evaluation.arrived.keys() {
+            if let Some(findings) = self.group_audit.audit(&self.state, group, &evaluation.arrived) {
+                self.conditions.replace(Location::Group(group.clone()), findings, now.mono);
+            }
+        }
         for (aggregator, columns) in evaluation.changed_columns {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
                 reconciler.set_columns(columns);
@@ -89,20 +95,11 @@ impl Controller {
         }
     }
 
-    pub(in crate::controller) fn poll_group_audit(&mut self, now: Now) {
-        for result in self.group_audit.poll(&self.state, now.mono) {
-            let location = Location::Group(result.group);
-            if result.is_complete {
-                self.conditions.replace(location, result.findings, result.since);
-            } else {
-                self.conditions.add(location, result.findings, result.since);
-            }
-        }
-    }
-
     pub(in crate::controller) fn poll_conditions(&mut self, now: Now) {
         if let Some(conditions) = self.conditions.poll(&self.state, self.arrival_monitor.alerts(), now) {
+            let events = self.conditions.log(conditions.clone());
             self.actions.push(Action::SetConditions(conditions));
+            self.actions.extend(events.into_iter().map(Action::Emit));
         }
     }
 }

@@ -84,7 +84,6 @@ impl Controller {
             );
         }
         if planner.is_reported_balanced() && !was_balanced {
-            self.group_audit.on_sets_arrived(group, now.mono);
             for downstream in self.state.downstream_groups(group) {
                 self.scheduler.plan_soon(&self.state, downstream, (group, "has its metric sets"), now.mono);
             }
@@ -126,7 +125,7 @@ impl Controller {
     fn apply_plan(&mut self, group: &Name, outcome: PlanOutcome, now: Now) {
         self.emit(outcome.events);
         for takeover in outcome.taken_over {
-            let outage = self.gap_tracker.take_outage(&takeover.aggregator);
+            let outage = self.gap_tracker.outage_of(&takeover);
             self.takeover_arrivals.add(&self.state, group, takeover, outage, now.mono);
             self.poll_takeover_arrivals(now);
             let aggregators = self.state.planners.keys().flat_map(|group| self.state.members(group));

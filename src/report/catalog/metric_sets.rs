@@ -2,7 +2,7 @@
 
 use super::declare::conditions;
 use super::wording::list;
-use crate::report::Condition;
+use crate::report::{Condition, Impact};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
 
@@ -77,7 +77,30 @@ pub(super) fn with_sole_group(condition: Condition, groups: &NameSet) -> Conditi
 
 const MORE_MEMORY: &str = "a larger `-m`, such as `-m 1G`; unused set memory costs nothing";
 
+/// Why a check cannot run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BlindSpot {
+    Expression,
+    NoSetsYet,
+    MetricNames,
+}
+
 conditions! {
+    /// maestro cannot tell whether a storage policy or an updater takes the metric sets that it should.
+    NOT_VERIFIED = NotVerified { groups: NameSet, subject: String, reason: BlindSpot, samplers: NameSet } => {
+        let condition = Condition::new(Impact::None, format!("{subject} of {} is not verified", list(groups)));
+        let advice = match reason {
+            BlindSpot::Expression => "Only ldmsd can evaluate what it selects. Check the stored data.",
+            BlindSpot::NoSetsYet => "It matches no metric set now, but samplers that are idle or down may create one.",
+            BlindSpot::MetricNames => "maestro cannot read the names of the metrics. Check the stored data.",
+        };
+        with_sole_group(condition, groups)
+            .advice(advice)
+            .resolution(format!("{subject} is no longer unverified"))
+            .affecting(samplers)
+            .object(subject)
+    }
+
     /// Several samplers give their metric sets the same name.
     SET_NAME_CONFLICT = SetNameConflict { group: Name, name: String, sets: AffectedSets } => {
         let samplers = list(&sets.samplers);
@@ -109,8 +132,8 @@ conditions! {
     SETS_NOT_PULLED = SetsNotPulled { group: Name, policy: String, sets: AffectedSets } => {
         sets.critical(format!("no updater of {group} pulls {}", sets.data()))
             .advice(format!(
-                "As a result, storage {policy} does not receive this data. Add the schema to the `sets` of an \
-                 updater, or remove the storage policy."
+                "As a result, storage {policy} does not receive this data. Check `sets` and `producers` of the \
+                 updaters. If you do not want the data, remove the plugin from these samplers."
             ))
             .resolution(format!("{group} pulls all metric sets for storage {policy}"))
             .in_group(group)

@@ -220,6 +220,8 @@ conditions! {
         mismatch: Mismatch,
         /// The number of sets with the suggested schema that no other policy stores.
         unstored_sets: usize,
+        /// The samplers whose sets the policy may have been written for.
+        samplers: NameSet,
     } => {
         let places = list(groups);
         let what = format!("storage policy {policy} of {places} stores nothing");
@@ -229,6 +231,7 @@ conditions! {
             Condition::warning(what).losing_samples()
         };
         with_sole_group(condition, groups)
+            .affecting(samplers)
             .advice(mismatch.explain())
             .resolution(format!("storage policy {policy} has been corrected or removed"))
             .object(policy)

@@ -2,7 +2,6 @@
 
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::daemon_settings::{CommandIneffective, ConflictingWriter};
-use maestro::report::catalog::events::daemons::WriterConflictEnded;
 use maestro::report::catalog::events::failover::StuckSetsReconnect;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
@@ -23,6 +22,11 @@ fn is_sampled(world: &mut World, daemon: &Name, schema: &str) -> bool {
     let before_us = sampled_us(world);
     world.run_for(2 * SECOND_US);
     sampled_us(world) > before_us
+}
+
+fn ended_conflicts(world: &World) -> usize {
+    let events = world.history.events_of::<ConflictingWriter>();
+    events.filter(|(_, event, _)| event.is_resolved && !event.what.starts_with("no longer reported")).count()
 }
 
 #[test]
@@ -66,12 +70,12 @@ fn conflict_is_reported_as_ended_after_a_quiet_period() {
     let mut world = converged_world(2, fixture("basic-current"));
     keep_changing_interval(&mut world, &name("sampler-3"));
     world.run_for(400 * SECOND_US);
-    assert_eq!(world.history.count::<WriterConflictEnded>(), 0);
+    assert_eq!(ended_conflicts(&world), 0);
 
     // The quiet period of 10 minutes starts when the last backoff ends, about 2 minutes after the last change.
     world.run_for(400 * SECOND_US);
 
-    assert_eq!(world.history.count::<WriterConflictEnded>(), 1);
+    assert_eq!(ended_conflicts(&world), 1);
     assert_eq!(world.faults_of_state(), [""; 0]);
     // The other writer's longer interval stayed in effect during the backoff, which the final checks count as loss.
     world.history.excuse_findings(&ConflictingWriter::CODE);
@@ -83,12 +87,11 @@ fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
     let mut world = converged_world(2, fixture("basic-current"));
     for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
         keep_changing_interval(&mut world, &sampler);
-        assert_eq!(world.history.count::<ConflictingWriter>(), number);
         assert_eq!(
-            world.history.count::<WriterConflictEnded>(),
-            0,
-            "a dead daemon does not show that the conflict has ended"
+            world.history.events_of::<ConflictingWriter>().filter(|(_, event, _)| !event.is_resolved).count(),
+            number
         );
+        assert_eq!(ended_conflicts(&world), 0, "a dead daemon does not show that the conflict has ended");
         world.kill(&sampler);
         world.run_for(SECOND_US);
     }

@@ -14,9 +14,12 @@ mod set_names;
 pub(super) mod spelling;
 mod stores;
 mod streams;
+mod unpulled;
 mod unstored;
 mod updaters;
 mod variables;
+
+use std::sync::Arc;
 
 use crate::config::model::{Cluster, Relations};
 use crate::config::yaml::diagnostic::Report;
@@ -35,7 +38,9 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     updaters::check(cluster, &relations, &data, report);
     stores::check(cluster, &relations, &data, report);
     unstored::check(cluster, &relations, &data, report);
-    placement::check(cluster, &relations, report);
+    let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
+    placement::check(&resolved, &relations, report);
+    unpulled::check(&resolved, &relations, report);
     streams::check(cluster, &relations, report);
     set_names::check(cluster, &relations, report);
 }

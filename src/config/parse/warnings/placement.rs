@@ -1,16 +1,15 @@
 //! Warns about groups in which the choice of the aggregator decides whether a metric set is stored.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::config::model::{Cluster, Relations, Routes};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::{Name, NameSet};
 
+/// `cluster` must be [resolved](Cluster::resolved_for_daemons).
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
-    let cluster = Arc::new(cluster.clone()).resolved_for_daemons();
-    let routes = Routes::of(&cluster, relations);
+    let routes = Routes::of(cluster, relations);
     for group in cluster.groups.keys() {
         let mut members_by_loss: BTreeMap<String, NameSet> = BTreeMap::new();
         for (member, producers) in routes.unstored_through(group) {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::config::model::Ticks;
+use crate::ldmsd::Expectation;
 use crate::ldmsd::observation::NewestSample;
-use crate::ldmsd::plugin_library::Expectation;
 use crate::util::time::{MonoTime, WallTime, fraction, micros};
 
 /// A sample is on schedule if it deviates by at most the interval divided by this number.

@@ -151,11 +151,6 @@ events! {
         ClusterEvent::info(what).advice("Run `maestro_ctrl pause` before you change a daemon manually.").of([daemon])
     }
 
-    /// The program that kept reverting maestro's changes on a daemon has not done so for a while.
-    CONFLICTING_WRITER = WriterConflictEnded { daemon: Name } => {
-        ClusterEvent::resolved(format!("maestro's changes on {daemon} are no longer being reverted")).of([daemon])
-    }
-
     /// maestro is removing an updater that is named like its own, but that is neither in the configuration nor known
     /// from the checkpoint.
     UPDATER_REMOVED = UnknownUpdaterRemoved { aggregator: Name, updater: Name } => {

@@ -14,7 +14,7 @@ pub mod supervision;
 
 use crate::report::Code;
 
-pub(super) fn codes() -> impl Iterator<Item = Code> {
+pub(crate) fn codes() -> impl Iterator<Item = Code> {
     let areas = [
         aggregator_drains::CODES,
         balancing::CODES,

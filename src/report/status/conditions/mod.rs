@@ -13,11 +13,12 @@ pub(super) use collection::is_lost;
 pub use summary::CodeSummary;
 pub(super) use summary::summarize;
 
-use super::{Aggregator, Refusal, Status, exempted};
+use super::{Refusal, Status, exempted};
 use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected, WaitingForSamples};
 use crate::report::catalog::daemon_settings::CommandIneffective;
 use crate::report::catalog::daemons::SamplerDown;
 use crate::report::{Condition, Severity};
+use crate::util::Name;
 
 /// Returns all conditions, the most severe first.
 pub(crate) fn conditions(status: &Status) -> Vec<Condition> {
@@ -64,6 +65,8 @@ pub(super) fn worst(status: &Status, tolerates_missing_producers: bool) -> Optio
 
 /// Returns the condition for a rejected command.
 pub(crate) fn rejection(refusal: &Refusal, status: &Status) -> Condition {
-    let stores = |one: &Aggregator| refusal.daemons.contains(&one.name) && !one.producers.is_empty();
-    refusal.condition(!refusal.policies.is_empty() && status.aggregators().any(stores), status.at_ms)
+    let has_data = |daemon: &Name| status.aggregator(daemon).is_none_or(|aggregator| !aggregator.producers.is_empty());
+    let condition =
+        refusal.condition(!refusal.policies.is_empty() && refusal.daemons.iter().any(has_data), status.at_ms);
+    Condition { policies: refusal.policies.iter().cloned().collect(), ..condition }
 }

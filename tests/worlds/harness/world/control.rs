@@ -150,7 +150,6 @@ impl World {
                 let before = std::mem::replace(&mut self.conditions, all.clone());
                 for condition in all.values().filter(|condition| !before.contains_key(&condition.id())) {
                     self.check_condition(condition);
-                    self.record_event(condition.started());
                 }
             }
             Action::Publish(bulletin) => self.publish_bulletin(bulletin),

@@ -1,0 +1,77 @@
+//! Logs the starts and ends of the conditions that only the joined status shows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::cache::Freshness;
+use super::control_loop::ControlLoop;
+use super::other_instances::merged_status;
+use crate::report::catalog::events;
+use crate::report::status::Status;
+use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings, EventRecorder};
+use crate::util::time::times;
+
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// The cost of a status grows with the cluster.
+const INTERVAL_PER_DAEMON: Duration = Duration::from_millis(3);
+
+/// Never returns.
+pub(super) async fn run(control_loop: ControlLoop, recorder: EventRecorder) {
+    let mut log = StatusLog::default();
+    let mut interval = MIN_INTERVAL;
+    loop {
+        sleep(interval).await;
+        let Ok(overview) = control_loop.overview().await else { continue };
+        interval = times(INTERVAL_PER_DAEMON, overview.cluster.daemons.len()).max(MIN_INTERVAL);
+        let is_follower = overview.status.leader().is_some_and(|leader| leader.name != overview.me);
+        let status =
+            if is_follower { Ok(Default::default()) } else { merged_status(overview, Freshness::Cached).await };
+        for event in status.iter().flat_map(|status| log.update(status)) {
+            recorder.emit(event);
+        }
+    }
+}
+
+#[derive(Default)]
+struct StatusLog {
+    log: ConditionLog,
+    /// The conditions of the previous status. Every start and every failover causes some for a moment.
+    seen: BTreeSet<ConditionId>,
+}
+
+impl StatusLog {
+    fn update(&mut self, status: &Status) -> Vec<ClusterEvent> {
+        let raised =
+            || status.findings.iter().chain(&status.configuration.condition).map(|condition| condition.code.clone());
+        let is_unlogged = |condition: &&Condition| raised().chain(events::codes()).all(|code| code != condition.code);
+        // The cause, which is part of the ID, changes while an outage lasts.
+        let id = |condition: &Condition| {
+            ConditionId::new(condition.code.clone(), condition.group.as_deref().unwrap_or(&condition.object))
+        };
+        let unlogged = status.assessment.matters.iter().rev().filter(is_unlogged);
+        let mut current: BTreeMap<_, _> = unlogged.map(|condition| (id(condition), condition.clone())).collect();
+        let seen = std::mem::replace(&mut self.seen, current.keys().cloned().collect());
+        current.retain(|id, _| seen.contains(id));
+        self.log.update(current, &mut Endings::new())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::catalog::instances::NoLeader;
+
+    #[test]
+    fn lasting_condition_has_one_start_and_one_end() {
+        let mut log = StatusLog::default();
+        let mut poll = |has_leader: bool| -> Vec<bool> {
+            let mut status = Status::default();
+            status.assessment.matters.extend((!has_leader).then(|| NoLeader {}.into()));
+            log.update(&status).iter().map(|event| event.is_resolved).collect()
+        };
+        assert!([false, true].map(&mut poll).concat().is_empty());
+        assert_eq!([false, false, false, true, true].map(&mut poll).concat(), [false, true]);
+    }
+}
