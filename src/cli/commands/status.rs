@@ -15,11 +15,12 @@ use super::printing::{json, print, terminal_width};
 use super::{Selection, events};
 use crate::cli::output::errln;
 use crate::http::QueryError;
-use crate::report::LoggedEvent;
+use crate::report::catalog::daemons::ClockSkew;
 use crate::report::status::daemon_detail::{about, condition_lines, conditions_of, steps};
 use crate::report::status::nodes::findings_for;
 use crate::report::status::text::{overview, wrap_below_first_line};
-use crate::report::status::{DaemonDetail, DaemonState, DataPath, Status, Verdict};
+use crate::report::status::{DaemonCondition, DaemonDetail, DaemonState, DataPath, Status, Verdict};
+use crate::report::{LoggedEvent, Severity};
 use crate::util::printable::printable_lines;
 use crate::util::words::format_elapsed;
 use crate::util::{hostlist, printable};
@@ -192,26 +193,39 @@ async fn format_recent_events(maestro: &Finder, names: &[String], now_ms: u64) -
     if lines.is_empty() { lines } else { format!("\nRECENT EVENTS\n{lines}") }
 }
 
-/// Returns whether a daemon is drained, or its samples are collected at every level. A top-level aggregator only has to
-/// be up, because nothing collects from it.
+/// Returns whether a daemon is drained, or has no critical condition and is collected at every level. A daemon that is
+/// down is critical for itself, even where it is only a warning for the cluster.
 pub(super) fn is_healthy(detail: &DaemonDetail, status: &Status) -> bool {
-    fn is_collected(way: &DataPath) -> bool {
-        way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
-    }
     match &detail.state {
         _ if detail.out_of_service.is_some() => true,
         DaemonState::Down { .. } => false,
-        _ if findings_for(&detail.daemon, status).iter().any(|fact| fact.lost.is_some()) => false,
+        _ if is_critical(detail) => false,
         state if detail.ways.is_empty() => *state == DaemonState::Up && status.aggregator(&detail.daemon).is_some(),
         _ => detail.ways.iter().all(is_collected),
     }
 }
 
+fn is_critical(detail: &DaemonDetail) -> bool {
+    detail.conditions.iter().any(|condition| condition.tone == Severity::Alarm)
+}
+
+fn is_collected(way: &DataPath) -> bool {
+    way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
+}
+
+/// Returns the warnings that count towards the result. Earlier releases do not say which do, except for a wrong clock.
+fn warnings(daemons: &[DaemonDetail]) -> impl Iterator<Item = &DaemonCondition> {
+    let conditions =
+        daemons.iter().filter(|detail| detail.out_of_service.is_none()).flat_map(|detail| &detail.conditions);
+    conditions.filter(|condition| {
+        condition.tone == Severity::Warning && (condition.affects_result || condition.code == ClockSkew::CODE)
+    })
+}
+
 fn verdict_for_daemons(daemons: &[DaemonDetail], status: &Status) -> Verdict {
-    let is_misdated = |detail: &DaemonDetail| findings_for(&detail.daemon, status).iter().any(|fact| fact.is_misdated);
     if !daemons.iter().all(|detail| is_healthy(detail, status)) {
         Verdict::Critical
-    } else if daemons.iter().any(is_misdated) {
+    } else if warnings(daemons).next().is_some() {
         Verdict::Warning
     } else {
         Verdict::Ok
@@ -225,7 +239,10 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
     match bad.as_slice() {
         [] => {}
         [one] if is_down(one) => return format!("CRITICAL: {} is down", one.daemon),
-        [one] if !findings_for(&one.daemon, status).is_empty() => {
+        [one]
+            if !findings_for(&one.daemon, status).is_empty()
+                || (is_critical(one) && one.ways.iter().all(is_collected)) =>
+        {
             return format!("CRITICAL: not all metric sets of {} are collected and stored", one.daemon);
         }
         [one] => return format!("CRITICAL: {} is not collected", one.daemon),
@@ -242,6 +259,13 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
         };
     }
     let verdict = verdict_for_daemons(daemons, status);
+    let remark = if verdict == Verdict::Ok {
+        ""
+    } else if warnings(daemons).any(|warning| warning.code == ClockSkew::CODE) {
+        ", with a wrong clock"
+    } else {
+        ", with a warning"
+    };
     let daemons: Vec<&DaemonDetail> = daemons.iter().filter(|detail| detail.out_of_service.is_none()).collect();
     let are_up = daemons.iter().all(|detail| detail.state == DaemonState::Up);
     let are_collected = daemons.iter().all(|detail| !detail.ways.is_empty());
@@ -251,10 +275,9 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
         (false, true) => "collected",
         (false, false) => "up or collected",
     };
-    let clock = if verdict == Verdict::Ok { "" } else { ", with a wrong clock" };
     match daemons.as_slice() {
-        [one] => format!("{verdict}: {} is {how}{clock}", one.daemon),
-        _ => format!("{verdict}: all {} daemons are {how}{clock}", daemons.len()),
+        [one] => format!("{verdict}: {} is {how}{remark}", one.daemon),
+        _ => format!("{verdict}: all {} daemons are {how}{remark}", daemons.len()),
     }
 }
 

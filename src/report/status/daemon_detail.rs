@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::affecting::on_the_way_from;
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes, rejection};
@@ -62,16 +63,20 @@ pub struct DaemonCondition {
     pub since_ms: Option<u64>,
     /// The cause, the effect and the action, as complete sentences.
     pub doing: String,
+    /// Whether the condition counts towards the result. Earlier releases do not send it.
+    #[serde(default)]
+    pub affects_result: bool,
 }
 
 impl From<&Condition> for DaemonCondition {
-    fn from(Condition { code, tone, what, since_ms, doing, .. }: &Condition) -> DaemonCondition {
+    fn from(Condition { code, tone, what, since_ms, doing, is_harmless, .. }: &Condition) -> DaemonCondition {
         DaemonCondition {
             code: code.clone(),
             tone: *tone,
             what: what.clone(),
             since_ms: *since_ms,
             doing: doing.clone(),
+            affects_result: !is_harmless,
         }
     }
 }
@@ -102,9 +107,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
     let findings = findings_for(daemon, status);
     conditions.extend(findings.iter().copied().map(DaemonCondition::from));
     for condition in &status.assessment.matters {
-        let is_affected = condition.code == ClusterPaused::CODE
-            || condition.names.contains(daemon)
-            || condition.cases.iter().any(|(_, names)| names.contains(daemon));
+        let is_affected = condition.code == ClusterPaused::CODE || condition.concerns(daemon);
         let is_listed =
             condition.code == CommandRejected::CODE || findings.iter().any(|found| found.id() == condition.id());
         // A condition from a release without codes cannot be distinguished from a duplicate.
@@ -178,6 +181,18 @@ impl DetailBuilder<'_> {
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
+        for aggregator in detail.ways.iter().filter_map(|way| way.aggregator.as_ref()) {
+            let all = on_the_way_from(self.relations, self.status, aggregator).into_iter();
+            for condition in all
+                .filter(|condition| condition.covers_sets_of(self.cluster, self.relations, name))
+                .map(DaemonCondition::from)
+            {
+                if !detail.conditions.contains(&condition) {
+                    detail.conditions.push(condition);
+                }
+            }
+        }
+        detail.conditions.sort_by_key(|condition| condition.tone);
         detail.about = [about(&detail, self.status), condition_lines(&detail, self.status)].concat();
         detail
     }

@@ -2,6 +2,7 @@
 //!
 //! Each maestro instance fills in its own part. [`Status::join`] merges the parts of several instances.
 
+mod affecting;
 mod assessment;
 mod conditions;
 pub(crate) mod daemon_detail;

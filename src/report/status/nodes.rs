@@ -5,6 +5,7 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::affecting::on_the_way_from;
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
 use crate::config::model::{Cluster, Daemon, Exemption, Relations, UnknownNames, find_daemons, parse_share_name};
@@ -31,7 +32,7 @@ pub struct Node {
     pub paused: Option<Exemption>,
     /// The aggregator that collects the daemon, or should.
     pub aggregator: Option<Name>,
-    /// Why the daemon is not being collected. Empty if it is collected or down.
+    /// Why data of the daemon is missing. Empty if none is, or if the daemon is down.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
     /// The age of the daemon's newest sample on any aggregator.
@@ -100,7 +101,7 @@ pub(crate) fn describe_exemption(state: &str, exemption: &Exemption, now_ms: u64
 
 /// Returns the conditions in [`Status::findings`], such as the results of periodic checks, that affect a daemon.
 pub(crate) fn findings_for<'s>(daemon: &Name, status: &'s Status) -> Vec<&'s Condition> {
-    status.findings.iter().filter(|condition| condition.names.contains(daemon)).collect()
+    status.findings.iter().filter(|condition| condition.concerns(daemon)).collect()
 }
 
 impl Status {
@@ -163,6 +164,7 @@ pub fn nodes(
     };
     let states = producer_states(status);
     let mut unstored: HashMap<&Name, Vec<&str>> = HashMap::new();
+    let mut on_the_way: HashMap<&Name, Vec<&Condition>> = HashMap::new();
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
         let (state, since_ms) = status.state_of(name);
@@ -181,11 +183,18 @@ pub fn nodes(
             });
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
-        not_stored
-            .extend(findings_for(name, status).iter().flat_map(|condition| &condition.policies).map(Name::to_string));
-        let refusals = status.refusals.iter();
-        let refusals = refusals.filter(|refusal| aggregator.is_some_and(|name| refusal.daemons.contains(name)));
-        for policy in refusals.flat_map(|refusal| &refusal.policies).map(Name::to_string) {
+        let own =
+            status.assessment.matters.iter().filter(|condition| condition.stops_data() && condition.concerns(name));
+        let downstream = aggregator.map(|aggregator| {
+            on_the_way.entry(aggregator).or_insert_with(|| on_the_way_from(relations, status, aggregator))
+        });
+        let downstream = downstream
+            .into_iter()
+            .flatten()
+            .map(|condition| *condition)
+            .filter(|condition| condition.covers_sets_of(cluster, relations, name));
+        let losses: Vec<&Condition> = own.chain(downstream).collect();
+        for policy in losses.iter().flat_map(|condition| &condition.policies).map(Name::to_string) {
             if !not_stored.contains(&policy) {
                 not_stored.push(policy);
             }
@@ -197,8 +206,9 @@ pub fn nodes(
             name: name.clone(),
             host: daemon.host.clone(),
             why: match missing {
-                Some(missing) if !is_down => missing.why.to_string(),
-                _ => String::new(),
+                _ if is_down => String::new(),
+                Some(missing) => missing.why.to_string(),
+                None => losses.first().map(|condition| condition.what.clone()).unwrap_or_default(),
             },
             state,
             since_ms,

@@ -74,9 +74,11 @@ fn is_reported_as_down(why: &UncollectedReason, group: &Group, status: &Status) 
 }
 
 fn obstacle(entry: &Uncollected, group: &Group, status: &Status) -> CollectionObstacle {
-    if entry.why == UncollectedReason::NotConnected
-        && entry.aggregator.as_ref().is_some_and(|owner| status.denies_user(owner))
-    {
+    let is_denied = match &entry.aggregator {
+        Some(owner) => status.denies_user(owner),
+        None => group.aggregators.iter().all(|aggregator| status.denies_user(&aggregator.name)),
+    };
+    if matches!(entry.why, UncollectedReason::NotConnected | UncollectedReason::NotPlanned) && is_denied {
         return CollectionObstacle::UserDenied;
     }
     if !entry.cause.is_empty() {
