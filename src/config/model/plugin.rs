@@ -76,6 +76,16 @@ impl Plugin {
         self.option("instance").map_or_else(|| format!("{}/{}", daemon.name, self.instance), |name| daemon.expand(name))
     }
 
+    /// Returns whether a re-created storage policy of this plugin continues the file of its predecessor.
+    pub(crate) fn appends_to_one_file(&self) -> bool {
+        self.library().has(PluginProperty::AppendsToFile) && self.option("rolltype").is_none()
+    }
+
+    /// Returns whether a re-created storage policy overwrites the header of the earlier rows.
+    pub(crate) fn overwrites_header(&self) -> bool {
+        self.appends_to_one_file() && self.option("altheader").is_some_and(|value| !matches!(value, "0" | "false"))
+    }
+
     /// Returns whether the plugin samples when a message arrives.
     pub(crate) fn samples_messages(&self) -> bool {
         self.library().has(PluginProperty::SamplesMessages)

@@ -100,6 +100,9 @@ pub enum Consequence {
     PathMustBeCreatable,
     PathMustExist,
     ColumnsKept,
+    ColumnsChange,
+    HeaderRewritten,
+    MetricsMayChange,
     StopBlocks,
     ServiceDisabled,
     #[serde(rename = "applied_on_4_4")]
@@ -240,6 +243,14 @@ impl Consequence {
             Self::PathMustExist => "The new path must exist on the aggregator. Otherwise no rows are stored.",
             Self::ColumnsKept => {
                 "The SOS container keeps its columns, so rows are dropped or misaligned. Also change `container`."
+            }
+            Self::ColumnsChange => "The columns of the existing CSV file change. Also change `container`.",
+            Self::HeaderRewritten => {
+                "The HEADER file is rewritten. If the samplers' metrics have changed, also change `container`."
+            }
+            Self::MetricsMayChange => {
+                "If this changes the metrics, their store drops the sets or changes its columns. It then needs a new \
+                 `container`."
             }
             Self::StopBlocks => {
                 "If the broker is unreachable, ldmsd stops responding until `message.timeout.ms` has passed."

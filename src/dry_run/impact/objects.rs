@@ -198,6 +198,8 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         }
         None => for_store.or_else(|| assess(site, daemon, object, was, now))?,
     };
+    consequences
+        .extend(was.zip(now).and_then(|(was, (_, is))| stores::effect_on_columns(site, daemon, object, was, is)));
     consequences.extend(edit.withheld);
     let mut change = Change {
         object: Some(Object::of(object)?),

@@ -58,6 +58,12 @@ impl PolicyCheck<'_> {
         self.check_shared_files();
         self.check_same_container();
         self.check_row_identity();
+        if self.plugin.overwrites_header() && policy.decomposition.is_none() {
+            self.warn(
+                "with `altheader` and no rollover, a change of the metrics overwrites the header of all earlier rows",
+                "add `rolltype` and `rollover` to the `config` of the store plugin, or remove `altheader`",
+            );
+        }
         if let Some(schema) = self.policy.schema.as_deref().filter(|schema| !schema.contains("${")) {
             self.check_metrics(schema);
             self.check_schema(schema);
