@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{Collected, Observed, Scope, Sections};
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
+use crate::ldmsd::codec::MetricList;
 use crate::report::compatibility::DownCause;
 use crate::util::Name;
 
@@ -29,6 +30,8 @@ pub enum Message {
         /// Whether to query immediately instead of with the next scheduled probe.
         is_urgent: bool,
     },
+    /// Read the metric names of a set, on a connection of its own. If that succeeds, the result is a [`Report::Metrics`].
+    LookUp { set: String },
     /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Sets`].
     ListSets {
         session: u64,
@@ -59,6 +62,8 @@ pub struct ApplyRequest {
 /// for a report.
 #[derive(Debug, Clone)]
 pub enum Report {
+    /// The result of a [`Message::LookUp`].
+    Metrics(MetricList),
     /// The daemon is connected, authenticated and fully observed.
     Up {
         /// The ID of the new connection.

@@ -157,6 +157,8 @@ impl Session {
             Message::ApplyRequest(order) if order.session == current => {
                 self.queued_orders.push_back(QueuedRequest { order, lease, queued_at: now });
             }
+            // The driver handles this message.
+            Message::LookUp { .. } => {}
             // Meant for a previous connection.
             Message::QuerySets { .. } | Message::ApplyRequest(_) => {}
         }

@@ -4,21 +4,27 @@
 //! level by the rules in [`crate::controller::data_health`].
 
 mod comparison;
+mod file_columns;
 mod hidden_sets;
+mod policy_facts;
 mod undelivered_sets;
 mod unfetched_sets;
 
 pub(super) use comparison::{ArrivedSets, surveyed_copies};
+pub(super) use policy_facts::Inquiry;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::comparison::{Comparison, compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
+use self::file_columns::FileColumns;
 use self::hidden_sets::HiddenSets;
+use self::policy_facts::PolicyFacts;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use super::daemon::Reconciler;
+use super::finding::Finding;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::slowest_ticks;
 use super::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
@@ -27,6 +33,7 @@ use crate::controller::data_health::{
     Cause, Columns, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits,
 };
 use crate::ldmsd::Observation;
+use crate::ldmsd::codec::MetricList;
 use crate::report::catalog::events::daemons::PluginSamplesLost;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::times;
@@ -67,6 +74,8 @@ pub(super) struct ArrivalMonitor {
     unseen_until: MonoTime,
     /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: BTreeSet<(Cause, Arc<str>)>,
+    policy_facts: PolicyFacts,
+    file_columns: FileColumns,
     hidden_sets: HiddenSets,
     undelivered_sets: UndeliveredSets,
     unfetched_sets: UnfetchedSets,
@@ -113,8 +122,10 @@ pub(super) struct Evaluation {
     /// Whether [`ArrivalMonitor::alerts`] may have changed.
     pub(super) alerts_changed: bool,
     pub(super) endings: Endings,
-    /// The events for lost samples that belong to no ending.
-    pub(super) losses: Vec<ClusterEvent>,
+    pub(super) events: Vec<ClusterEvent>,
+    pub(super) inquiries: Vec<(Name, Inquiry)>,
+    /// The storage policies that cannot be checked, by group.
+    pub(super) unverified: BTreeMap<Name, Vec<Finding>>,
     /// The metric sets that have reached each group.
     pub(super) arrived: BTreeMap<Name, ArrivedSets>,
     /// The connections on which the fetch of a metric set never completes.
@@ -174,6 +185,10 @@ impl ArrivalMonitor {
         if was_pending && self.pending.is_empty() { Some(self.evaluate(state, now)) } else { None }
     }
 
+    pub(super) fn on_metrics_read(&mut self, list: MetricList) {
+        self.policy_facts.on_metrics_read(list);
+    }
+
     /// Returns the active alerts about missing metric sets.
     pub(super) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
         self.alerts.values().map(|alert| &alert.problem)
@@ -228,11 +243,17 @@ impl ArrivalMonitor {
     /// Returns whether an aggregator's store statistics are due, and if so records that they are being queried.
     fn start_store_query(&mut self, aggregator: &Name, observed: &Observation, now: MonoTime) -> bool {
         let sets = offered_sets(observed);
-        if observed.policies.is_empty() || sets == 0 || sets > MAX_SETS_FOR_STORE_QUERY {
+        if observed.policies.is_empty()
+            || sets == 0
+            || (observed.is_development_branch && sets > MAX_SETS_FOR_STORE_QUERY)
+        {
             return false;
         }
         let last_query = self.stores_queried_at.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
-        let is_due = now >= *last_query + times(STORE_QUERY_INTERVAL_PER_SET, sets);
+        let interval = times(STORE_QUERY_INTERVAL_PER_SET, sets);
+        // LDMS 4.4 reports one total for each policy, whatever the number of sets.
+        let is_due =
+            now >= *last_query + if observed.is_development_branch { interval } else { interval.min(MAX_INTERVAL) };
         if is_due {
             *last_query = now;
         }
@@ -251,11 +272,15 @@ impl ArrivalMonitor {
         let previous_suspects = std::mem::take(&mut self.suspects);
         let routes = Routes::of(&state.site.cluster, &state.site.relations);
         let mut arrived = BTreeMap::new();
+        let (mut intakes, mut unverified) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
         let mut changed_columns = Vec::new();
         for (group, planner) in planners {
-            let comparison = compare_with_upstream(state, &routes, group, &arrived);
-            let Comparison { mut missing, arrived: arrived_here, changed_columns: columns } = comparison;
+            let comparison = compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived);
+            let Comparison { mut missing, arrived: arrived_here, intakes: intakes_here, changed_columns: columns } =
+                comparison;
+            unverified.insert(group.clone(), policy_facts::unverified(state, &intakes_here, &arrived_here));
+            intakes.extend(intakes_here);
             arrived.insert(group, arrived_here);
             changed_columns.extend(columns);
             missing.extend(self.hidden_sets.find(state, group, now.mono));
@@ -282,13 +307,25 @@ impl ArrivalMonitor {
         alerts.extend(unsampled.into_iter().map(|found| Alert::new(found, None)));
 
         let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
-        let (endings, mut losses) = self.replace_alerts(state, alerts, &arrived, now);
+        let (endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
         let recovered_at = self.last_evaluated_at.midpoint(now.mono);
-        losses.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
+        events.extend(self.file_columns.update(state, &intakes));
+        let inquiries = self.policy_facts.inquiries(state, &intakes, now.mono);
+        events.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
         let arrived = arrived.into_iter().map(|(group, sets)| (group.clone(), sets)).collect();
-        Evaluation { alerts_changed, endings, losses, arrived, stuck, groups_to_replan, changed_columns }
+        Evaluation {
+            alerts_changed,
+            endings,
+            events,
+            inquiries,
+            unverified,
+            arrived,
+            stuck,
+            groups_to_replan,
+            changed_columns,
+        }
     }
 
     /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.
@@ -296,7 +333,7 @@ impl ArrivalMonitor {
     /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must
     /// agree.
     fn confirm(&mut self, missing: &Missing, previous_suspects: &BTreeSet<(Cause, Arc<str>)>) -> bool {
-        if matches!(missing.cause, Cause::SameName | Cause::NotStored { .. }) {
+        if missing.cause == Cause::SameName {
             return true;
         }
         let suspect = (missing.cause.clone(), Arc::clone(&missing.set));

@@ -225,7 +225,7 @@ impl PlanOutcome {
 pub(super) struct CompletedTakeover {
     pub(super) aggregator: Name,
     pub(super) failed_at: MonoTime,
-    /// When each producer's metric sets became ready on its new aggregator.
+    /// When each producer's metric sets became ready on its new aggregator, plus their wait for a regular tick.
     pub(super) ready_at: BTreeMap<Name, MonoTime>,
     /// If `false`, more producers of the same failure may follow.
     pub(super) is_complete: bool,

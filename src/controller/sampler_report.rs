@@ -43,6 +43,11 @@ pub(crate) struct SetReport {
     pub(super) schema: String,
     /// A fingerprint of the set's list of metrics; `None` if the daemon does not report one.
     pub(super) metrics: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) metric_count: Option<u32>,
+    /// The size of one sample. Unlike the fingerprint, it shows the lengths of arrays. `None` if lists make it vary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) row_bytes: Option<u64>,
     /// The memory that a copy of the set needs.
     pub(super) size_bytes: u64,
     pub(super) access: Option<SetAccess>,

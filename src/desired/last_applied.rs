@@ -290,6 +290,9 @@ pub struct DaemonRecord {
     /// A digest of the columns of each SOS table that the daemon writes to, by `PATH/CONTAINER/SCHEMA`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, u64>,
+    /// The digest of the metric sets that each storage policy has first received, by policy.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub first_digests: BTreeMap<Name, u64>,
     /// On LDMS 4.4, the plugin instances whose sets keep the name `DAEMON/INSTANCE`. maestro 0.2 does not write this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_set_names: Option<BTreeSet<Name>>,

@@ -270,6 +270,9 @@ pub struct ObservedPolicy {
     /// Regular expressions of producer names. One that was added twice is listed twice.
     #[serde(default)]
     pub producers: Vec<String>,
+    /// The metrics that the policy was given. Without any, and without a decomposition, those of its first metric set.
+    #[serde(default)]
+    pub metrics: Vec<String>,
 }
 
 fn seconds_as_micros<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
@@ -374,6 +377,7 @@ pub struct PublishedSet {
     pub has_lists: bool,
     /// A fingerprint of the set's list of metrics; `None` if the daemon does not report one.
     pub metrics: Option<u64>,
+    pub metric_count: Option<u32>,
     pub access: SetAccess,
 }
 
@@ -402,6 +406,7 @@ impl Observation {
                 hint: set.update_hint,
                 has_lists: set.heap_size_bytes > 0,
                 metrics: set.metrics,
+                metric_count: set.metric_count,
                 access: set.access,
             };
             (set.name.clone(), published)

@@ -31,3 +31,24 @@ impl ConditionLog {
         ends.chain(started.map(|(_, condition)| condition.started())).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::catalog::daemon_settings::ConflictingWriter;
+
+    #[test]
+    fn condition_is_logged_when_it_starts_and_ends_but_not_when_it_spreads() {
+        let mut log = ConditionLog::default();
+        let mut update = |count: usize| -> Vec<(usize, bool)> {
+            let daemons = (0..count).map(|number| format!("node-{number}").into()).collect();
+            let condition = Condition::from(ConflictingWriter { daemons });
+            let current = (count > 0).then(|| (condition.id(), condition)).into_iter().collect();
+            log.update(current, &mut Endings::new())
+                .iter()
+                .map(|event| (event.daemons.len(), event.is_resolved))
+                .collect()
+        };
+        assert_eq!([1, 2, 10_000, 0, 3].map(&mut update).concat(), [(1, false), (10_000, true), (3, false)]);
+    }
+}

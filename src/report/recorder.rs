@@ -254,21 +254,6 @@ mod tests {
     }
 
     #[test]
-    fn cluster_condition_is_logged_once_each_time_it_starts() {
-        let recorder = EventRecorder::default();
-        let set_cluster_conditions = |daemons: &[&str]| {
-            recorder.set_cluster_conditions(BTreeMap::from([(conflict(daemons).id(), conflict(daemons))]));
-        };
-        set_cluster_conditions(&["a"]);
-        set_cluster_conditions(&["a", "b"]);
-        assert_eq!(events(&recorder), [(1, false)]);
-        assert_eq!(recorder.conditions()[0].names.len(), 2);
-        recorder.set_cluster_conditions(BTreeMap::new());
-        set_cluster_conditions(&["a", "b", "c"]);
-        assert_eq!(events(&recorder), [(1, false), (3, false)]);
-    }
-
-    #[test]
     fn raised_condition_logs_its_start_and_its_resolution_once() {
         let recorder = EventRecorder::default();
         recorder.raise(conflict(&["a"]));

@@ -1,33 +1,22 @@
 //! Reads the decomposition files that exist on maestro's own host, because only the development branch of LDMS shows
 //! that a decomposition produces no rows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::config::model::Cluster;
-use crate::controller::Decompositions;
+use crate::controller::{Decomposition, Decompositions};
 use crate::ldmsd::status::short_digest;
 use crate::util::input::{SizeLimit, read_text};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The keys of a decomposition that select metric sets.
-#[derive(Deserialize)]
-struct Selection {
-    #[serde(rename = "type")]
-    kind: String,
-    digest: BTreeMap<String, IgnoredAny>,
-    matches: Option<IgnoredAny>,
-    default: Option<IgnoredAny>,
-}
 
 /// Publishes what the files of the current configuration select, whenever that changes. Returns when the sender of
 /// `clusters` is dropped.
@@ -60,33 +49,67 @@ fn paths(cluster: &Cluster) -> BTreeSet<String> {
     paths
 }
 
-fn read(path: String) -> Option<(String, BTreeSet<u64>)> {
+fn read(path: String) -> Option<(String, Decomposition)> {
     let file = Some(Path::new(&path)).filter(|path| path.is_file())?;
-    let digests = listed_digests(&read_text(file, SizeLimit::SETTINGS).ok()?)?;
-    Some((path, digests))
+    let decomposition = parse(&serde_json::from_str(&read_text(file, SizeLimit::SETTINGS).ok()?).ok()?)?;
+    Some((path, decomposition))
 }
 
-/// Returns the digests of a `flex` decomposition, or `None` if it may also apply to metric sets with other digests.
-fn listed_digests(json: &str) -> Option<BTreeSet<u64>> {
-    let Selection { kind, digest, matches, default } = serde_json::from_str(json).ok()?;
-    if kind != "flex" || matches.is_some() || default.is_some() {
-        return None;
+/// Returns `None` for a decomposition that has rows for every metric set, as far as maestro can tell.
+fn parse(file: &Value) -> Option<Decomposition> {
+    match file["type"].as_str()? {
+        "static" => Some(Decomposition::Static(needed_metrics(file).collect())),
+        "flex" => {
+            let rules = file["digest"].as_object()?;
+            let needed_by = |rule: &Value| {
+                let names =
+                    rule.as_array().map_or(std::slice::from_ref(rule), Vec::as_slice).iter().filter_map(Value::as_str);
+                names.flat_map(|name| needed_metrics(&file["decomposition"][name])).collect()
+            };
+            let needs =
+                rules.iter().filter_map(|(digest, rule)| Some((short_digest(digest)?, needed_by(rule)))).collect();
+            let has_fallback = rules.contains_key("*") || file.get("matches").or(file.get("default")).is_some();
+            Some(Decomposition::ByDigest { needs, has_fallback })
+        }
+        _ => None,
     }
-    // The wildcard `*` is not a digest.
-    digest.keys().map(|digest| short_digest(digest)).collect()
+}
+
+/// Returns the metrics of the columns that have no `fill`. For a member of a record, that is its list.
+fn needed_metrics(decomposition: &Value) -> impl Iterator<Item = String> {
+    let rows = decomposition["rows"].as_array().into_iter().flatten();
+    let columns = rows.filter_map(|row| row["cols"].as_array()).flatten().filter(|column| column.get("fill").is_none());
+    let sources = columns.filter_map(|column| column["src"].as_str()?.split('[').next());
+    let is_built_in =
+        |source: &str| ["timestamp", "producer", "instance"].contains(&source) || source.starts_with("M_");
+    sources.filter(move |source| !is_built_in(source)).map(str::to_owned)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn only_a_decomposition_without_a_fallback_has_a_list_of_digests() {
-        let flex = |more: &str| format!(r#"{{ "type": "flex", "digest": {{ "00000000000000fFAB": "all"{more} }}"#);
-        assert_eq!(listed_digests(&flex("}")), Some([255].into()));
-        for more in [r#", "*": "all" }"#, r#"}, "default": "all""#, r#"}, "matches": []"#] {
-            assert_eq!(listed_digests(&flex(more)), None, "{more}");
+    fn columns_without_a_fill_are_needed_also_inside_a_flex_decomposition() {
+        let columns = json!([{ "src": "timestamp" }, { "src": "devices[name]" }, { "src": "New", "fill": 0 }]);
+        let rows = json!({ "type": "static", "rows": [{ "cols": columns }] });
+        let needed = BTreeSet::from(["devices".to_owned()]);
+        assert_eq!(parse(&rows), Some(Decomposition::Static(needed.clone())));
+
+        let flex =
+            json!({ "type": "flex", "decomposition": { "net": rows }, "digest": { "00000000000000fFAB": "net" } });
+        assert_eq!(parse(&flex), Some(Decomposition::ByDigest { needs: [(255, needed)].into(), has_fallback: false }));
+        assert_eq!(parse(&json!({ "type": "as_is" })), None);
+    }
+
+    #[test]
+    fn wildcard_default_and_matches_are_fallbacks() {
+        for (key, value) in [("digest", json!({ "*": "all" })), ("default", json!("all")), ("matches", json!([]))] {
+            let mut flex = json!({ "type": "flex", "digest": {} });
+            flex[key] = value;
+            assert!(matches!(parse(&flex), Some(Decomposition::ByDigest { has_fallback: true, .. })), "{key}");
         }
-        assert_eq!(listed_digests(r#"{ "type": "as_is" }"#), None);
     }
 }

@@ -5,11 +5,11 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use crate::config::model::{Routes, SetIdentity};
+use crate::config::model::{Routes, SetIdentity, StoragePolicy};
 use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::{
-    Arrived, Cause, Columns, Level, Missing, MissingSets, SetCopies, current_columns, find_missing_sets,
-    group_by_cause, memory_warning,
+    Arrived, Cause, Columns, Demand, Intake, Level, Missing, MissingSets, SetCopies, Shape, current_columns,
+    find_missing_sets, group_by_cause, memory_warning,
 };
 use crate::controller::state::{ClusterState, Connection};
 use crate::controller::update_schedule::fetch_interval;
@@ -22,6 +22,7 @@ pub(in crate::controller) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
 pub(super) struct Comparison {
     pub(super) missing: Vec<Missing>,
     pub(super) arrived: ArrivedSets,
+    pub(super) intakes: Vec<Intake>,
     /// The columns of each aggregator's store tables, if they differ from the recorded ones.
     pub(super) changed_columns: Vec<(Name, Columns)>,
 }
@@ -30,6 +31,7 @@ pub(super) struct Comparison {
 pub(super) fn compare_with_upstream(
     state: &ClusterState,
     routes: &Routes<'_>,
+    metric_names: &BTreeMap<u64, Vec<String>>,
     name: &Name,
     arrived: &BTreeMap<&Name, ArrivedSets>,
 ) -> Comparison {
@@ -50,6 +52,8 @@ pub(super) fn compare_with_upstream(
         })
     };
     let pulled = LazyCell::new(|| pulled_schemas(state, routes));
+    let policies =
+        group.aggregators.iter().flat_map(|aggregator| group.stores.values().map(move |policy| (aggregator, policy)));
     let level = Level {
         routes,
         name,
@@ -65,12 +69,18 @@ pub(super) fn compare_with_upstream(
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
         pulls_schema: &|group, schema| pulled.contains(&(group, schema)) || surveyed_copies(state, group).is_empty(),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
-        metrics_digest: &|sampler, set| state.set_on(sampler, set, "")?.metrics,
+        shape: &|sampler, set, schema| {
+            let set = state.set_on(sampler, set, schema)?;
+            Some(Shape { digest: set.metrics?, count: set.metric_count, row_bytes: set.row_bytes })
+        },
+        metric_names,
         size_bytes: &|sampler, set, schema| Some(state.set_on(sampler, set, schema)?.size_bytes),
-        decompositions: &state.decompositions,
+        demands: policies
+            .filter_map(|(aggregator, policy)| Some(((aggregator, &policy.name), demand(state, aggregator, policy)?)))
+            .collect(),
         columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
     };
-    let (mut missing, arrived) = find_missing_sets(&level);
+    let (mut missing, arrived, intakes) = find_missing_sets(&level);
     // ldmsd passes no unfinished sample to a store, so the store is not to blame. The plugin is reported instead.
     missing.retain(|each| {
         let is_too_slow = || state.set_on(&each.sampler, &each.set, &each.schema).is_some_and(|set| set.is_too_slow);
@@ -80,7 +90,20 @@ pub(super) fn compare_with_upstream(
         let columns = current_columns(&level, aggregator, copies, &arrived);
         (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
     });
-    Comparison { changed_columns: changed_columns.collect(), missing, arrived }
+    Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes }
+}
+
+fn demand<'a>(state: &'a ClusterState, aggregator: &Name, policy: &StoragePolicy) -> Option<Demand<'a>> {
+    let daemon = state.daemons.get(aggregator)?;
+    let observed = daemon.observed().policies.get(&policy.name).filter(|observed| observed.running)?;
+    match &observed.decomposition {
+        Some(path) => state.decompositions.get(path).map(Demand::Decomposed),
+        None => Some(Demand::FirstSet {
+            metrics: &observed.metrics,
+            is_listed: !policy.metrics.is_empty(),
+            digest: daemon.first_digest(&policy.name),
+        }),
+    }
 }
 
 /// Returns the metric sets of each aggregator of a group that has responded to a survey.
@@ -127,6 +150,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
                 set: set.into(),
                 sampler: sampler.clone(),
                 policy: None,
+                difference: None,
                 sampled: schedule,
                 since,
                 size_bytes: 0,

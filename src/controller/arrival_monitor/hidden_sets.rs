@@ -72,6 +72,7 @@ fn unlisted_sets(state: &ClusterState, name: &Name, now: MonoTime) -> Vec<Missin
                 schema: details.schema.as_str().into(),
                 sampler: daemon.clone(),
                 policy: None,
+                difference: None,
                 sampled: interval.map(|interval| Ticks::through(WallTime::ORIGIN, interval)),
                 since: now,
                 size_bytes: 0,

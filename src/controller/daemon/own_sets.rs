@@ -85,6 +85,8 @@ fn describe(set: &PublishedSet) -> SetReport {
     SetReport {
         schema: set.schema.clone(),
         metrics: set.metrics,
+        metric_count: set.metric_count,
+        row_bytes: (!set.has_lists).then_some(set.data_size_bytes),
         size_bytes: set.meta_size_bytes + set.data_size_bytes,
         access: Some(set.access),
         has_lists: set.has_lists,

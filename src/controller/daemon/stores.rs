@@ -1,5 +1,6 @@
 //! Tracks the stores of one aggregator, and explains why a store may have made it stop responding.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,8 @@ const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);
 pub(super) struct StoreState {
     /// The columns of the tables that the daemon writes to. They outlive the ldmsd process, as the containers do.
     pub(super) columns: Columns,
+    /// The digest that each storage policy accepts. ldmsd keeps it for the life of the policy, and does not report it.
+    pub(super) first_digests: BTreeMap<Name, u64>,
     /// The last batch of changes, if it stopped a storage policy and the daemon did not respond to it.
     unanswered: Option<Arc<[Change]>>,
     /// Until when an unresponsive daemon suggests that a container is locked.
@@ -34,6 +37,19 @@ impl Reconciler {
         self.stores.columns = columns;
     }
 
+    pub(in crate::controller) fn first_digest(&self, policy: &Name) -> Option<u64> {
+        self.stores.first_digests.get(policy).copied()
+    }
+
+    pub(in crate::controller) fn record_first_digest(&mut self, policy: Name, digest: u64) {
+        self.stores.first_digests.insert(policy, digest);
+    }
+
+    /// Requests the metrics that the storage policies have taken from their first sets.
+    pub(in crate::controller) fn request_policy_poll(&mut self) {
+        self.refresh.request_selection_poll();
+    }
+
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
         if !self.observed.is_development_branch {
@@ -44,8 +60,14 @@ impl Reconciler {
         policies.map(|policy| format!("{prefix}{}", policy.name).into()).collect()
     }
 
-    /// Records whether `changes` open a store container that may be locked. The daemon can block before it responds.
+    /// Records which policies `changes` replace, and whether they open a store container that may be locked.
+    /// The daemon can block before it responds.
     pub(super) fn record_store_starts(&mut self, changes: &[Change], config: &DaemonConfig, now: MonoTime) {
+        for change in changes.iter().filter(|change| change.sends(Verb::StrgpAdd) || change.sends(Verb::StrgpDel)) {
+            if let Subject::StoragePolicy(policy) = &change.subject {
+                self.stores.first_digests.remove(policy);
+            }
+        }
         let opens_lockable = |change: &Change| {
             let Subject::StoragePolicy(policy) = &change.subject else { return false };
             let library = config.policies.get(policy).map(|wanted| PluginLibrary::named(&wanted.library));

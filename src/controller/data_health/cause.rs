@@ -69,7 +69,7 @@ pub(crate) enum StoreFault {
     NotSent,
     /// The container has other columns than the set has metrics.
     OtherColumns,
-    /// The policy stores other sets of the same schema, which have different metrics.
+    /// The first set of the policy had different metrics.
     OtherMetrics,
     /// The sets of the schema differ in their metrics, so the policy can store only those with the same metrics as the
     /// first set to arrive. This is a prediction, for daemons that do not report the stored samples of each set.

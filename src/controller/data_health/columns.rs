@@ -75,9 +75,11 @@ fn row_digests<'c>(
 ) -> Vec<(&'c Arc<str>, &'c SetCopy, u64)> {
     let selected = (!policy.metrics.is_empty()).then(|| digest_of_names(&policy.metrics));
     let filter = PolicyFilter::new(policy.schema.as_deref(), None, &policy.producers);
-    let digest_of = |set: &Arc<str>| selected.or_else(|| (level.metrics_digest)(&arrived.get(set)?.sampler, set));
+    let digest_of = |set: &Arc<str>, schema| {
+        selected.or_else(|| Some((level.shape)(&arrived.get(set)?.sampler, set, schema)?.digest))
+    };
     let sets = copies.all().filter(|(_, copy)| copy.is_ready && filter.matches(&copy.schema, &copy.producer));
-    sets.filter_map(|(set, copy)| Some((set, copy, digest_of(set)?))).collect()
+    sets.filter_map(|(set, copy)| Some((set, copy, digest_of(set, &copy.schema)?))).collect()
 }
 
 /// The digest goes into the checkpoint, so it must be the same in every release.

@@ -12,8 +12,8 @@ use crate::report::catalog::metric_sets::{
 };
 use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
 use crate::report::catalog::storage::{
-    DecompositionNoRows, DecompositionRequired, NotWriting, SchemaMismatch, StoreColumnsChanged, StoreMetricMissing,
-    StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
+    DecompositionNoRows, DecompositionRequired, MetricDifference, NotWriting, SchemaMismatch, StoreColumnsChanged,
+    StoreMetricMissing, StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
 };
 use crate::util::{Name, NameSet};
 
@@ -63,9 +63,12 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
             SetsNotDelivered { group, aggregator, is_selected, sets }.into()
         }
         Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets.samplers, sets.lost),
-        Cause::NotStored { aggregator, by, fault } => {
-            store_fault(fault, StoreSite { group, aggregator, store: by }, sets)
-        }
+        Cause::NotStored { aggregator, by, fault } => store_fault(
+            fault,
+            StoreSite { group, aggregator, store: by },
+            sets,
+            missing.iter().find_map(|set| set.difference.clone()),
+        ),
     };
     MissingSets { condition, sets: missing }
 }
@@ -115,7 +118,12 @@ pub(crate) fn sampling_fault(fault: SamplingFault, plugin: Name, samplers: NameS
     }
 }
 
-fn store_fault(fault: StoreFault, site: StoreSite, sets: AffectedSets) -> Condition {
+fn store_fault(
+    fault: StoreFault,
+    site: StoreSite,
+    sets: AffectedSets,
+    difference: Option<MetricDifference>,
+) -> Condition {
     match fault {
         StoreFault::Hangs => StoreStalled { site, sets, has_lists: false }.into(),
         StoreFault::HangsOnList => StoreStalled { site, sets, has_lists: true }.into(),
@@ -124,10 +132,10 @@ fn store_fault(fault: StoreFault, site: StoreSite, sets: AffectedSets) -> Condit
         StoreFault::LacksKey(key) => StoreNotWriting { site, sets, reason: NotWriting::LacksKey(key) }.into(),
         StoreFault::NotSent => StoreNotSending { site, sets }.into(),
         StoreFault::OtherColumns => StoreColumnsChanged { site, sets }.into(),
-        StoreFault::OtherMetrics => SchemaMismatch { site, sets, is_confirmed: true }.into(),
-        StoreFault::PredictedOtherMetrics => SchemaMismatch { site, sets, is_confirmed: false }.into(),
-        StoreFault::NoSuchMetric => StoreMetricMissing { site, sets }.into(),
-        StoreFault::NoRows => DecompositionNoRows { site, sets }.into(),
+        StoreFault::OtherMetrics => SchemaMismatch { site, sets, difference, is_confirmed: true }.into(),
+        StoreFault::PredictedOtherMetrics => SchemaMismatch { site, sets, difference, is_confirmed: false }.into(),
+        StoreFault::NoSuchMetric => StoreMetricMissing { site, sets, difference }.into(),
+        StoreFault::NoRows => DecompositionNoRows { site, sets, difference }.into(),
         StoreFault::Lists => DecompositionRequired { site, sets }.into(),
     }
 }

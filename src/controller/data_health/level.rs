@@ -4,17 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::acceptance::{Demand, Shape};
 use super::{Cause, SetCopies, SetCopy};
 use crate::config::model::{AggregatorGroup, Cluster, Routes, Ticks, UpdaterMode};
+use crate::report::catalog::storage::MetricDifference;
 use crate::util::Name;
 use crate::util::time::{MonoTime, WallTime};
 
 /// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
 pub(crate) type Columns = BTreeMap<String, u64>;
-
-/// The digests for which a decomposition file has rules, by the path of the file. Only files that select metric sets by
-/// nothing but their digests are listed. A digest is shortened as in [`crate::ldmsd::status::SetInfo::metrics`].
-pub type Decompositions = BTreeMap<String, BTreeSet<u64>>;
 
 /// A group of aggregators, with the context that is needed to check its metric sets.
 pub(crate) struct Level<'a> {
@@ -38,11 +36,14 @@ pub(crate) struct Level<'a> {
     pub pulls_schema: &'a dyn Fn(&Name, &str) -> bool,
     /// Takes a schema, and returns whether its sets contain lists.
     pub has_lists: &'a dyn Fn(&str) -> bool,
-    /// Takes a sampler and a set name, and returns a fingerprint of the set's list of metrics if that is known.
-    pub metrics_digest: &'a dyn Fn(&Name, &str) -> Option<u64>,
+    /// Takes a sampler, a set name and a schema.
+    pub shape: &'a dyn Fn(&Name, &str, &str) -> Option<Shape>,
+    /// The names of the metrics that have been read, by digest.
+    pub metric_names: &'a BTreeMap<u64, Vec<String>>,
+    /// By aggregator and storage policy. A policy without an entry is not known to refuse any set.
+    pub demands: BTreeMap<(&'a Name, &'a Name), Demand<'a>>,
     /// Takes a sampler, a set name and a schema, and returns the memory that a copy of the set needs if that is known.
     pub size_bytes: &'a dyn Fn(&Name, &str, &str) -> Option<u64>,
-    pub decompositions: &'a Decompositions,
     /// The recorded columns of each aggregator's tables.
     pub columns: BTreeMap<&'a Name, &'a Columns>,
 }
@@ -84,6 +85,8 @@ pub(crate) struct Missing {
     pub sampler: Name,
     /// The storage policy that lacks the set, if other policies may have it.
     pub policy: Option<Name>,
+    /// Why the policy refuses the set, if that is known.
+    pub difference: Option<MetricDifference>,
     /// The set's sampling schedule, if it is known.
     pub sampled: Option<Ticks>,
     /// Since when polls have shown no change in the set.
@@ -107,6 +110,7 @@ impl Missing {
             schema: Arc::clone(&copy.schema),
             sampler,
             policy: None,
+            difference: None,
             sampled: interval.filter(|interval| !interval.is_zero()).map(|interval| copy.ticks(interval)),
             since: copy.since,
             size_bytes: 0,

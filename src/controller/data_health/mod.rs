@@ -7,6 +7,7 @@
 //!
 //! [`crate::ldmsd::operations::arrival`] describes the symptoms of each [`Cause`].
 
+mod acceptance;
 mod cause;
 mod collection;
 mod columns;
@@ -26,13 +27,14 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub(crate) use acceptance::{Acceptance, Demand, Shape};
+pub use acceptance::{Decomposition, Decompositions};
 pub(crate) use cause::Cause;
 pub(crate) use cause::{SamplingFault, StoreFault};
 pub(crate) use collection::is_late;
 pub(crate) use columns::current_columns;
 pub(crate) use conditions::{MissingSets, group_by_cause, sampling_fault};
 pub(crate) use copies::{ProducerProgress, SetCopies, SetCopy};
-pub use level::Decompositions;
 pub(crate) use level::Level;
 pub(crate) use level::{Arrived, Columns, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
@@ -41,10 +43,13 @@ pub(crate) use plugin_stats::PluginBehavior;
 pub(crate) use plugin_stats::{NewSample, PluginStats};
 pub(crate) use sampling::Restart;
 pub(crate) use sampling::{OverduePlugin, SamplingTracker};
+pub(crate) use storage::Intake;
 
-/// Returns the metric sets that a group does not collect or does not store, and the sets that have reached it, by name.
-pub(crate) fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
+/// Returns the metric sets that a group does not collect or does not store, the sets that have reached it by name,
+/// and what arrives for each storage policy.
+pub(crate) fn find_missing_sets(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>, Vec<Intake>) {
     let (mut missing, arrived) = collection::check_collection(level);
-    missing.extend(storage::find_unstored_sets(level, &arrived));
-    (missing, arrived)
+    let (unstored, intakes) = storage::find_unstored_sets(level, &arrived);
+    missing.extend(unstored);
+    (missing, arrived, intakes)
 }

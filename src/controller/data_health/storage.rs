@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use super::acceptance::{Acceptance, Shape};
 use super::columns::mismatched_sets;
 use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
@@ -11,15 +12,37 @@ use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
+/// The metric sets that arrive for one storage policy on one aggregator.
+#[derive(Debug)]
+pub(crate) struct Intake {
+    pub aggregator: Name,
+    pub policy: Name,
+    pub kinds: Vec<SetKind>,
+}
+
+/// Metric sets with the same metrics.
+#[derive(Debug)]
+pub(crate) struct SetKind {
+    pub shape: Shape,
+    pub acceptance: Acceptance,
+    pub sets: Vec<Arc<str>>,
+}
+
 /// Returns the metric sets that a storage policy of the group matches but does not store, although new samples arrive.
-pub(super) fn find_unstored_sets(level: &Level<'_>, arrived: &BTreeMap<Arc<str>, Arrived>) -> Vec<Missing> {
-    let mut missing = Vec::new();
+pub(super) fn find_unstored_sets(
+    level: &Level<'_>,
+    arrived: &BTreeMap<Arc<str>, Arrived>,
+) -> (Vec<Missing>, Vec<Intake>) {
+    let (mut missing, mut intakes) = (Vec::new(), Vec::new());
     for &(aggregator, copies) in &level.aggregators {
         for policy in level.group.stores.values() {
-            missing.extend(PolicyCheck { level, aggregator, copies, policy, arrived }.unstored_sets());
+            let check = PolicyCheck { level, aggregator, copies, policy, arrived };
+            let kinds = check.kinds();
+            missing.extend(check.unstored_sets(&kinds));
+            intakes.push(Intake { aggregator: aggregator.clone(), policy: policy.name.clone(), kinds });
         }
     }
-    missing
+    (missing, intakes)
 }
 
 /// Everything that is needed to check one storage policy on one aggregator.
@@ -32,9 +55,25 @@ struct PolicyCheck<'a> {
 }
 
 impl PolicyCheck<'_> {
-    /// Returns the sets that the aggregator reports as not stored. Falls back to a prediction if the aggregator does
-    /// not report the stored samples of each set.
-    fn unstored_sets(&self) -> Vec<Missing> {
+    /// Groups the sets of the policy by their metrics, and judges each group.
+    fn kinds(&self) -> Vec<SetKind> {
+        let PolicyCheck { level, policy, .. } = *self;
+        let Some(demand) = level.demands.get(&(self.aggregator, &policy.name)).copied() else { return Vec::new() };
+        let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
+        let mut sets_by_shape: BTreeMap<Shape, Vec<Arc<str>>> = BTreeMap::new();
+        for (set, copy) in self.copies.ready_matching(&filter) {
+            if let Some(shape) =
+                self.arrived.get(set).and_then(|arrived| (level.shape)(&arrived.sampler, set, &copy.schema))
+            {
+                sets_by_shape.entry(shape).or_default().push(Arc::clone(set));
+            }
+        }
+        let judge = |shape: Shape| demand.judge(shape, level.metric_names.get(&shape.digest).map(Vec::as_slice));
+        sets_by_shape.into_iter().map(|(shape, sets)| SetKind { shape, acceptance: judge(shape), sets }).collect()
+    }
+
+    /// Returns the sets that the policy refuses, and those that the aggregator reports as not stored.
+    fn unstored_sets(&self, kinds: &[SetKind]) -> Vec<Missing> {
         let policy = self.policy;
         let lacking = policy.missing_keys(self.level.cluster.store_library_of(policy)).next();
         let is_stalled = self.copies.senders.get(&policy.name).is_some_and(SenderProgress::is_stalled);
@@ -48,30 +87,37 @@ impl PolicyCheck<'_> {
             let sets = mismatched.into_iter();
             return sets.filter_map(|(set, copy)| self.missing(set, copy, StoreFault::OtherColumns)).collect();
         }
-        if let Some(progress) = self.copies.store_progress.get(&self.policy.name) {
-            let missing = self.observed_faults(progress);
-            if self.copies.reports_progress_per_set || !missing.is_empty() {
-                return missing;
+        let mut missing = Vec::new();
+        let mut others = Vec::new();
+        for kind in kinds {
+            match &kind.acceptance {
+                Acceptance::Refused(fault, difference) => missing.extend(
+                    self.all_missing(kind, *fault).map(|set| Missing { difference: difference.clone(), ..set }),
+                ),
+                Acceptance::Accepted | Acceptance::Unverified => others.push(kind),
             }
         }
-        match &policy.decomposition {
-            Some(path) => self.sets_without_rules(path),
-            None => self.predicted_faults(),
+        let refused: HashSet<Arc<str>> = missing.iter().map(|missing| Arc::clone(&missing.set)).collect();
+        let mut observed = self
+            .copies
+            .store_progress
+            .get(&policy.name)
+            .map(|progress| self.observed_faults(progress))
+            .unwrap_or_default();
+        observed.retain(|missing| !refused.contains(&missing.set));
+        if observed.is_empty() && !self.copies.reports_progress_per_set && policy.decomposition.is_none() {
+            // Nothing shows which of the remaining digests came first, so the most common one is assumed.
+            let assumed = others.iter().max_by_key(|kind| kind.sets.len()).map(|kind| kind.shape.digest);
+            others.retain(|kind| Some(kind.shape.digest) != assumed);
+            missing
+                .extend(others.into_iter().flat_map(|kind| self.all_missing(kind, StoreFault::PredictedOtherMetrics)));
         }
+        missing.extend(observed);
+        missing
     }
 
-    /// Returns the sets whose digests a decomposition lacks, if maestro could read its file.
-    fn sets_without_rules(&self, path: &str) -> Vec<Missing> {
-        let path = self.level.cluster.daemons.get(self.aggregator).map(|daemon| daemon.expand(path));
-        let Some(digests) = path.and_then(|path| self.level.decompositions.get(&path)) else { return Vec::new() };
-        let policy = self.policy;
-        let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
-        let digest_of = |set: &Arc<str>| (self.level.metrics_digest)(&self.arrived.get(set)?.sampler, set);
-        self.copies
-            .ready_matching(&filter)
-            .filter(|(set, _)| digest_of(set).is_some_and(|digest| !digests.contains(&digest)))
-            .filter_map(|(set, copy)| self.missing(set, copy, StoreFault::NoRows))
-            .collect()
+    fn all_missing(&self, kind: &SetKind, fault: StoreFault) -> impl Iterator<Item = Missing> {
+        kind.sets.iter().filter_map(move |set| self.missing(set, self.copies.newest(set)?, fault))
     }
 
     /// Diagnoses the sets of which the policy stores no new samples. The result is sorted by set name.
@@ -130,29 +176,6 @@ impl PolicyCheck<'_> {
         let mut policies = self.level.group.stores.values();
         policies
             .any(|policy| policy.decomposition.is_none() && policy.schema.as_deref().is_some_and(self.level.has_lists))
-    }
-
-    /// Predicts the sets that are not stored because their metrics differ. Without a decomposition, a policy stores
-    /// only the sets that have the same metrics as the first set to arrive. That set is assumed to have the most common
-    /// list of metrics.
-    fn predicted_faults(&self) -> Vec<Missing> {
-        let policy = self.policy;
-        let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
-        let mut sets_by_metrics: BTreeMap<u64, Vec<(&Arc<str>, &SetCopy)>> = BTreeMap::new();
-        for (set, copy) in self.copies.ready_matching(&filter) {
-            let Some(arrived) = self.arrived.get(set) else { continue };
-            if let Some(metrics) = (self.level.metrics_digest)(&arrived.sampler, set) {
-                sets_by_metrics.entry(metrics).or_default().push((set, copy));
-            }
-        }
-        if let Some((&most_common, _)) = sets_by_metrics.iter().max_by_key(|(_, sets)| sets.len()) {
-            sets_by_metrics.remove(&most_common);
-        }
-        sets_by_metrics
-            .into_values()
-            .flatten()
-            .filter_map(|(set, copy)| self.missing(set, copy, StoreFault::PredictedOtherMetrics))
-            .collect()
     }
 
     /// Describes a set as not stored. Returns `None` if the set has not arrived in the first place.

@@ -75,7 +75,7 @@ impl Fixture {
         self.problems_with_metrics(&|_, _| None)
     }
 
-    /// Checks both groups, with `metrics_digest` as [`Level::metrics_digest`].
+    /// Checks both groups, with the digest that `metrics_digest` gives to each set.
     fn problems_with_metrics(&self, metrics_digest: &dyn Fn(&Name, &str) -> Option<u64>) -> Vec<MissingSets> {
         let mut problems = Vec::new();
         let mut upstream_sets = BTreeMap::new();
@@ -84,10 +84,15 @@ impl Fixture {
             let aggregators: Vec<_> = group.aggregators.iter().map(|member| (member, &self.copies[member])).collect();
             let upstream_aggregators =
                 group.producers.keys().filter(|producer| producer.starts_with("127.42.2")).cloned().collect();
-            let (missing, arrived) = find_missing_sets(&Level {
+            let (missing, arrived, _) = find_missing_sets(&Level {
                 cluster: &self.cluster,
                 group,
-                decompositions: &BTreeMap::new(),
+                metric_names: &BTreeMap::new(),
+                demands: group
+                    .stores
+                    .keys()
+                    .map(|policy| ((&name, policy), Demand::FirstSet { metrics: &[], is_listed: false, digest: None }))
+                    .collect(),
                 columns: BTreeMap::new(),
                 aggregators: aggregators.clone(),
                 collects: &|_, _| true,
@@ -96,7 +101,7 @@ impl Fixture {
                 fetch_interval: Some(SECOND),
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
-                metrics_digest,
+                shape: &|sampler, set, _| Some(Shape { digest: metrics_digest(sampler, set)?, ..Shape::default() }),
                 size_bytes: &|_, _, _| None,
                 pulls_schema: &|_, _| false,
                 routes: &Routes::of(&self.cluster, &Relations::of(&self.cluster)),

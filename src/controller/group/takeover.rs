@@ -9,6 +9,8 @@ use super::state::GroupState;
 use super::takeover_retry::Attempts;
 use crate::config::model::Coverage;
 use crate::controller::plan::{CompletedTakeover, PlanContext, PlanOutcome};
+use crate::controller::update_schedule::slowest_interval;
+use crate::ldmsd::timing::SETTLING_TIME;
 use crate::placement::Candidate;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::FailoverIncomplete;
@@ -138,7 +140,17 @@ impl Takeover {
         for producer in &self.producers {
             let view = state.owners.get(producer).and_then(|owner| context.views.running(owner, producer));
             if let Some(view) = view.filter(|view| view.state().is_ready()) {
-                ready_at.insert(producer.clone(), view.ready_since);
+                let is_boosted = view.boosted_until > Some(self.failed_at)
+                    || state
+                        .owners
+                        .get(producer)
+                        .is_some_and(|owner| context.first_fetch_start(owner, producer).is_some());
+                let wait = if is_boosted {
+                    Duration::ZERO
+                } else {
+                    slowest_interval(&context.group.updaters).saturating_sub(SETTLING_TIME)
+                };
+                ready_at.insert(producer.clone(), view.ready_since + wait);
             } else if !has_nothing_to_deliver(state, context, &updaters, producer) {
                 missing.insert(producer.clone());
             }

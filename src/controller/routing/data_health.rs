@@ -1,7 +1,7 @@
 //! Routes the checks of whether data arrives, and publishes the resulting conditions.
 
 use crate::agent::{Collected, Message};
-use crate::controller::arrival_monitor::{Evaluation, Survey, SurveyRequest};
+use crate::controller::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
 use crate::controller::conditions::Location;
 use crate::controller::daemon::Activity;
 use crate::controller::{Action, Controller, plan_context, sample_flow};
@@ -55,10 +55,14 @@ impl Controller {
             self.conditions.invalidate();
         }
         self.conditions.add_endings(evaluation.endings);
-        self.emit(evaluation.losses);
-        for group in evaluation.arrived.keys() {
-            if let Some(findings) = self.group_audit.audit(&self.state, group, &evaluation.arrived) {
-                self.conditions.replace(Location::Group(group.clone()), findings, now.mono);
+        self.emit(evaluation.events);
+        for (aggregator, inquiry) in evaluation.inquiries {
+            self.inquire(aggregator, inquiry, now);
+        }
+        for (group, unverified) in evaluation.unverified {
+            if let Some(mut findings) = self.group_audit.audit(&self.state, &group, &evaluation.arrived) {
+                findings.extend(unverified);
+                self.conditions.replace(Location::Group(group), findings, now.mono);
             }
         }
         for (aggregator, columns) in evaluation.changed_columns {
@@ -71,6 +75,23 @@ impl Controller {
         self.apply_repairs(repairs, now);
         for group in &evaluation.groups_to_replan {
             self.scheduler.plan_soon(&self.state, group, "the memory of an aggregator has changed", now.mono);
+        }
+    }
+
+    fn inquire(&mut self, aggregator: Name, inquiry: Inquiry, now: Now) {
+        let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { return };
+        match inquiry {
+            Inquiry::LookUp { set } => self
+                .actions
+                .push(Action::Send { daemon: aggregator, message: Message::LookUp { set: set.to_string() } }),
+            Inquiry::PollPolicies => {
+                reconciler.request_policy_poll();
+                self.scheduler.reconcile_by(&aggregator, now.mono, "a storage policy has its first metric set");
+            }
+            Inquiry::RecordFirstDigest { policy, digest } => {
+                reconciler.record_first_digest(policy, digest);
+                self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, &aggregator, Activity::Busy);
+            }
         }
     }
 

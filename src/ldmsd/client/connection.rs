@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::SystemTime;
 
 use socket2::SockRef;
-use tokio::io::{AsyncRead, Interest, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::task::{consume_budget, unconstrained};
 
@@ -20,6 +20,7 @@ use super::service::check;
 use super::socket::enable_quickack;
 use crate::ldmsd::auth::AuthMethod;
 use crate::ldmsd::codec::Request;
+use crate::ldmsd::codec::lookup::{self, MetricList, Step};
 use crate::ldmsd::session::{ClientSession, Event, Peer, SessionError};
 
 #[cfg(test)]
@@ -121,6 +122,24 @@ impl Connection {
             self.abandoned -= 1;
         }
         None
+    }
+
+    /// Reads the metadata of a metric set. The connection must be new, because the session is bypassed.
+    pub(super) async fn look_up(mut self, set: &str) -> Option<MetricList> {
+        let mut step =
+            Step::Send([&self.unsent[self.sent..], &self.session.take_output(), &lookup::request(set)].concat());
+        loop {
+            match step {
+                Step::Send(bytes) => self.stream.write_all(&bytes).await.ok()?,
+                Step::Wait => {}
+                Step::Done(list) => return Some(list),
+            }
+            let mut header = lookup::Header::default();
+            self.stream.read_exact(&mut header).await.ok()?;
+            let mut body = vec![0; lookup::body_bytes(&header)?];
+            self.stream.read_exact(&mut body).await.ok()?;
+            step = lookup::next_step(&header, &body)?;
+        }
     }
 
     pub(super) fn close(&self) {

@@ -14,11 +14,13 @@
 //! writing them again restores the same bytes.
 
 mod field;
+pub(crate) mod lookup;
 pub mod record;
 pub mod request;
 pub mod transport;
 pub mod zap;
 
+pub use lookup::MetricList;
 pub use record::{Message, RecordAssembler, RecordError};
 pub use request::{EncodeError, Request, Response, WireAttribute};
 pub use transport::{ConnectError, ConnectMessage, LdmsMessage, TransportError};

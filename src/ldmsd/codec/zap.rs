@@ -12,7 +12,7 @@ pub(crate) const MAX_PAYLOAD_BYTES: usize = MAX_FRAME_BYTES - 40;
 /// a MUNGE credential a few hundred.
 const MAX_HANDSHAKE_FRAME_BYTES: usize = 4096;
 
-const HEADER_BYTES: usize = 20;
+pub(super) const HEADER_BYTES: usize = 20;
 const DATA_HEADER_BYTES: usize = 24;
 const CONNECT_HEADER_BYTES: usize = 36;
 
@@ -23,10 +23,12 @@ const VERSION: [u8; 4] = [1, 3, 1, 0];
 const SIGNATURE: [u8; 8] = *b"SOCKET\0\0";
 
 const CONNECT: u16 = 1;
-const SENDRECV: u16 = 2;
-/// RENDEZVOUS to WRITE_RESP: the messages about remote memory, which maestro does not use.
+pub(super) const SENDRECV: u16 = 2;
+/// RENDEZVOUS to WRITE_RESP: the messages about remote memory, which only [`super::lookup`] uses.
 const REMOTE_MEMORY: std::ops::RangeInclusive<u16> = 3..=7;
-const READ_RESP: u16 = 5;
+pub(super) const RENDEZVOUS: u16 = 3;
+pub(super) const READ_REQ: u16 = 4;
+pub(super) const READ_RESP: u16 = 5;
 const WRITE_REQ: u16 = 6;
 const ACCEPTED: u16 = 8;
 const REJECTED: u16 = 9;

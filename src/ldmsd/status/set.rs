@@ -22,6 +22,8 @@ pub struct SetInfo {
     /// digest.
     #[serde(skip)]
     pub metrics: Option<u64>,
+    #[serde(skip)]
+    pub metric_count: Option<u32>,
     /// The size of the heap (lists and records); 0 if there is none.
     pub heap_size_bytes: u64,
     /// The timestamp of the sample, in microseconds since 1970.
@@ -112,6 +114,7 @@ struct Entry {
     schema: String,
     #[serde(default)]
     digest: String,
+    card: Option<u32>,
     #[serde(default)]
     flags: String,
     #[serde(default)]
@@ -172,6 +175,7 @@ impl From<Entry> for SetInfo {
                 _ => SetOrigin::Unknown,
             },
             metrics: short_digest(&entry.digest),
+            metric_count: entry.card,
             name: entry.name,
             schema: entry.schema,
             meta_size_bytes: entry.meta_size,

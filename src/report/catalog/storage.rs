@@ -38,6 +38,24 @@ pub enum NotWriting {
     LacksKey(&'static str),
 }
 
+/// How the metrics of some sets differ from those that a storage policy needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MetricDifference {
+    Count { of_policy: usize, of_sets: u32 },
+    Lacks(String),
+}
+
+/// Returns a sentence with a space after it, or nothing.
+fn explain(difference: Option<&MetricDifference>) -> String {
+    match difference {
+        Some(MetricDifference::Count { of_policy, of_sets }) => {
+            format!("That set had {of_policy} metrics, and these have {of_sets}. ")
+        }
+        Some(MetricDifference::Lacks(metric)) => format!("These sets have no metric `{metric}`. "),
+        None => String::new(),
+    }
+}
+
 conditions! {
     /// A store plugin was storing samples, and has stopped.
     STORE_STALLED = StoreStalled {
@@ -146,17 +164,20 @@ conditions! {
         with_sole_group(condition, groups)
     }
 
-    /// Metric sets of one schema differ in their metrics, and their storage policy has no decomposition.
+    /// Metric sets differ from the first set of their storage policy, which has no decomposition.
     SCHEMA_MISMATCH = SchemaMismatch {
         site: StoreSite,
         sets: AffectedSets,
-        /// False if the daemon does not report which of the sets it stores.
+        difference: Option<MetricDifference>,
+        /// False if it is unknown which set came first.
         is_confirmed: bool,
     } => {
         let StoreSite { aggregator, store, .. } = site;
         let condition = site.not_storing(sets).advice(format!(
             "Storage policy {store} has no `decomposition`, so it stores only sets with the same metrics as the first \
-             set it received. Give the differing sets their own `schema`, or add a `decomposition`."
+             set it received. {}Once all samplers agree, give the policy a new `container`. If they will keep \
+             differing, give these sets their own `schema`, or add a `decomposition`.",
+            explain(difference.as_ref())
         ));
         if *is_confirmed {
             condition
@@ -174,19 +195,29 @@ conditions! {
     }
 
     /// A storage policy selects metrics by name, and metric sets lack one of them.
-    STORE_METRIC_MISSING = StoreMetricMissing { site: StoreSite, sets: AffectedSets } => {
+    STORE_METRIC_MISSING = StoreMetricMissing {
+        site: StoreSite,
+        sets: AffectedSets,
+        difference: Option<MetricDifference>,
+    } => {
         site.not_storing(sets).advice(format!(
-            "These metric sets lack a metric that storage policy {} lists under `metrics`. Correct that list.",
-            site.store
+            "Storage policy {} stores only sets that have all its `metrics`. {}Correct that list.",
+            site.store,
+            explain(difference.as_ref())
         ))
     }
 
     /// The decomposition of a storage policy produces no rows for metric sets.
-    DECOMPOSITION_NO_ROWS = DecompositionNoRows { site: StoreSite, sets: AffectedSets } => {
+    DECOMPOSITION_NO_ROWS = DecompositionNoRows {
+        site: StoreSite,
+        sets: AffectedSets,
+        difference: Option<MetricDifference>,
+    } => {
         site.not_storing(sets).advice(format!(
-            "The decomposition of storage policy {} produces no rows for these metric sets. Check the metrics, \
-             schemas and digests in the decomposition file.",
-            site.store
+            "The decomposition of storage policy {} produces no rows for these metric sets. {}Check the metrics, \
+             schemas and digests in the decomposition file. A column that some sets lack needs a `fill`.",
+            site.store,
+            explain(difference.as_ref())
         ))
     }
 

@@ -105,7 +105,7 @@ impl Plugin {
 
     fn current_set(&self, now_us: u64) -> Option<MetricSet> {
         let mut set = self.set.clone()?;
-        if let Some(sampling) = self.running
+        if let Some(sampling) = self.running.filter(|_| self.library_name() != "slurm_sampler")
             && let Some(latest_us) = sampling.latest_us(now_us)
         {
             let ends_us = latest_us + set.duration_us;

@@ -212,6 +212,17 @@ events! {
         ClusterEvent::info(format!("plugin {plugin} was not sampling"))
     }
 
+    /// A storage policy appends rows with other columns to a file.
+    FILE_COLUMNS_CHANGED = FileColumnsChanged { aggregator: Name, policy: Name, path: String, previous: Vec<String> } => {
+        ClusterEvent::warning(format!("the columns of {path} on {aggregator} have changed"))
+            .advice(format!(
+                "The file now has rows of both kinds, and its header may fit only one. Give storage policy {policy} a \
+                 new `container`. The earlier rows have these metrics: {}.",
+                previous.join(", ")
+            ))
+            .of([aggregator])
+    }
+
     /// An aggregator fetches new samples again from samplers to which it had stayed connected.
     SAMPLES_NOT_FETCHED = SamplesNotFetched { aggregator: Name } => {
         ClusterEvent::info(format!("{aggregator} was not fetching new samples")).of([aggregator])

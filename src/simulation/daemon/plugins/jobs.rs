@@ -3,7 +3,7 @@
 //! | Plugin | Metric sets | Samples |
 //! |---|---|---|
 //! | `linux_proc_sampler` | One for each job, until the job ends | On the timer |
-//! | `slurm_sampler` | One, from the first job on | When a job starts or ends |
+//! | `slurm_sampler` | One, from `config` on | When a job starts or ends |
 //! | `json_stream_sampler` | One, from the first message on | With each message |
 
 use super::Plugin;
@@ -36,6 +36,9 @@ impl Plugin {
     }
 
     fn on_job_event(&mut self, event: JobEvent, now_us: u64) -> Option<Action> {
+        if let ("slurm_sampler", JobEvent::Starts(_) | JobEvent::Ends(_)) = (self.library_name(), event) {
+            self.set.as_mut()?.sampled_us = now_us;
+        }
         let mut set = self.job_template.clone()?;
         let (key, timed_since_us) = match (self.library_name(), event) {
             ("linux_proc_sampler", JobEvent::Starts(job)) => {
@@ -45,8 +48,7 @@ impl Plugin {
             ("linux_proc_sampler", JobEvent::Ends(job)) => {
                 return Some(Action::Withdraw { instance: self.job_sets.remove(&job)?.set.instance });
             }
-            ("slurm_sampler", JobEvent::Starts(_) | JobEvent::Ends(_))
-            | ("json_stream_sampler", JobEvent::Publishes) => {
+            ("json_stream_sampler", JobEvent::Publishes) => {
                 set.sampled_us = now_us;
                 (0, None)
             }
