@@ -60,7 +60,13 @@ fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
     let mut pending = vec![owner];
     while let Some(Owner { name: upstream, ready_since }) = pending.pop() {
         for (aggregator, producer) in collectors(context.site, upstream) {
-            let Some(view) = context.views.running(aggregator, producer).filter(|view| !view.is_idle) else { continue };
+            // An aggregator that maestro cannot reach may still be passing the sets on.
+            if !context.views.is_up(aggregator) && reached.insert(aggregator) {
+                pending.push(Owner { name: aggregator, ready_since });
+            }
+            let can_carry_sets =
+                |view: &&ProducerView| !view.is_idle && (view.is_connected || context.views.is_up(upstream));
+            let Some(view) = context.views.running(aggregator, producer).filter(can_carry_sets) else { continue };
             let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
             let connected_at = view.connection_since.filter(|_| view.is_connected).unwrap_or(context.now.mono);
             let looked_up_by = ready_since.max(connected_at) + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;

@@ -8,7 +8,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
-use crate::harness::random_worlds::{end_with_lone_failures, run_with_faults, world};
+use crate::harness::random_worlds::{FAULTS_US, end_with_lone_failures, run_with_faults, world};
 use crate::harness::scenarios::{converged, name};
 use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
 use crate::harness::variants::as_written;
@@ -175,4 +175,16 @@ fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
         assert_eq!(world.history.violations, [""; 0]);
         world.assert_converges();
     }
+}
+
+/// In this world, sets move on the first level while an aggregator of the second one works but cannot be reached.
+#[test]
+fn sets_survive_a_move_upstream_of_an_unreachable_aggregator() {
+    let mut world = world(82_743_711);
+    world.settings.standby = true;
+    world.start_maestro();
+    world.draw_faults(FAULTS_US);
+    world.run_for(80 * SECOND_US);
+    assert_eq!(world.sets_on(&name("l3-agg")).len(), 12);
+    world.skip_convergence_check();
 }
