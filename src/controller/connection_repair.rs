@@ -61,19 +61,10 @@ pub(super) enum Repair {
 impl ConnectionRepair {
     /// Starts probing the connections to and from a daemon that responds again.
     #[must_use]
-    pub(super) fn on_daemon_back(
-        &mut self,
-        state: &ClusterState,
-        replaced: &BTreeSet<Name>,
-        daemon: &Name,
-        now: MonoTime,
-    ) -> Vec<Repair> {
+    pub(super) fn on_daemon_back(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) -> Vec<Repair> {
         let mut connections = state.connections_to(daemon);
-        // An aggregator whose producers have been taken over is about to stop its producers, so its own connections do
-        // not matter.
-        if let Some(reconciler) = state.daemons.get(daemon)
-            && !replaced.contains(daemon)
-        {
+        // Even an aggregator that has been replaced gets its producers back at once if another one fails.
+        if let Some(reconciler) = state.daemons.get(daemon) {
             let connected = reconciler.view().producers.iter().filter(|(_, producer)| producer.state().has_sets());
             connections.extend(connected.map(|(producer, _)| Connection::new(daemon, producer)));
         }
@@ -212,7 +203,7 @@ mod tests {
     fn repairs_with(flow: Flow) -> Vec<Repair> {
         let mut state = collecting();
         let mut repair = ConnectionRepair::default();
-        let resets = repair.on_daemon_back(&state, &BTreeSet::new(), &name("s-1"), at(10).mono);
+        let resets = repair.on_daemon_back(&state, &name("s-1"), at(10).mono);
         assert_eq!(resets, [Repair::ResetFlow(Connection::new(&name("a-1"), &name("s-1-ep")))]);
         set_flow(&mut state, "a-1", "s-1-ep", flow);
         repair.poll(&state, at(11).mono)

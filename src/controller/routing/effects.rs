@@ -161,7 +161,7 @@ impl Controller {
 
     /// Starts checking whether the connections of a daemon have survived its outage.
     pub(super) fn probe_for_dead_connections(&mut self, daemon: &Name, now: Now) {
-        let repairs = self.connection_repair.on_daemon_back(&self.state, self.replaced.names(), daemon, now.mono);
+        let repairs = self.connection_repair.on_daemon_back(&self.state, daemon, now.mono);
         self.apply_repairs(repairs, now);
     }
 
