@@ -261,7 +261,9 @@ impl DeletionGuard {
         let used_by = |aggregator: &Name| match lost.and_then(|lost| lost.total_at_connect.get(aggregator)) {
             Some(total_at_connect) => total - total_at_connect,
             // The connection is older than this process, so any number of its references may be used up.
-            None => total + capacity,
+            None if state.site.relations.groups_above(daemon).collect::<BTreeSet<_>>().len() > 1 => total + capacity,
+            // With one group, references are lost only during the overlap of a move.
+            None => total + capacity / 4,
         };
         let used = fetching_aggregators.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
         Some(RefcountLoss { connections, capacity, used })
