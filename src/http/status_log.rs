@@ -1,6 +1,6 @@
 //! Logs the starts and ends of the conditions that only the joined status shows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -9,6 +9,7 @@ use super::cache::Freshness;
 use super::control_loop::ControlLoop;
 use super::other_instances::merged_status;
 use crate::report::catalog::events;
+use crate::report::catalog::severity::{GRACE_PERIOD, age};
 use crate::report::status::Status;
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings, EventRecorder};
 use crate::util::time::times;
@@ -37,8 +38,8 @@ pub(super) async fn run(control_loop: ControlLoop, recorder: EventRecorder) {
 #[derive(Default)]
 struct StatusLog {
     log: ConditionLog,
-    /// The conditions of the previous status. Every start and every failover causes some for a moment.
-    seen: BTreeSet<ConditionId>,
+    /// When each current condition was first seen. Every start and every failover causes some for a moment.
+    seen_ms: BTreeMap<ConditionId, u64>,
 }
 
 impl StatusLog {
@@ -52,8 +53,9 @@ impl StatusLog {
         };
         let unlogged = status.assessment.matters.iter().rev().filter(is_unlogged);
         let mut current: BTreeMap<_, _> = unlogged.map(|condition| (id(condition), condition.clone())).collect();
-        let seen = std::mem::replace(&mut self.seen, current.keys().cloned().collect());
-        current.retain(|id, _| seen.contains(id));
+        self.seen_ms.retain(|id, _| current.contains_key(id));
+        current
+            .retain(|id, _| age(*self.seen_ms.entry(id.clone()).or_insert(status.at_ms), status.at_ms) >= GRACE_PERIOD);
         self.log.update(current, &mut Endings::new())
     }
 }
@@ -66,12 +68,14 @@ mod tests {
     #[test]
     fn lasting_condition_has_one_start_and_one_end() {
         let mut log = StatusLog::default();
+        let mut at_ms = 0;
         let mut poll = |has_leader: bool| -> Vec<bool> {
-            let mut status = Status::default();
+            at_ms += 10_000;
+            let mut status = Status { at_ms, ..Status::default() };
             status.assessment.matters.extend((!has_leader).then(|| NoLeader {}.into()));
             log.update(&status).iter().map(|event| event.is_resolved).collect()
         };
-        assert!([false, true].map(&mut poll).concat().is_empty());
-        assert_eq!([false, false, false, true, true].map(&mut poll).concat(), [false, true]);
+        assert!([false, false, true].map(&mut poll).concat().is_empty());
+        assert_eq!([false, false, false, false, true, true].map(&mut poll).concat(), [false, true]);
     }
 }

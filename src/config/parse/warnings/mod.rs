@@ -35,12 +35,14 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     authentication::check(cluster, report);
     instances::check(cluster, &relations, report);
     configuration::check(cluster, &relations, report);
-    updaters::check(cluster, &relations, &data, report);
+    let has_useless_updater = updaters::check(cluster, &relations, &data, report);
     stores::check(cluster, &relations, &data, report);
     unstored::check(cluster, &relations, &data, report);
     let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
     placement::check(&resolved, &relations, report);
-    unpulled::check(&resolved, &relations, report);
+    if !has_useless_updater {
+        unpulled::check(&resolved, &relations, report);
+    }
     streams::check(cluster, &relations, report);
     set_names::check(cluster, &relations, report);
 }

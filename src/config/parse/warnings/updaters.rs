@@ -7,7 +7,9 @@ use crate::config::yaml::places::ClusterPart;
 use crate::util::regex::matches_any;
 use crate::util::{Name, hostlist};
 
-pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) {
+/// Returns whether there was a warning.
+pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData, report: &Report) -> bool {
+    let mut has_warned = false;
     let knows_set_names = data.is_complete && has_only_default_set_names(cluster);
     for (name, group) in &cluster.groups {
         // Advertised producers are named after their hosts, and the file need not list their daemons.
@@ -17,7 +19,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
         }
         for updater in &group.updaters {
             if !listens {
-                check_producers(group, updater, report);
+                has_warned |= check_producers(group, updater, report);
             }
             let matches = |field| updater.sets.iter().filter(move |set| set.field == field).map(|set| &*set.regex);
             let by_schema: Vec<&str> = matches(MatchField::Schema).collect();
@@ -42,14 +44,16 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
             let versions = if finds_set(|plugin| &plugin.plugin) { "on LDMS 4.5, " } else { "" };
             let message = format!("{versions}`sets` matches no metric set, so this updater will collect nothing");
             report.warn_at(&ClusterPart::Sets(updater.name.clone()), message, help);
+            has_warned = true;
         }
     }
+    has_warned
 }
 
-fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) {
+fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) -> bool {
     let names: Vec<&Name> = group.producers.keys().collect();
     if names.is_empty() || updater.producers.iter().any(|regex| matches_any(regex, &names)) {
-        return;
+        return false;
     }
     let help =
         format!("remove `producers` to collect from all producers, or match some of `{}`", hostlist::fold(&names));
@@ -58,4 +62,5 @@ fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) 
         "`producers` matches no producer of the group, so this updater will collect nothing",
         help,
     );
+    true
 }
