@@ -503,7 +503,7 @@ mod tests {
         assert!(survey(&mut monitor, &mut state, SetState::Unready, 20).alerts_changed);
         assert_eq!(monitor.alerts().map(|alert| alert.condition.lost).collect::<Vec<_>>(), [Some(1)]);
 
-        assert_eq!(survey(&mut monitor, &mut state, SetState::Ready, 25).resolved.len(), 1);
+        assert_eq!(survey(&mut monitor, &mut state, SetState::Ready, 25).endings.len(), 1);
         assert_eq!(monitor.alerts().count(), 0);
     }
 }

@@ -144,17 +144,6 @@ pub(super) fn collecting() -> ClusterState {
     state
 }
 
-/// Returns [`collecting`] at second 30, after `a-[1-2]` has been reported as balanced.
-pub(super) fn balanced() -> ClusterState {
-    let mut state = collecting();
-    for aggregator in ["a-1", "a-2"] {
-        state.daemons.get_mut(&name(aggregator)).unwrap().pretend_in_sync();
-    }
-    plan(&mut state, "a-[1-2]", 30);
-    assert!(state.planners[&name("a-[1-2]")].is_reported_balanced());
-    state
-}
-
 /// Connects a daemon that has these producers, each with one ready set.
 pub(super) fn bring_up(state: &mut ClusterState, daemon: &str, running: &[&str], second: u64) {
     bring_up_with(state, daemon, Observed { producers: Some(producers(running, 1)), ..Observed::default() }, second);

@@ -220,11 +220,15 @@ mod tests {
         tracker.on_down(&state, &name("a-1"), copies, at(100).mono, at(100));
 
         let ready_at = [(name("s-1-ep"), at(105).mono)].into();
-        let outage = tracker.take_outage(&name("a-1")).unwrap();
-        let gap = outage.gap(&state, &name("a-[1-2]"), &ready_at, at(106)).unwrap();
+        let mut takeover =
+            CompletedTakeover { aggregator: name("a-1"), failed_at: at(100).mono, ready_at, is_complete: false };
+        assert!(tracker.outage_of(&takeover).is_some());
+        takeover.is_complete = true;
+        let outage = tracker.outage_of(&takeover).unwrap();
+        let gap = outage.gap(&state, &name("a-[1-2]"), &takeover.ready_at, at(106)).unwrap();
         // The sample of second 99 was the last to reach `top`, and that of second 105 is fetched late.
         assert_eq!(gap.samples, 5);
         assert_eq!(gap.samplers, [name("s-1")].into_iter().collect());
-        assert!(tracker.take_outage(&name("a-1")).is_none());
+        assert!(tracker.outage_of(&takeover).is_none());
     }
 }

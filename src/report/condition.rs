@@ -47,7 +47,7 @@ pub struct Condition {
     /// The number of metric sets that are lost; 0 if only some samples are lost, and `None` if nothing is lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost: Option<usize>,
-    /// The storage policies that do not store the metric sets, although the sets arrive.
+    /// The storage policies that do not store the metric sets.
     #[serde(skip_serializing_if = "serde_hostlist::is_empty", with = "serde_hostlist")]
     pub policies: NameSet,
     /// Whether samples get wrong timestamps.

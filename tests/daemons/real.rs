@@ -417,3 +417,29 @@ async fn long_requests_and_rejected_requests_get_responses() {
     assert!(!answer(&mut client, "prdcr_start_regex regex=(").await.is_ok());
     assert!(daemon.is_running());
 }
+
+#[tokio::test]
+#[ignore = "needs an ldmsd"]
+async fn metric_names_can_be_read_with_authentication_while_the_set_comes_and_goes() {
+    let munged = Munged::start().await;
+    let socket = munged.socket().display().to_string();
+    let munge = || method("munge", &[("socket", &socket)]);
+    let mut daemon = RealDaemon::start(&real_ldmsd(), &["-a", "munge", "-A", &format!("socket={socket}")]);
+    let mut client = connected(&daemon, munge()).await;
+    for _ in 0..20 {
+        for line in ["load name=meminfo", "config name=meminfo producer=n instance=n/meminfo"] {
+            assert!(client.request(command(line)).await.unwrap().is_ok(), "{line}");
+        }
+        let listed = client.directory(TIMEOUT).await.unwrap().remove(0);
+        let list = connect(&daemon, munge()).await.unwrap().into_metric_list("n/meminfo").await.unwrap();
+        assert_eq!((Some(list.digest), Some(list.names.len() as u32)), (listed.metrics, listed.metric_count));
+        assert!(list.names.contains(&"MemFree".to_owned()), "{list:?}");
+
+        let reader = connect(&daemon, munge()).await.unwrap();
+        let (_, unloaded) =
+            tokio::join!(reader.into_metric_list("n/meminfo"), client.request(command("term name=meminfo")));
+        assert!(unloaded.unwrap().is_ok());
+    }
+    assert_eq!(connect(&daemon, munge()).await.unwrap().into_metric_list("n/meminfo").await, None);
+    assert!(daemon.is_running());
+}

@@ -91,6 +91,7 @@ impl Fixture {
                 demands: group
                     .stores
                     .keys()
+                    .filter(|policy| **policy == "meminfo")
                     .map(|policy| ((&name, policy), Demand::FirstSet { metrics: &[], is_listed: false, digest: None }))
                     .collect(),
                 columns: BTreeMap::new(),

@@ -175,12 +175,10 @@ fn mismatch<'a>(field: MatchedField, pattern: &str, existing: impl Iterator<Item
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use super::*;
-    use crate::controller::fakes::{cluster, producer};
+    use crate::controller::fakes::cluster;
     use crate::controller::finding::FindingTotals;
-    use crate::ldmsd::observation::SetState;
 
     /// Changes a group whose aggregator collects meminfo and loadavg, and returns its findings of type `T`.
     fn findings_after<T: Clone + 'static>(change: impl FnOnce(&mut AggregatorGroup)) -> Vec<T> {

@@ -143,6 +143,7 @@ mod tests {
     #[test]
     fn directory_round_trips() {
         let set = |instance: &str, hint: Option<&str>, sampled_us| MetricSet {
+            revision: 2,
             instance: instance.into(),
             schema: "meminfo".into(),
             data_size_bytes: 544,

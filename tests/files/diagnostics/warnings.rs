@@ -152,3 +152,25 @@ fn data_that_is_stored_only_through_some_members_of_a_group() {
     assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
     assert!(diagnostics[0].message.contains("`agg-2`"), "{diagnostics:?}");
 }
+
+#[test]
+fn stored_schema_that_no_updater_pulls() {
+    let unpulled = |regex: &str| {
+        let mut found = diagnostics(
+            "- interval: 1s",
+            &format!("- interval: 1s\n            sets: [ {{ regex: '{regex}', field: inst }} ]"),
+        );
+        found.retain(|diagnostic| diagnostic.message.contains("no updater pulls schema `meminfo`"));
+        found
+    };
+    assert_eq!(unpulled("-[1-4]/"), []);
+    assert!(matches!(&unpulled("-[1-2]/")[..], [one] if one.message.contains("-[3-4]`")));
+}
+
+#[test]
+fn separate_header_without_rollover() {
+    let warns = |options: &str| {
+        diagnostics("path=", &format!("{options} path=")).iter().any(|found| found.message.contains("`altheader`"))
+    };
+    assert_eq!(["altheader=1", "altheader=0", "altheader=1 rolltype=2 rollover=0"].map(warns), [true, false, false]);
+}

@@ -241,7 +241,10 @@ impl Examples {
         self.add(PluginStopped { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("has stopped"));
         self.add(PluginHung { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("hangs"));
         self.add(PluginBlocked { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("is blocked"));
-        self.add(PluginNoSamples { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("samples nothing"));
+        self.add(
+            PluginNoSamples { is_periodic: true, plugin: plugin(), samplers: nodes(), lost_sets: 2 },
+            &key("samples nothing"),
+        );
         self.add(PluginIdle { plugin: plugin(), samplers: nodes() }, &key("finds nothing to sample"));
         let (duration, fetch_delay) = (Duration::from_millis(600), Duration::from_millis(150));
         self.add(
@@ -276,6 +279,15 @@ impl Examples {
                 is_v44: true,
             },
             "advertising from LDMS 4.4",
+        );
+        self.add(
+            NotVerified {
+                groups: only("top"),
+                subject: "storage policy mem".into(),
+                reason: BlindSpot::NoSetsYet,
+                samplers: nodes(),
+            },
+            "found NOT_VERIFIED storage policy mem",
         );
         self.add(
             SetsNotPulled { group: group(), policy: "policy mem of top".into(), sets: sets() },
@@ -338,12 +350,12 @@ impl Examples {
             SetsNotPermitted { group: "top".into(), sets: sets(), uid: 0, gid: 0, mode: 0o440 },
             "found top may not read metric sets with user 0, group 0 and permissions 0440",
         );
-        self.add(SchemaMismatch { site: site(), sets: sets(), is_confirmed: true }, not_stored);
-        self.add(StoreMetricMissing { site: site(), sets: sets() }, not_stored);
-        self.add(DecompositionNoRows { site: site(), sets: sets() }, not_stored);
+        self.add(SchemaMismatch { site: site(), sets: sets(), difference: None, is_confirmed: true }, not_stored);
+        self.add(StoreMetricMissing { site: site(), sets: sets(), difference: None }, not_stored);
+        self.add(DecompositionNoRows { site: site(), sets: sets(), difference: None }, not_stored);
         self.add(DecompositionRequired { site: site(), sets: sets() }, not_stored);
         self.add(
-            SchemaMismatch { site: site(), sets: sets(), is_confirmed: false },
+            SchemaMismatch { site: site(), sets: sets(), difference: None, is_confirmed: false },
             "found not all of meminfo is stored on top: n[1-2] and the others differ in its metrics",
         );
         self.add(
@@ -352,6 +364,7 @@ impl Examples {
         );
         self.add(
             StoragePolicyMatchesNothing {
+                samplers: nodes(),
                 groups: only("top"),
                 policy: "mem".into(),
                 mismatch: mismatch(),

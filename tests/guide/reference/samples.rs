@@ -222,6 +222,7 @@ fn daemon_detail() -> DaemonDetail {
         ways: vec![data_path(vec![data_path(Vec::new())])],
         refusals: vec![refusal()],
         conditions: vec![DaemonCondition {
+            affects_result: true,
             code: SamplerDown::CODE,
             tone: Severity::Warning,
             what: text(),

@@ -134,6 +134,8 @@ async fn several_maestros() {
     // Instances with different member lists may both manage a daemon, and report each other's changes. The
     // daemon rejects a command that the other instance has just sent.
     transcript.replace(r"\n.* \[(?:EXTERNAL_CHANGE|COMMAND_REJECTED(?: resolved)?)\]", "");
+    // These lines depend on when the instance polls the others.
+    transcript.replace(r"\n.* \[(?:INSTANCE_MISMATCH resolved|PRODUCERS_NOT_COLLECTED(?: resolved)?)\]", "");
     let mut first = start(0, &WITH_ETCD);
     first.record(transcript, "the first of three maestros starts", &["CONFIG_APPLIED", "INSTANCE_SUSPENDED"]).await;
     let second = start(1, &["--cluster", "two.yaml"]);

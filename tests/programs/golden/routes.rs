@@ -141,6 +141,8 @@ async fn running_cluster() {
         (r"/events/alone/(\d+)", "<number>"),
         (r#""(?:pid|process|started_ticks|cfg_cntr|revision)":(\d+)"#, "<number>"),
         (r#""(?:boot|process_namespace)":"([^"]*)""#, "<id>"),
+        // They are recorded after a survey, which may not have run yet.
+        (r#"(,"first_digests":\{[^}]*\})"#, ""),
         // The digest depends on the addresses, which vary between runs.
         (r#""digest":"([^"]*)""#, "<digest>"),
     ] {

@@ -46,6 +46,7 @@ fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
         world.run_for(4 * SECOND_US);
     }
     world.run_for(60 * SECOND_US);
+    world.excuse_loss("sampler-3", 60);
     assert!(is_sampled(&mut world, &sampler, "meminfo"));
     assert_eq!(world.faults_of_state(), [""; 0]);
     let begin_us = world.now_us();

@@ -4,6 +4,7 @@
 
 use maestro::config::model::PluginConfig;
 use maestro::ldmsd::Verb;
+use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
@@ -47,6 +48,7 @@ fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
         "  - { names: roof, hosts: roof, endpoints: [ { names: roof-ep, ports: 10301, maestro_comm: true } ] }\n";
     yaml = yaml.replace("aggregators:\n", &format!("{roof}aggregators:\n  - {{ daemons: roof, peers: [ {{ endpoints: \"node-[1-6]-ep\", reconnect: 1s, updaters: [ {{ interval: 1s, offset: 300ms }} ] }} ] }}\n"));
     let mut world = converged_world(1, read(&yaml));
+    world.history.expected_findings = vec![StoragePolicyMatchesNothing::CODE];
     for round in 1..=3 {
         let mut cluster = (*world.cluster).clone();
         for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {

@@ -1,11 +1,11 @@
 //! ldmsd reports values with their variables expanded, which is no reason to re-create an object.
 
 use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::report::catalog::metric_sets::NotVerified;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, read};
-use crate::harness::problems::problems;
 use crate::harness::scenarios::name;
 use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
@@ -37,7 +37,10 @@ fn object_with_a_variable_is_added_once_and_follows_changes() {
             world.run_for(20 * SECOND_US);
             let begin_us = world.now_us();
             world.run_for(60 * SECOND_US);
-            assert_eq!((additions(&world, begin_us), problems(&world)), (0, vec![]), "{new}");
+            let (unverified, others): (Vec<_>, Vec<_>) =
+                world.status().findings.into_iter().partition(|found| found.code == NotVerified::CODE);
+            assert_eq!((additions(&world, begin_us), others), (0, vec![]), "{new}");
+            assert!(!new.starts_with("schema: '$") || unverified.len() == 1, "{new}");
             // See known_issues.md: one aggregator has only a share whose sets the variable excludes.
             let is_false_alarm = world.variant == Variant::Sets && new.contains("sets:");
             assert_eq!(world.sets_on(&name("top")).iter().filter(|set| set.ends_with("meminfo")).count(), 6, "{new}");

@@ -99,6 +99,7 @@ impl Digest {
         match message {
             Message::SetSections(_) => self.text("sections"),
             Message::QuerySets { sets, is_urgent, .. } => self.json(&("some sets", sets, is_urgent)),
+            Message::LookUp { set } => self.json(&("metrics", set)),
             Message::ListSets { stores, .. } => self.json(&("all sets", stores)),
             Message::ApplyRequest(order) => {
                 self.json(&("commands", order.within.map(maestro::util::time::micros)));

@@ -39,6 +39,8 @@ pub(crate) struct History {
     pub(crate) fault_periods: Vec<FaultPeriod>,
     /// The longest delay of each slow daemon's replies.
     pub(crate) reply_delays_us: BTreeMap<Name, u64>,
+    /// How often the instances have published something to each other.
+    pub(crate) publications: usize,
     pub(crate) routes: Vec<Route>,
     pub(crate) repetitions: Repetitions,
     /// The findings that the test causes on purpose, throughout the world.
@@ -122,6 +124,7 @@ impl Default for History {
             series: BTreeMap::new(),
             fault_periods: Vec::new(),
             reply_delays_us: BTreeMap::new(),
+            publications: 0,
             routes: Vec::new(),
             repetitions: Repetitions::default(),
             expected_findings: Vec::new(),

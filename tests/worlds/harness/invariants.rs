@@ -156,7 +156,7 @@ impl World {
             if self.group_of(&source).is_some() && self.sets_on(&source).is_empty() {
                 continue;
             }
-            if self.may_look_up_twice(aggregator, &source) {
+            if self.may_look_up_twice(aggregator, &source) || self.has_unexplained_rival(aggregator, producer) {
                 continue;
             }
             // On the development branch, maestro renews the connections to a daemon that several groups collect from.
@@ -231,6 +231,15 @@ impl World {
         });
         has_started
             && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| path.contains(&moving.from))
+    }
+
+    /// Returns whether a new maestro instance finds that another producer holds the name of one of this producer's sets.
+    /// ldmsd does not show whether the two lookups have raced, so the instance must assume that.
+    fn has_unexplained_rival(&mut self, aggregator: &Name, producer: &Name) -> bool {
+        let held = self.sets_on(aggregator);
+        let sets = self.producers_on(aggregator).remove(producer).map(|found| found.sets).unwrap_or_default();
+        self.now_us() < self.history.maestro_started_us + DEAD_CONNECTIONS_END_US
+            && sets.iter().any(|set| !set.state.is_ready() && held.contains(&set.instance))
     }
 
     /// Returns whether samples of `producer` have recently reached `aggregator`.
@@ -370,11 +379,11 @@ impl World {
         }
     }
 
-    /// Checks that each rejection is reported only once, and tracks which daemons are reported as down.
+    /// Checks that an instance reports each rejection only once, and tracks which daemons are reported as down.
     pub(crate) fn check_event(&mut self, event: &ClusterEvent) {
         let Some(daemon) = event.daemons.first().cloned() else { return };
         if let Some(rejected) = event.details.get::<daemon_settings::CommandRejected>() {
-            let error = rejected.reply.split(' ').next().unwrap().to_owned();
+            let error = format!("{} by {}", rejected.reply.split(' ').next().unwrap(), self.instance);
             if self.history.refused.insert((daemon, rejected.subject.clone()), error.clone()) == Some(error) {
                 self.violation(format!("told again: {}", event.line()));
             }

@@ -28,5 +28,9 @@ pub(crate) fn problems(world: &World) -> Vec<Problem> {
 pub(crate) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
     let codes = [PluginBlocked::CODE, PluginHung::CODE, PluginIdle::CODE, PluginNoSamples::CODE, PluginStopped::CODE];
     let events = world.history.events.iter().map(|(_, event)| event);
-    events.filter(|event| event.is_resolved && codes.contains(&event.code)).collect()
+    events
+        .filter(|event| {
+            event.is_resolved && !event.what.starts_with("no longer reported") && codes.contains(&event.code)
+        })
+        .collect()
 }

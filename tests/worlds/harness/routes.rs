@@ -76,6 +76,10 @@ impl World {
     }
 
     fn route(&self, sampler: &Name, plugin: &Plugin) -> Option<Route> {
+        // Only jobs make this plugin take a sample.
+        if plugin.plugin == "slurm_sampler" {
+            return None;
+        }
         let levels = self.levels_above(sampler);
         let groups = || levels.iter().flatten();
         let daemons: Vec<&Name> = groups().flat_map(|group| &group.aggregators).chain([sampler]).collect();

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use maestro::agent::Batch;
 use maestro::config::model::{Cluster, Exemptions};
-use maestro::controller::{CheckpointEntries, Controller, Event, Now, Rebalance, Settings};
+use maestro::controller::{CheckpointEntries, Controller, Decompositions, Event, Now, Rebalance, Settings};
 use maestro::desired::Inventory;
 use maestro::ldmsd::{Command, Numbering, Verb};
 use maestro::report::status::Status;
@@ -61,6 +61,8 @@ pub(crate) struct World {
     /// How often each daemon has been started. The count serves as its process ID.
     processes: BTreeMap<Name, u32>,
     pub(crate) settings: Settings,
+    /// The decomposition files that maestro reads when it starts.
+    pub(crate) decompositions: Decompositions,
     /// The current instance. `controller`, `conditions` and `agents` belong to it; the other instances are kept in `other_instances`.
     pub(crate) instance: usize,
     pub(crate) other_instances: BTreeMap<usize, Instance>,
@@ -111,6 +113,11 @@ pub(crate) enum SimEvent {
     },
     Arrival(Exchange),
     Answer(Answer),
+    /// An agent reads the metric names of a set.
+    LookUp {
+        daemon: Name,
+        set: String,
+    },
     Broken {
         daemon: Name,
         connection: u64,
@@ -186,6 +193,7 @@ impl World {
             cluster: Arc::new(cluster),
             hosts,
             settings: Settings { rebalance, ..Settings::default() },
+            decompositions: Decompositions::new(),
             instance: 0,
             other_instances: BTreeMap::new(),
             etcd: None,
@@ -406,6 +414,7 @@ impl World {
             | SimEvent::Broken { .. } => {}
             SimEvent::TakeoverDue { taken } => self.check_takeover(&taken),
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
+            SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
             SimEvent::Fault(fault) => self.inject(fault),
             SimEvent::Call(call) => self.take_call(call),
             SimEvent::Message(message) => self.take_message(message),

@@ -84,7 +84,7 @@ fn policy_with_a_perl_digit_class_is_reported_as_matching_no_producer() {
         assert_eq!(reported_codes(&mut world), [StoragePolicyMatchesNothing::CODE], "{version:?}");
         let reported: Vec<&StoragePolicyMatchesNothing> = world.history.reported();
         assert_eq!(reported[0].mismatch.field, MatchedField::Producer);
-        let expected = [problem(StoragePolicyMatchesNothing::CODE, "memory", "")];
+        let expected = [problem(StoragePolicyMatchesNothing::CODE, "memory", "node-[1-6]")];
         assert_eq!(problems(&world), expected, "the store plugin is not to blame");
         assert_ne!(world.verdict().0, Verdict::Ok);
 
@@ -96,7 +96,7 @@ fn policy_with_a_perl_digit_class_is_reported_as_matching_no_producer() {
 }
 
 #[test]
-fn policy_for_advertised_producers_is_reported_only_if_its_expression_is_misread() {
+fn policy_for_advertised_producers_is_reported_if_it_matches_none_of_them() {
     let yaml = r#"
 daemons:
   - { names: "node-[1-2]", hosts: "h-[1-2]", endpoints: [ { ports: 411, maestro_comm: true } ] }
@@ -109,7 +109,11 @@ samplers:
 stores:
   memory: { daemons: agg, plugin: { name: store_csv, config: { path: /data } }, container: c, schema: meminfo, producers: 'REGEX' }
 "#;
-    for (regex, expected) in [(r"^h-\d", &[StoragePolicyMatchesNothing::CODE][..]), ("^h-3", &[]), (r"^h-.*?:", &[])] {
+    for (regex, expected) in [
+        (r"^h-\d", &[StoragePolicyMatchesNothing::CODE][..]),
+        ("^h-3", &[StoragePolicyMatchesNothing::CODE]),
+        (r"^h-.*?:", &[]),
+    ] {
         let mut world = World::new(1, LdmsVersion::V45, read(&yaml.replace("REGEX", regex)));
         world.start_maestro();
         world.run_for(60 * SECOND_US);

@@ -10,6 +10,7 @@ use maestro::config::parse::read_cluster;
 use maestro::controller::Rebalance;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::configuration::{ConfigHeldBack, ConfigOrigin};
+use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::report::status::text::overview;
 use maestro::report::status::{Maestro, PeerStatus, Status, Uncollected, UncollectedReason, daemon_details};
 use maestro::report::{ClusterEvent, Condition, LoggedEvent};
@@ -256,6 +257,7 @@ fn keys() {
     let mut mistyped = cluster(&[("schema: meminfo }\n", "schema: memifno }\n")]);
     mistyped.daemons.get_mut(&name("agg-3")).unwrap().drained = true;
     let mut scenario = Scenario::new(LdmsVersion::Main, mistyped);
+    scenario.world.history.expected_findings = vec![StoragePolicyMatchesNothing::CODE];
     scenario.then("maestro starts where much is wrong", 40, |world| {
         world.refuse(&name("node-1"), Verb::Load);
         world.refuse(&name("top"), Verb::UpdtrAdd);

@@ -5,3 +5,4 @@ mod findings;
 mod golden;
 mod missing_sets;
 mod status;
+mod truth;

@@ -1,6 +1,8 @@
 //! A `flex` decomposition that lacks the digest of a metric set is reported, even if ldmsd does not show it.
 
-use maestro::controller::{Decompositions, Event};
+use std::collections::BTreeSet;
+
+use maestro::controller::{Decomposition, Decompositions, Event};
 use maestro::report::catalog::storage::DecompositionNoRows;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
@@ -14,7 +16,10 @@ use crate::harness::world::SECOND_US;
 const MEMINFO_DIGEST: u64 = 57;
 
 fn listing(digest: u64) -> Event {
-    Event::DecompositionsRead(Decompositions::from([("/rows.json".to_owned(), [digest].into())]))
+    Event::DecompositionsRead(Decompositions::from([(
+        "/rows.json".to_owned(),
+        Decomposition::ByDigest { needs: [(digest, BTreeSet::new())].into(), has_fallback: false },
+    )]))
 }
 
 #[test]

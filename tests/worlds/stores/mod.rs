@@ -2,6 +2,7 @@
 //!
 //! A simulated daemon exits where a real one crashes, which fails the test.
 
+mod csv;
 mod decompositions;
 mod examples;
 mod kafka;

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use maestro::agent;
 use maestro::config::model::Cluster;
 use maestro::controller::{Action, CheckpointWrite, Controller, Event};
+use maestro::ldmsd::LdmsVersion;
+use maestro::ldmsd::codec::MetricList;
 use maestro::report::{ClusterEvent, MetricUpdate};
+use maestro::util::Name;
 
 use super::super::agents::Agent;
 use super::super::history::FaultCategory;
@@ -22,6 +25,9 @@ impl World {
         self.restore_previous_objects();
         self.history.maestro_started(self.network.now_us);
         self.send_initial_shard();
+        if !self.decompositions.is_empty() {
+            self.deliver_event(Event::DecompositionsRead(self.decompositions.clone()));
+        }
         self.deliver_event(Event::CheckpointRead(self.entries.clone()));
         self.deliver_event(Event::Exempted(self.exemptions.clone()));
         self.deliver_event(Event::Configured(Arc::clone(&self.cluster)));
@@ -127,6 +133,9 @@ impl World {
             Action::Forget(daemon) => {
                 self.agents.remove(&daemon);
             }
+            Action::Send { daemon, message: agent::Message::LookUp { set } } => {
+                self.at(self.now_us() + MS_US, SimEvent::LookUp { daemon, set });
+            }
             Action::Send { daemon, message } => {
                 if let agent::Message::ApplyRequest(order) = &message
                     && !order.changes.is_empty()
@@ -152,7 +161,21 @@ impl World {
                     self.check_condition(condition);
                 }
             }
-            Action::Publish(bulletin) => self.publish_bulletin(bulletin),
+            Action::Publish(bulletin) => {
+                self.history.publications += 1;
+                self.publish_bulletin(bulletin);
+            }
+        }
+    }
+
+    pub(super) fn look_up(&mut self, daemon: Name, set: &str) {
+        if self.network.version_of(self.host(&daemon)) == LdmsVersion::Main {
+            self.violation(format!("{set} is looked up on the development branch"));
+        }
+        let Some(found) = self.network.daemon(self.host(&daemon)).filter(|_| !self.is_cut(&daemon)) else { return };
+        if let Some(set) = found.directory_sets(self.now_us()).iter().find(|listed| listed.instance == set) {
+            let event = agent::Report::Metrics(MetricList { digest: set.digest(), names: set.metric_names() });
+            self.deliver_event(Event::Daemon { daemon, event });
         }
     }
 

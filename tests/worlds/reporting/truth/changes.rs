@@ -1,0 +1,112 @@
+//! What can happen to a cluster that runs jobs. Whether a change stops rows is measured, not stated here.
+
+use maestro::ldmsd::Verb;
+use maestro::simulation::daemon::{Conditions, NodeImage};
+
+use super::site::{Site, YAML, nodes};
+use crate::harness::clusters::read;
+use crate::harness::scenarios::name;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Change {
+    Nothing,
+    AllJobsEnd,
+    IdleNodeReboots,
+    /// The first text is replaced by the second in the YAML file.
+    Edit(&'static str, &'static str),
+    /// This number of nodes reboot into another image.
+    Image(usize, NodeImage),
+    /// A plugin fails at each sample on one node.
+    PluginFails(&'static str),
+    /// All nodes reject the new configuration of a plugin.
+    PluginRejected,
+    StoreRejected,
+    /// These aggregators are down for half a minute.
+    Outage(&'static [&'static str]),
+}
+
+const MORE_METRICS: NodeImage = NodeImage { added_metrics: 1, revision: 0 };
+const RENAMED_METRIC: NodeImage = NodeImage { added_metrics: 0, revision: 1 };
+
+/// Their number has no factor in common with the numbers of versions and variants, which the seed also selects.
+pub(super) const CHANGES: [Change; 23] = [
+    Change::Nothing,
+    Change::AllJobsEnd,
+    Change::IdleNodeReboots,
+    Change::Edit("{ schema: memory }", "{ schema: memory2 }"),
+    Change::Edit("{ schema: memory,", "{ schema: memroy,"),
+    Change::Edit("{ schema: memory,", "{ schema: memory, producers: [ { regex: gag } ],"),
+    Change::Edit("[ metric_4 ]", "[ metric_4, metric_44 ]"),
+    Change::Edit("/paging.json", "/mistyped.json"),
+    Change::Edit("200ms", "200ms, sets: [ { regex: 'load|paging|tasks|jobs|progress', field: schema } ]"),
+    Change::Edit("400ms", "400ms, sets: [ { regex: 'load|paging|tasks|jobs|progress', field: schema } ]"),
+    Change::Edit("200ms", "200ms, producers: [ { regex: '-[13-6]' } ]"),
+    Change::Edit("{ schema: load }", "{ schema: load, metrics: 'a,b,c' }"),
+    Change::Edit("container: all", "container: other"),
+    Change::Image(3, MORE_METRICS),
+    Change::Image(6, MORE_METRICS),
+    Change::Image(6, RENAMED_METRIC),
+    Change::PluginFails("meminfo"),
+    Change::PluginFails("linux_proc_sampler"),
+    Change::PluginRejected,
+    Change::StoreRejected,
+    Change::Outage(&["agg-2"]),
+    Change::Outage(&["agg-1", "agg-2", "agg-3"]),
+    Change::Outage(&["top"]),
+];
+
+impl Site {
+    pub(super) fn apply(&mut self, change: Change) {
+        let node = name("node-2");
+        match change {
+            Change::Nothing => {}
+            Change::AllJobsEnd => {
+                self.is_scheduling = false;
+                nodes().for_each(|node| self.end_job(&node));
+            }
+            Change::IdleNodeReboots => {
+                self.is_scheduling = false;
+                self.reboot(&node);
+            }
+            Change::Edit(old, new) => self.world.configure(read(&YAML.replace(old, new))),
+            Change::Image(count, image) => {
+                for node in nodes().take(count) {
+                    if self.world.is_up(&node) {
+                        self.world.set_conditions(&node, Conditions { image, ..Conditions::default() });
+                        self.reboot(&node);
+                    }
+                }
+            }
+            Change::PluginFails(plugin) => {
+                self.is_scheduling = false;
+                self.start_job(&node);
+                self.run(5);
+                self.world.set_conditions(
+                    &node,
+                    Conditions { failing_plugins: [plugin.to_owned()].into(), ..Conditions::default() },
+                );
+            }
+            Change::PluginRejected => {
+                for node in nodes() {
+                    self.world.set_conditions(
+                        &node,
+                        Conditions { refusing_plugins: ["meminfo".to_owned()].into(), ..Conditions::default() },
+                    );
+                }
+                self.apply(Change::Edit("{ schema: memory }", "{ schema: memory, colour: red }"));
+            }
+            Change::StoreRejected => {
+                self.world.refuse(&name("top"), Verb::StrgpAdd);
+                self.apply(Change::Edit("container: all", "container: other"));
+            }
+            Change::Outage(aggregators) => {
+                // maestro cannot see a job that ends while nobody collects it.
+                self.is_scheduling = false;
+                self.run(15);
+                aggregators.iter().for_each(|aggregator| self.world.kill(&name(aggregator)));
+                self.run(30);
+                aggregators.iter().for_each(|aggregator| self.world.restart(&name(aggregator)));
+            }
+        }
+    }
+}

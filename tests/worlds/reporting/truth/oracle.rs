@@ -1,0 +1,99 @@
+//! Judges what maestro says by the rows that the simulated daemons have stored. It knows nothing of updaters or policies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maestro::cli::commands::format_daemon_details;
+use maestro::config::model::Relations;
+use maestro::report::Severity;
+use maestro::report::status::{self, Verdict};
+use maestro::util::Name;
+
+use super::site::{INTERVAL_US, Site, nodes};
+use crate::harness::world::SECOND_US;
+
+/// A metric set that should be sampled is missing if it has had no row for this long.
+const WINDOW_US: u64 = 16 * SECOND_US;
+const PERIODIC_PLUGINS: [&str; 3] = ["meminfo", "loadavg", "vmstat"];
+
+impl Site {
+    fn live_nodes(&self) -> Vec<Name> {
+        nodes().filter(|node| self.world.is_up(node)).collect()
+    }
+
+    /// Returns the sets of a node that lack rows: those of its periodic plugins, and of its long-running tasks.
+    fn missing_sets(&self, node: &Name) -> Vec<String> {
+        let (world, since_us) = (&self.world, self.world.now_us() - WINDOW_US);
+        let present = world.network.daemon(world.host(node)).unwrap().directory_sets(world.now_us()).into_iter();
+        let tasks = present.filter(|set| set.schema == "tasks").map(|set| set.instance);
+        let tasks = tasks.filter(|set| self.taken.get(set).is_some_and(|times| times.first() < Some(&since_us)));
+        let periodic = PERIODIC_PLUGINS.iter().filter(|_| *node != "node-6").map(|plugin| format!("{node}/{plugin}"));
+        let has_row =
+            |set: &String| world.network.rows.iter().rev().any(|row| row.instance == *set && row.sampled_us > since_us);
+        periodic.chain(tasks).filter(|set| !has_row(set)).collect()
+    }
+
+    /// Returns the ways in which `status`, `status NAME` and `nodes` are wrong.
+    pub(super) fn untruths(&mut self) -> Vec<String> {
+        let status = self.world.joined_status();
+        let (cluster, relations) = (&self.world.topology, Relations::of(&self.world.topology));
+        let told: Vec<String> = status.assessment.matters.iter().map(|condition| condition.line()).collect();
+        let mut wrong = Vec::new();
+        let mut is_complete = true;
+        for node in self.live_nodes() {
+            let missing = self.missing_sets(&node);
+            is_complete &= missing.is_empty();
+            // Whether this node has data to lose depends on the moment.
+            if node == "node-6" && !is_complete {
+                continue;
+            }
+            let text =
+                format_daemon_details(&status::daemon_details(cluster, &relations, &status, &node).unwrap(), &status);
+            let tone = status::nodes(cluster, &relations, &status, Some(&node)).unwrap()[0].tone;
+            if text.starts_with("OK") != missing.is_empty() || (tone == Severity::Well) != missing.is_empty() {
+                wrong.push(format!("a view is wrong: {missing:?} lack rows, the tone is {tone:?}, and {text}"));
+            }
+        }
+        match (status.verdict(0) == Verdict::Ok, is_complete) {
+            (true, false) => vec![format!("the status is OK while rows are missing: {told:?} {wrong:?}")],
+            (false, true) => vec![format!("the status is not OK while all rows arrive: {told:?}")],
+            _ => wrong,
+        }
+    }
+
+    /// Returns the code and the severity of each condition that decides the result.
+    pub(super) fn deciding_conditions(&mut self) -> BTreeSet<(String, Severity)> {
+        let all = self.world.joined_status().assessment.matters.into_iter();
+        all.filter(|condition| !condition.is_harmless)
+            .map(|condition| (condition.code.to_string(), condition.tone))
+            .collect()
+    }
+
+    /// Compares the reported loss with the timer's samples that have no row. It may be off by one for each set and gap.
+    pub(super) fn misreported_loss(&self, since_us: u64, outages: usize) -> Option<String> {
+        let stored: BTreeSet<(&String, u64)> =
+            self.world.network.rows.iter().map(|row| (&row.instance, row.sampled_us)).collect();
+        let (mut lost, mut sets) = (0, 0);
+        for (set, times) in &self.taken {
+            // LDMS needs a tick on each level to look a new set up.
+            let due = times.iter().filter(|time_us| time_us.is_multiple_of(INTERVAL_US)).skip(2);
+            let due: Vec<_> =
+                due.filter(|time_us| (since_us..self.world.now_us() - INTERVAL_US).contains(time_us)).collect();
+            lost += due.iter().filter(|time_us| !stored.contains(&(set, ***time_us))).count();
+            sets += usize::from(!due.is_empty());
+        }
+        let events = self.world.history.events.iter().filter(|(at_us, _)| *at_us >= since_us);
+        let reported: usize = events.filter_map(|(_, event)| Some(event.gap.as_ref()?.samples as usize)).sum();
+        let is_right = if outages == 0 { reported <= lost } else { reported.abs_diff(lost) <= outages * sets };
+        (!is_right).then(|| format!("the loss is misreported: {reported} instead of {lost} samples of {sets} sets"))
+    }
+
+    /// Returns those of `codes` whose last event is not an end.
+    pub(super) fn without_end(&self, codes: impl Iterator<Item = String>) -> Vec<String> {
+        let events = self.world.history.events.iter();
+        let last: BTreeMap<&str, bool> = events.map(|(_, event)| (event.code.as_str(), event.is_resolved)).collect();
+        codes
+            .filter(|code| last.get(code.as_str()) != Some(&true))
+            .map(|code| format!("no end is logged for {code}"))
+            .collect()
+    }
+}

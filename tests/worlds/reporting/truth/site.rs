@@ -1,0 +1,118 @@
+//! A cluster that runs jobs, and the record of every sample that its nodes take.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maestro::ldmsd::LdmsVersion;
+use maestro::simulation::daemon::JobEvent;
+use maestro::util::Name;
+
+use crate::harness::clusters::read;
+use crate::harness::invariants::FINDINGS;
+use crate::harness::scenarios::name;
+use crate::harness::world::{SECOND_US, World};
+
+/// Every metric set has a storage policy. `node-6` runs only plugins for jobs.
+pub(super) const YAML: &str = r#"
+daemons:
+  - { names: "node-[1-6]", hosts: "h-[1-6]", endpoints: [ { names: "node-[1-6]-ep", ports: 411, maestro_comm: true } ] }
+  - { names: "agg-[1-3]", hosts: "a-[1-3]", endpoints: [ { names: "agg-[1-3]-ep", ports: 411, maestro_comm: true } ] }
+  - { names: top, hosts: top, endpoints: [ { names: top-ep, ports: 411, maestro_comm: true } ] }
+aggregators:
+  - daemons: "agg-[1-3]"
+    peers: [ { endpoints: "node-[1-6]-ep", reconnect: 1s, updaters: [ { interval: 2s, offset: 200ms } ] } ]
+  - daemons: top
+    peers: [ { endpoints: "agg-[1-3]-ep", reconnect: 1s, updaters: [ { interval: 2s, offset: 400ms } ] } ]
+samplers:
+  - { daemons: "node-[1-5]", plugins: [ meminfo, loadavg, vmstat ] }
+  - { daemons: "node-[1-6]", plugins: [ linux_proc_sampler, slurm_sampler, json_stream_sampler ] }
+plugins:
+  meminfo: { interval: 2s, config: { schema: memory } }
+  loadavg: { interval: 2s, config: { schema: load } }
+  vmstat: { interval: 2s, config: { schema: paging } }
+  linux_proc_sampler: { interval: 2s, config: { schema: tasks } }
+  slurm_sampler: { interval: 2s, config: { schema: jobs } }
+  json_stream_sampler: { interval: 2s, config: { schema: progress, stream: progress, instance_fmt: "%P" } }
+  csv: { name: store_csv, config: { path: /data } }
+stores:
+  memory: { schema: memory, daemons: top, plugin: csv, container: all }
+  load: { schema: load, daemons: top, plugin: csv, container: all, metrics: [ metric_4 ] }
+  paging: { schema: paging, daemons: top, plugin: csv, container: all, decomposition: /paging.json }
+  jobs: { regex: "tasks|jobs|progress", daemons: top, plugin: csv, container: all, decomposition: /as_is.json }
+"#;
+
+pub(super) const INTERVAL_US: u64 = 2 * SECOND_US;
+
+pub(super) fn nodes() -> impl Iterator<Item = Name> {
+    (1..=6).map(|number| name(&format!("node-{number}")))
+}
+
+pub(super) struct Site {
+    pub(super) world: World,
+    /// The times of the samples that the nodes have taken, by metric set.
+    pub(super) taken: BTreeMap<String, BTreeSet<u64>>,
+    /// Whether jobs start and end.
+    pub(super) is_scheduling: bool,
+    /// The IDs of the tasks that run on each node.
+    tasks: BTreeMap<Name, Vec<u64>>,
+    seconds: u64,
+}
+
+impl Site {
+    pub(super) fn new(seed: u64, version: LdmsVersion, yaml: &str) -> Site {
+        let mut world = World::new(seed, version, read(yaml));
+        // The oracle of these worlds judges the conditions, and its faults last to the end.
+        world.history.expected_findings = FINDINGS.into();
+        world.skip_convergence_check();
+        Site { world, taken: BTreeMap::new(), is_scheduling: true, tasks: BTreeMap::new(), seconds: 0 }
+    }
+
+    pub(super) fn run(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.world.run_for(SECOND_US);
+            self.seconds += 1;
+            for node in nodes() {
+                self.record_samples(&node);
+                if self.is_scheduling && self.world.random(0..15) == 0 {
+                    if self.tasks.contains_key(&node) { self.end_job(&node) } else { self.start_job(&node) }
+                }
+                // The application has a timer of its own, which happens to match the plugin's interval.
+                if self.tasks.contains_key(&node) && self.seconds.is_multiple_of(2) {
+                    self.tell(&node, JobEvent::Publishes);
+                }
+            }
+        }
+    }
+
+    pub(super) fn start_job(&mut self, node: &Name) {
+        for rank in 0..self.world.random(1..5) {
+            let task = 10 * self.seconds + rank;
+            self.tell(node, JobEvent::Starts(task));
+            self.tasks.entry(node.clone()).or_default().push(task);
+        }
+    }
+
+    pub(super) fn end_job(&mut self, node: &Name) {
+        for task in self.tasks.remove(node).unwrap_or_default() {
+            self.tell(node, JobEvent::Ends(task));
+        }
+    }
+
+    pub(super) fn reboot(&mut self, node: &Name) {
+        self.end_job(node);
+        self.world.kill(node);
+        self.run(1);
+        self.world.restart(node);
+    }
+
+    fn tell(&mut self, node: &Name, event: JobEvent) {
+        let host = self.world.host(node).to_owned();
+        self.world.network.on_job_event(&host, event);
+    }
+
+    fn record_samples(&mut self, node: &Name) {
+        let Some(daemon) = self.world.network.daemon(self.world.host(node)) else { return };
+        for set in daemon.directory_sets(self.world.now_us()).into_iter().filter(|set| set.sampled_us > 0) {
+            self.taken.entry(set.instance).or_default().insert(set.sampled_us);
+        }
+    }
+}
