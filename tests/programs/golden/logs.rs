@@ -144,9 +144,9 @@ async fn several_maestros() {
     let third = start(2, &["--cluster", "etcd.yaml", "--standby"]);
     let codes = [&BALANCED[..], &["INSTANCE_DOWN resolved", "INSTANCE_MISMATCH"]].concat();
     first.record(transcript, "the third one starts, with another option", &codes).await;
-    for (member, number, code) in [(third, "third", "INSTANCE_DOWN"), (second, "second", "INSTANCE_SUSPENDED")] {
-        assert_eq!(member.0.end("TERM").await, Some(0));
-        first.record(transcript, &format!("the {number} one ends"), &[code]).await;
-    }
+    assert_eq!(third.0.end("TERM").await, Some(0));
+    first.record(transcript, "the third one ends", &[&BALANCED[..], &["INSTANCE_DOWN"]].concat()).await;
+    assert_eq!(second.0.end("TERM").await, Some(0));
+    first.record(transcript, "the second one ends", &["INSTANCE_SUSPENDED"]).await;
     compare("programs/members.txt", transcript.text());
 }
