@@ -323,8 +323,8 @@ impl<'s> AddressOwnerIndex<'s> {
         let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (index, daemon) in parsed.iter().enumerate() {
             for listen in &daemon.listens {
-                if let Some(host) = listen.host.as_ref().or(daemon.host.as_ref()) {
-                    by_address.entry((host.as_str(), listen.port)).or_insert(index);
+                if let Some(host) = listen.host.as_deref().or(daemon.own_host()) {
+                    by_address.entry((host, listen.port)).or_insert(index);
                 }
             }
             by_name.entry(daemon.name.as_str()).or_default().push(index);
