@@ -158,11 +158,8 @@ fn security() {
 
 #[test]
 fn monitoring() {
-    // The status can be OK before the first metric sets have arrived.
-    let before = "at_work
-        until maestro_ctrl status | grep -E 'orion-top +up +3 +[1-9]'; do sleep 0.5; done
-        until maestro_ctrl status orion-3; do sleep 0.5; done";
-    run_page("monitoring", before, "until_collected");
+    // The cluster is OK before the first sample of a node has arrived, but the node is not.
+    run_page("monitoring", "at_work; until maestro_ctrl status orion-3; do sleep 0.5; done", "until_collected");
 }
 
 #[test]

@@ -107,12 +107,7 @@ impl<'a> Diagnosis<'a> {
     /// Returns why a working aggregator is not collecting a producer that it owns.
     fn problem_on_owner(&self, name: &Name, owner: &'a Name) -> Option<Problem<'a>> {
         let context = self.context;
-        // A source that has always been available gets the same time for its first fetch, from the start of the
-        // process.
-        let available_since =
-            self.context.daemon_of(name).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN);
-        if context.now.mono < available_since + fetch_interval(context.group).unwrap_or_default() + FIRST_SAMPLE_TIMEOUT
-        {
+        if self.is_too_early_to_judge(name) {
             return None;
         }
         let view = context.views.running(owner, name);
@@ -120,9 +115,20 @@ impl<'a> Diagnosis<'a> {
         let since = match view {
             // The sets are ready, but their samples have stopped.
             Some(view) if view.state().is_ready() => view.flow.since,
-            _ => self.unready_since(name, view).max(available_since),
+            _ => self.unready_since(name, view).max(self.source_available_since(name)),
         };
         Some(Problem { why, aggregator: Some(owner), since })
+    }
+
+    /// A source that has always been available counts from the start of the process.
+    fn source_available_since(&self, producer: &Name) -> MonoTime {
+        self.context.daemon_of(producer).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN)
+    }
+
+    /// Returns whether the first fetch from a producer's source is not due yet.
+    fn is_too_early_to_judge(&self, producer: &Name) -> bool {
+        let delay = fetch_interval(self.context.group).unwrap_or_default() + FIRST_SAMPLE_TIMEOUT;
+        self.context.now.mono < self.source_available_since(producer) + delay
     }
 
     /// Translates the state of a producer on its owner into a reason; `None` if that state is correct.
@@ -169,12 +175,19 @@ impl<'a> Diagnosis<'a> {
         let context = self.context;
         let timeout = STARTUP_TIMEOUT.max(2 * fetch_interval(context.group).unwrap_or_default());
         let view_on_owner = || context.views.running(self.planner.state.owners.get(name)?, name);
-        !self.planner.state.has_delivered
+        // The group counts as started without the producers that have no sets yet.
+        let awaits_sets = || {
+            !self.planner.state.was_collecting
+                && !self.is_collected(name)
+                && self.is_too_early_to_judge(name)
+                && context.daemon_of(name).is_some_and(|daemon| self.should_have_sets(daemon))
+        };
+        (!self.planner.state.has_delivered || awaits_sets())
             && context.now.mono < self.group_since() + timeout
             && !self.has_nothing_to_collect(name)
             && !context.may_be_idle(name)
             && context.source(name).is_none_or(|view| view.since.is_none())
-            && view_on_owner().is_some_and(|view| view.flow.age.is_none() && !view.is_idle)
+            && view_on_owner().is_none_or(|view| view.flow.age.is_none() && !view.is_idle)
     }
 
     /// Returns the likely cause of a problem, if more is known than its [`UncollectedReason`].

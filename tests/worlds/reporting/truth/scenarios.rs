@@ -12,6 +12,7 @@ use super::site::{Site, YAML};
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, in_each};
+use crate::harness::world::MS_US;
 
 fn running(yaml: &str) -> Site {
     let mut site = Site::new(1, LdmsVersion::V45, yaml);
@@ -96,4 +97,17 @@ fn restart_that_changes_the_columns_of_a_file_is_logged_with_the_old_ones() {
     let [changed] = site.world.history.reported::<FileColumnsChanged>()[..] else { panic!("expected one event") };
     assert_eq!((&*changed.path, &*changed.previous[3]), ("/data/all/memory", "metric_3"));
     assert_eq!(site.untruths(), [""; 0]);
+}
+
+#[test]
+fn starting_cluster_is_not_called_collected_before_a_row_is_stored() {
+    in_each(&Variant::ALL, || {
+        let Site { mut world, .. } = Site::new(1, LdmsVersion::V45, YAML);
+        world.start_maestro();
+        while world.network.rows.is_empty() {
+            let (verdict, sentence) = world.verdict();
+            assert!(verdict != Verdict::Critical && !sentence.starts_with("All"), "{}: {sentence}", world.seconds());
+            world.run_for(50 * MS_US);
+        }
+    });
 }
