@@ -18,7 +18,10 @@ use std::borrow::Cow;
 
 pub(super) use self::unloading::is_used_up;
 
-use self::steps::{CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start, unload};
+use self::steps::{
+    CONFIGURED, IDLE_SAMPLER_CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start,
+    unload,
+};
 use self::unloading::{StoreUsers, reload, set_names};
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::config::{DaemonConfig, PluginWanted, Schedule};
@@ -474,8 +477,13 @@ fn loaded_sampler_steps(
     numbering: Numbering,
 ) -> Vec<Step> {
     if plugin.sets.is_empty() && !last_applied.holds(entry) {
-        // On 4.4, only its set shows that a sampler is configured.
-        let accept = if numbering == Numbering::V44 { (&[][..], "") } else { SAMPLER_CONFIGURED };
+        let may_be_idle = plugin.library().expectation().may_be_idle() && !last_applied.was_refused(entry);
+        let accept = match numbering {
+            _ if may_be_idle => (IDLE_SAMPLER_CONFIGURED, ""),
+            // Only its set shows that a sampler is configured.
+            Numbering::V44 => (&[][..], ""),
+            Numbering::V45 => SAMPLER_CONFIGURED,
+        };
         return configure(name, wanted, accept).chain([start(name, schedule)]).collect();
     }
     if has_schedule(plugin, schedule) {

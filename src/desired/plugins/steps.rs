@@ -15,6 +15,8 @@ pub(super) const LOADED: &[i32] = &[17];
 pub(super) const CONFIGURED: &[i32] = &[16, 22, EALREADY];
 /// From 4.5 on, a configured sampler responds with this text or with code 16. Without the text, 22 is a refusal.
 pub(super) const SAMPLER_CONFIGURED: (&[i32], &str) = (&[16, EALREADY], "does not support multiple configurations");
+/// The responses of the samplers that wait for a job to a second `config`. No metric set shows whether they had a first.
+pub(super) const IDLE_SAMPLER_CONFIGURED: &[i32] = &[16, 17, 22, EALREADY];
 /// The plugin is already running. LDMS `main` also returns this code for an unconfigured plugin, but in that case
 /// `config` has already failed.
 const RUNNING: &[i32] = &[16];

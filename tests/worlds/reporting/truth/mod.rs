@@ -23,7 +23,7 @@ const DECOMPOSITIONS: [(&str, &str); 2] = [("/paging.json", "metric_4"), ("/mist
 
 #[test]
 fn status_agrees_with_the_stored_rows() {
-    run_seeds(&chosen_seeds(CHANGES.len(), &[]), |seed| {
+    run_seeds(&chosen_seeds(CHANGES.len(), &[73_498_544]), |seed| {
         let change = CHANGES[seed as usize % CHANGES.len()];
         let version = [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44][seed as usize % 3];
         let mut site = Site::new(seed, version, YAML);
