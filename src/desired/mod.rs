@@ -12,6 +12,7 @@
 mod advertiser_names;
 mod advertising;
 mod change;
+mod comparison;
 mod config;
 mod daemon_config;
 mod destinations;

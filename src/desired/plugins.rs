@@ -24,6 +24,7 @@ use self::steps::{
 };
 use self::unloading::{StoreUsers, reload, set_names};
 use super::change::{AppliedEntry, Change, Step, Subject};
+use super::comparison::Difference;
 use super::config::{DaemonConfig, PluginWanted, Schedule};
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
@@ -208,9 +209,7 @@ impl<'a> DaemonPlugins<'a> {
         let Instance { instance, name, wanted, entry, .. } = plugin;
         let last_applied = self.last_applied;
         match &wanted.schedule {
-            Some(schedule) => {
-                loaded_sampler_steps(name, wanted, schedule, found, (last_applied, entry), self.version.numbering())
-            }
+            Some(schedule) => self.loaded_sampler_steps(plugin, found, schedule),
             None if last_applied.was_refused(entry) => configure(name, wanted, (&[], "")).collect(),
             // A store that is already configured refuses, and nothing changes. Any other plugin would do its work twice.
             None if self.config.has_policy_for(instance) && !last_applied.holds(entry) => {
@@ -220,11 +219,34 @@ impl<'a> DaemonPlugins<'a> {
         }
     }
 
+    /// Returns the steps for a loaded sampler. If the sampler has no set, it is unknown whether it is configured and
+    /// started. Resending both commands is harmless, because a running sampler refuses them. They are sent once per
+    /// daemon process, since a sampler may legitimately have no set (no such device on this node).
+    fn loaded_sampler_steps(&self, plugin: &Instance<'a>, found: &ObservedPlugin, schedule: &Schedule) -> Vec<Step> {
+        let Instance { name, wanted, entry, .. } = plugin;
+        if found.sets.is_empty() && !self.last_applied.holds(entry) {
+            let may_be_idle = found.library().expectation().may_be_idle() && !self.last_applied.was_refused(entry);
+            let accept = match self.version.numbering() {
+                _ if may_be_idle => (IDLE_SAMPLER_CONFIGURED, ""),
+                // Only its set shows that a sampler is configured.
+                Numbering::V44 => (&[][..], ""),
+                Numbering::V45 => SAMPLER_CONFIGURED,
+            };
+            return configure(name, wanted, accept).chain([start(name, schedule)]).collect();
+        }
+        if schedule_differences(self.config, found, schedule).is_empty() {
+            // A stopped sampler keeps its hint, and 4.4 gives one to a sampler that was never started. Starting does no
+            // harm to a sampler that runs.
+            return if self.last_applied.holds(entry) { Vec::new() } else { vec![start(name, schedule)] };
+        }
+        restart(name, schedule)
+    }
+
     /// Returns the change that restarts a sampler whose schedule differs, without touching its configuration.
     fn new_schedule(&self, plugin: &Instance<'a>, found: &ObservedPlugin) -> Option<Change> {
         let schedule = plugin.wanted.schedule.as_ref()?;
         let entry = schedule_entry(&plugin.name, schedule);
-        if has_schedule(found, schedule) && !self.last_applied.contradicts(&entry) {
+        if schedule_differences(self.config, found, schedule).is_empty() && !self.last_applied.contradicts(&entry) {
             return None;
         }
         plugin.change(restart(&plugin.name, schedule), entry)
@@ -465,47 +487,17 @@ fn has_other_library(wanted: &PluginWanted, found: &ObservedPlugin) -> bool {
     found.plugin.as_ref().is_some_and(|library| *library != wanted.plugin)
 }
 
-/// Returns the steps for a loaded sampler. If the sampler has no set, it is unknown whether it is configured and
-/// started. Resending both commands is harmless, because a running sampler refuses them. They are sent once per daemon
-/// process, since a sampler may legitimately have no set (no such device on this node).
-fn loaded_sampler_steps(
-    name: &Name,
-    wanted: &PluginWanted,
-    schedule: &Schedule,
-    plugin: &ObservedPlugin,
-    (last_applied, entry): (&LastApplied, &AppliedEntry),
-    numbering: Numbering,
-) -> Vec<Step> {
-    if plugin.sets.is_empty() && !last_applied.holds(entry) {
-        let may_be_idle = plugin.library().expectation().may_be_idle() && !last_applied.was_refused(entry);
-        let accept = match numbering {
-            _ if may_be_idle => (IDLE_SAMPLER_CONFIGURED, ""),
-            // Only its set shows that a sampler is configured.
-            Numbering::V44 => (&[][..], ""),
-            Numbering::V45 => SAMPLER_CONFIGURED,
-        };
-        return configure(name, wanted, accept).chain([start(name, schedule)]).collect();
+/// Compares the update hints of a sampler's sets with those that a start on this schedule would write.
+fn schedule_differences(config: &DaemonConfig, plugin: &ObservedPlugin, schedule: &Schedule) -> Vec<Difference> {
+    if schedule.is_adjustable {
+        return Vec::new();
     }
-    if has_schedule(plugin, schedule) {
-        // A stopped sampler keeps its hint, and 4.4 gives one to a sampler that was never started. Starting does no
-        // harm to a sampler that runs.
-        return if last_applied.holds(entry) { Vec::new() } else { vec![start(name, schedule)] };
-    }
-    restart(name, schedule)
-}
-
-/// Returns whether the update hints of a sampler's sets are consistent with a schedule.
-fn has_schedule(plugin: &ObservedPlugin, schedule: &Schedule) -> bool {
-    schedule.is_adjustable || plugin.sets.iter().filter_map(|set| set.hint).all(|hint| hint_matches(hint, schedule))
-}
-
-/// Returns whether starting with this schedule would write this update hint. If the schedule contains a variable, only
-/// the daemon knows its value, so any hint matches.
-fn hint_matches(hint: UpdateHint, schedule: &Schedule) -> bool {
-    let interval = schedule.interval.us().is_none_or(|us| u64::try_from(us) == Ok(hint.interval_us));
-    let offset = match schedule.offset.as_ref().map(Interval::us) {
-        None | Some(None) => true,
-        Some(Some(offset_us)) => hint.offset_us == Some(offset_us),
+    let compare = |hint: UpdateHint| {
+        let comparison = config.compare().reported_time("interval", &schedule.interval, Some(hint.interval_us));
+        match &schedule.offset {
+            Some(offset) => comparison.time("offset", offset, hint.offset_us).differences,
+            None => comparison.differences,
+        }
     };
-    interval && offset
+    plugin.sets.iter().filter_map(|set| set.hint).map(compare).find(|found| !found.is_empty()).unwrap_or_default()
 }

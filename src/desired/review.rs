@@ -34,7 +34,7 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
     last_applied.producers.review(existing);
     for (name, wanted) in config.producers.iter().filter(|(name, _)| observed.producers.contains_key(*name)) {
         let limits = WriteOnlyAttributes::of_producer(wanted).limits;
-        let has_them = |found| producers::same_attributes(wanted, found, limits);
+        let has_them = |found| producers::attribute_differences(config, wanted, found, limits).is_empty();
         if limits != LimitFlags::default() && observed.producers.get(name).is_some_and(has_them) {
             last_applied.producers.record_limit_flags(name, limits);
         }

@@ -16,6 +16,8 @@
 //! list of sets must not include a share, because it would fetch all sets.
 
 mod boosts;
+#[cfg(test)]
+mod tests;
 
 use std::borrow::Cow;
 use std::cell::LazyCell;
@@ -24,6 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 
 use super::change::{AppliedEntry, Change, Step, Subject};
+use super::comparison::Difference;
 use super::config::{Assignment, BoostConfig, DaemonConfig, UpdaterWanted};
 use super::last_applied::LastApplied;
 use super::write_only::WriteOnlyAttributes;
@@ -82,17 +85,14 @@ fn reconcile_updater(
     let mut missing: Vec<Cow<'_, UpdaterWanted>> = Vec::new();
     for wanted in parts {
         let given = WriteOnlyAttributes::of_updater(wanted);
-        let coverage = LazyCell::new(|| ProducerCoverage::of(wanted));
-        let is_for = |name: &Name| match &*wanted.producers {
-            [all] if all == ALL => Some(true),
-            _ => coverage.as_ref().map(|coverage| coverage.has(name)),
-        };
+        let is_for = producer_matcher(config, wanted);
+        let may_list = |name: &Name| may_list(wanted, &is_for, name) && !to_delete.contains(name);
         let was_given = |name: &Name| !last_applied.contradicts(&AppliedEntry::of_updater(name, given));
         let matching: Vec<(&Name, &ObservedUpdater)> = ours
             .iter()
             .map(|(name, found)| (*name, *found))
-            .filter(|(name, found)| was_given(name) && matches_desired(wanted, &is_for, found, to_delete))
-            .filter(|(_, found)| has_match_list(config, wanted, found))
+            .filter(|(name, found)| was_given(name) && found.producers.iter().all(may_list))
+            .filter(|(_, found)| differences(config, wanted, found).is_empty())
             .collect();
         let missing_producers = |pieces: &[(&Name, &ObservedUpdater)]| {
             missing_producers(wanted, &is_for, pieces, (config, observed), to_delete)
@@ -198,6 +198,14 @@ fn free_names<'a>(name: &'a Name, observed: &'a Observation) -> impl Iterator<It
 /// Returns whether the expressions of an updater match a producer name; `None` if maestro cannot compile them.
 type ProducerMatcher<'a> = &'a dyn Fn(&Name) -> Option<bool>;
 
+fn producer_matcher(config: &DaemonConfig, wanted: &Updater) -> impl Fn(&Name) -> Option<bool> {
+    let coverage = LazyCell::new(|| ProducerCoverage::of(&config.values_of(&wanted.producers)?));
+    move |name| match &*wanted.producers {
+        [all] if all == ALL => Some(true),
+        _ => coverage.as_ref().map(|coverage| coverage.has(name)),
+    }
+}
+
 /// Returns the producers that an updater covers but none of its `pieces` (the updaters that implement it on the daemon)
 /// lists. If the expressions cannot be compiled, no producer counts as missing.
 fn missing_producers<'a>(
@@ -221,37 +229,26 @@ fn missing_producers<'a>(
     missing
 }
 
-/// Returns whether an updater has the desired schedule and mode, and no producer that it must not have.
-fn matches_desired(
-    wanted: &UpdaterWanted,
-    is_for: ProducerMatcher<'_>,
-    found: &ObservedUpdater,
-    to_delete: &BTreeSet<&Name>,
-) -> bool {
-    let interval = wanted.interval.us().is_none_or(|interval_us| interval_us == found.interval_us);
-    let offset = match nonzero_offset(wanted) {
-        None => found.offset_us == Some(0),
-        Some(offset) => offset.us().is_none_or(|offset_us| found.offset_us == Some(offset_us)),
-    };
-    let may_have = |name: &Name| match &wanted.only_producers {
-        Some(only) => only.contains(name),
-        None => is_for(name) != Some(false),
-    };
-    interval
-        && offset
-        && found.producers.iter().all(may_have)
-        && !to_delete.iter().any(|name| found.producers.contains(*name))
-        && found.mode == wanted.mode
+/// Returns whether an updater may list a producer.
+fn may_list(wanted: &UpdaterWanted, is_for: ProducerMatcher<'_>, producer: &Name) -> bool {
+    match &wanted.only_producers {
+        Some(only) => only.contains(producer),
+        None => is_for(producer) != Some(false),
+    }
 }
 
-/// Returns whether an updater has the desired match list. If `environment` does not define one of its variables,
-/// [`WriteOnlyAttributes`] detects a change instead.
-fn has_match_list(config: &DaemonConfig, wanted: &UpdaterWanted, found: &ObservedUpdater) -> bool {
-    let wanted: Vec<(&str, String)> =
-        set_matches(wanted).iter().map(|SetMatch { regex, field }| (field.word(), config.expand(regex))).collect();
-    wanted.iter().any(|(_, regex)| regex.contains("${"))
-        || normalize_matches(found.matches.iter().map(|(field, regex)| (field.as_str(), regex.as_str())))
-            == normalize_matches(wanted.iter().map(|(field, regex)| (*field, regex.as_str())))
+/// Compares the mode, the schedule and the match list of an updater. If `environment` does not define a variable in the
+/// list, [`WriteOnlyAttributes`] detects a change instead.
+fn differences(config: &DaemonConfig, wanted: &UpdaterWanted, found: &ObservedUpdater) -> Vec<Difference> {
+    let wanted_sets = normalize_matches(config, set_matches(wanted).iter().map(|set| (set.field.word(), &set.regex)));
+    let found_sets = normalize_matches(config, found.matches.iter().map(|(field, regex)| (field.as_str(), regex)));
+    config
+        .compare()
+        .value("mode", wanted.mode.word(), found.mode.word())
+        .time("interval", &wanted.interval, Some(found.interval_us))
+        .time("offset", wanted.offset.as_ref().unwrap_or(&Interval::from_us(0)), found.offset_us)
+        .list("sets", &wanted_sets, &found_sets)
+        .differences
 }
 
 /// Returns the match list of an updater.
@@ -279,9 +276,14 @@ fn nonzero_offset(wanted: &Updater) -> Option<&Interval> {
 }
 
 /// Normalizes a match list for comparison: an entry that matches every set is equivalent to an empty list.
-fn normalize_matches<'a>(matches: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeSet<(&'a str, &'a str)> {
-    let matches: BTreeSet<_> = matches.collect();
-    if matches.iter().any(|(_, regex)| *regex == ALL) { BTreeSet::new() } else { matches }
+fn normalize_matches<'a>(
+    config: &DaemonConfig,
+    matches: impl Iterator<Item = (&'a str, &'a String)> + Clone,
+) -> Vec<String> {
+    if matches.clone().any(|(_, regex)| config.value_of(regex).as_deref() == Some(ALL)) {
+        return Vec::new();
+    }
+    matches.map(|(field, regex)| format!("{field}={regex}")).collect()
 }
 
 /// Returns the steps that add and start an updater. A producer can be deleted only when no updater lists it
@@ -317,7 +319,7 @@ fn match_add(updater: &Name, set: &SetMatch) -> Command {
 /// restricted to certain producers.
 fn producer_expressions(wanted: &UpdaterWanted) -> Vec<String> {
     let Some(only) = &wanted.only_producers else { return wanted.updater.producers.clone() };
-    let coverage = ProducerCoverage::of(wanted);
+    let coverage = ProducerCoverage::of(&wanted.producers);
     let matched = |name: &&Name| coverage.as_ref().is_none_or(|coverage| coverage.has(name));
     alternations(only.iter().filter(matched).map(Name::as_str))
 }
@@ -360,160 +362,4 @@ pub(super) fn updaters_of(group: &AggregatorGroup, assignment: &Assignment) -> V
         std::iter::once(for_whole).chain(for_shares)
     };
     group.updaters.iter().flat_map(of_updater).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use super::*;
-    use crate::config::parse;
-    use crate::ldmsd::observation::ObservedProducer;
-
-    fn names(names: &[&str]) -> BTreeSet<Name> {
-        names.iter().map(|name| Name::from(*name)).collect()
-    }
-
-    fn part(producers: &[&str], sets: Option<&[&str]>) -> UpdaterWanted {
-        UpdaterWanted {
-            updater: Updater {
-                name: "updtr_0".into(),
-                mode: UpdaterMode::Pull,
-                interval: Interval::from_us(1_000_000),
-                offset: None,
-                perm: None,
-                producers: vec!["^node-.*$".into()],
-                sets: Vec::new(),
-            },
-            only_producers: Some(names(producers)),
-            only_sets: sets.map(|sets| sets.iter().map(|set| (*set).to_owned()).collect()),
-        }
-    }
-
-    fn found(producers: &[&str], matches: &[&str]) -> ObservedUpdater {
-        ObservedUpdater {
-            name: "u".into(),
-            interval_us: 1_000_000,
-            offset_us: Some(0),
-            mode: UpdaterMode::Pull,
-            running: true,
-            producers: names(producers),
-            matches: matches.iter().map(|regex| ("inst".to_owned(), (*regex).to_owned())).collect(),
-        }
-    }
-
-    /// Returns the commands for a daemon that has these producers and updaters, one line per change.
-    fn sent(wanted: &[UpdaterWanted], producers: &[&str], updaters: &[(&str, ObservedUpdater)]) -> Vec<String> {
-        let config = DaemonConfig { updaters: wanted.to_vec(), is_settled: true, ..DaemonConfig::default() };
-        let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
-        let observed = Observation {
-            producers: names(producers).into_iter().map(|name| (name, producer.clone())).collect(),
-            updaters: updaters.iter().map(|(name, found)| (Name::from(*name), found.clone())).collect(),
-            ..Observation::default()
-        };
-        let mut all = Vec::new();
-        changes(&config, &observed, &LastApplied::default(), &BTreeSet::new(), &mut all);
-        let line = |change: &Change| {
-            let commands: Vec<String> = change.steps.iter().map(|step| step.command.to_string()).collect();
-            commands.join("; ")
-        };
-        all.iter().map(line).collect()
-    }
-
-    #[test]
-    fn restricted_updater_names_the_producers_that_its_expressions_match() {
-        let wanted = part(&["node-1", "node-2", "other"], None);
-        assert_eq!(
-            sent(&[wanted], &["node-1", "node-2"], &[]),
-            ["updtr_add name=updtr_0 interval=1000000; updtr_prdcr_add name=updtr_0 regex=^(node-1|node-2)$; \
-              updtr_start name=updtr_0"]
-        );
-    }
-
-    #[test]
-    fn updater_with_an_extra_producer_is_replaced_before_it_is_removed() {
-        let wanted = part(&["node-1"], None);
-        assert_eq!(sent(std::slice::from_ref(&wanted), &["node-1"], &[("updtr_0", found(&["node-1"], &[]))]), [""; 0]);
-        let more = found(&["node-1", "node-2"], &[]);
-        assert_eq!(
-            sent(std::slice::from_ref(&wanted), &["node-1", "node-2"], &[("updtr_0", more.clone())]),
-            ["updtr_add name=updtr_0.1 interval=1000000; updtr_prdcr_add name=updtr_0.1 regex=^node-1$; \
-              updtr_start name=updtr_0.1"]
-        );
-        let both = [("updtr_0", more), ("updtr_0.1", found(&["node-1"], &[]))];
-        assert_eq!(sent(&[wanted], &["node-1", "node-2"], &both), ["updtr_stop name=updtr_0; updtr_del name=updtr_0"]);
-    }
-
-    #[test]
-    fn exact_sets_replace_the_match_list() {
-        let wanted = part(&["node-1"], Some(&["node-1/a.b", "node-1/c"]));
-        let matching = found(&["node-1"], &["^(node-1/a\\.b|node-1/c)$"]);
-        assert_eq!(sent(std::slice::from_ref(&wanted), &["node-1"], &[("updtr_0", matching)]), [""; 0]);
-        assert!(sent(&[wanted], &["node-1"], &[("updtr_0", found(&["node-1"], &[]))])[0].contains(
-            "updtr_match_add name=updtr_0.1 regex=^(node-1/a\\.b|node-1/c)$ match=inst; updtr_start name=updtr_0.1"
-        ));
-        let none = part(&["node-1"], Some(&[]));
-        assert!(sent(&[none], &["node-1"], &[])[0].contains("updtr_match_add name=updtr_0 regex=^$ match=inst"));
-    }
-
-    #[test]
-    fn merged_parts_keep_running_until_replaced_and_do_not_accumulate() {
-        let whole = part(&["node-1", "node-2"], None);
-        let parts = [("updtr_0", found(&["node-1"], &["^a$"])), ("updtr_0.1", found(&["node-2"], &["^b$"]))];
-        let add = "updtr_add name=updtr_0.2 interval=1000000; updtr_prdcr_add name=updtr_0.2 regex=^(node-1|node-2)$; \
-                   updtr_start name=updtr_0.2";
-        assert_eq!(sent(std::slice::from_ref(&whole), &["node-1", "node-2"], &parts), [add]);
-        let parts = [("updtr_0", found(&["node-1"], &["^a$"])), ("updtr_0.1", found(&["node-1"], &["^b$"]))];
-        let removed = format!("{add}; updtr_stop name=updtr_0.1; updtr_del name=updtr_0.1");
-        assert_eq!(sent(&[whole], &["node-1", "node-2"], &parts), [removed]);
-    }
-
-    #[test]
-    fn only_the_changed_part_is_replaced() {
-        let parts = [part(&["node-1"], Some(&["a"])), part(&["node-2"], Some(&["b", "c"]))];
-        let there = [("updtr_0", found(&["node-1"], &["^a$"])), ("updtr_0.1", found(&["node-2"], &["^b$"]))];
-        assert_eq!(
-            sent(&parts, &["node-1", "node-2"], &there),
-            ["updtr_add name=updtr_0.2 interval=1000000; updtr_prdcr_add name=updtr_0.2 regex=^node-2$; \
-              updtr_match_add name=updtr_0.2 regex=^(b|c)$ match=inst; updtr_start name=updtr_0.2"]
-        );
-    }
-
-    /// Returns the producers and sets of each updater of an aggregator that has one whole producer and one share.
-    fn updaters(sets: &str) -> Vec<String> {
-        let yaml = format!(
-            "daemons:
-  - {{ names: 's-[1-2]', hosts: 'n-[1-2]', endpoints: [ {{ names: 's-[1-2]-ep', ports: '411', xprt: sock }} ] }}
-  - {{ names: 'a', hosts: 'a', endpoints: [ {{ names: 'a-ep', ports: '412', xprt: sock, maestro_comm: true }} ] }}
-aggregators:
-  - daemons: 'a'
-    peers: [ {{ endpoints: 's-[1-2]-ep', reconnect: 1s, type: active, updaters: [ {{ mode: pull, interval: 1s, sets: [ {sets} ] }} ] }} ]
-"
-        );
-        let mut cluster = parse::parse_valid(&yaml);
-        let group = cluster.groups.get_mut(&Name::from("a")).unwrap();
-        let whole = group.producers[&Name::from("s-1-ep")].clone();
-        let sets = [("n-1/mem", "mem"), ("n-1/net", "net")].map(|(set, schema)| (set.to_owned(), schema.to_owned()));
-        let share = whole.to_share(2, Share { of: whole.name.clone(), sets: Arc::new(sets.into()) });
-        group.producers.insert(share.name.clone(), share);
-        let started = ["s-1-ep~2", "s-2-ep"].map(Name::from).into();
-        let assignment = Assignment { started, names_producers: true, ..Assignment::default() };
-        let names = |updater: &UpdaterWanted| {
-            let producers = updater.only_producers.iter().flatten().map(Name::as_str).collect::<Vec<_>>().join(" ");
-            let sets = updater.only_sets.iter().flatten().cloned().collect::<Vec<_>>().join(" ");
-            format!("{producers}: {sets}")
-        };
-        updaters_of(group, &assignment).iter().map(names).collect()
-    }
-
-    #[test]
-    fn share_has_an_updater_for_only_its_sets() {
-        assert_eq!(updaters(""), ["s-2-ep: ", "s-1-ep~2: n-1/mem n-1/net"]);
-    }
-
-    #[test]
-    fn configured_match_list_also_applies_to_a_share() {
-        assert_eq!(updaters("{ regex: '^net$', field: schema }"), ["s-2-ep: ", "s-1-ep~2: n-1/net"]);
-        assert_eq!(updaters("{ regex: 'mem', field: inst }"), ["s-2-ep: ", "s-1-ep~2: n-1/mem"]);
-    }
 }

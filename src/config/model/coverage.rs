@@ -16,7 +16,7 @@ impl Coverage {
     /// Returns `None` if an expression cannot be compiled.
     pub(crate) fn of(updater: &Updater) -> Option<Coverage> {
         let sets = updater.sets.iter().map(|set| (set.field.word(), set.regex.as_str()));
-        Some(Coverage { producers: ProducerCoverage::of(updater)?, sets: SetCoverage::of(sets)? })
+        Some(Coverage { producers: ProducerCoverage::of(&updater.producers)?, sets: SetCoverage::of(sets)? })
     }
 
     /// Returns whether the updater covers a producer.
@@ -40,8 +40,8 @@ pub(crate) struct ProducerCoverage(Pattern);
 
 impl ProducerCoverage {
     /// Returns `None` if an expression cannot be compiled.
-    pub(crate) fn of(updater: &Updater) -> Option<ProducerCoverage> {
-        Pattern::any_of(&updater.producers).map(ProducerCoverage)
+    pub(crate) fn of(expressions: &[String]) -> Option<ProducerCoverage> {
+        Pattern::any_of(expressions).map(ProducerCoverage)
     }
 
     /// Returns whether a producer is covered. An expression that matches a whole producer also covers its shares

@@ -7,7 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
-use crate::harness::variants::Variant;
+use crate::harness::variants::{Variant, as_written};
 use crate::harness::world::{SECOND_US, World};
 
 /// Edits that put a variable into a storage policy or an updater of `top`.
@@ -52,4 +52,37 @@ fn object_with_a_variable_is_added_once_and_follows_changes() {
             world.skip_convergence_check();
         }
     }
+}
+
+#[test]
+fn no_kind_of_object_is_compared_as_written() {
+    as_written("it has both peers and advertisers");
+    let yaml = r#"
+daemons:
+  - { names: "node-[1-2]", hosts: "h-[1-2]", endpoints: [ { ports: 411, maestro_comm: true } ],
+      environment: { EVERY: "[1-2]s", AGAIN: 2s } }
+  - { names: agg, hosts: a, endpoints: [ { names: agg, ports: 411, maestro_comm: true } ],
+      environment: { AGAIN: 2s, HOSTS: h-, NET: 0.0.0.0/0, FLUSH: 5s } }
+aggregators:
+  - daemons: agg
+    peers: [ { daemons: node-1, reconnect: "${AGAIN}", updaters: [ { interval: 1s } ] } ]
+    prdcr_listen: [ { name: named, regex: "${HOSTS}" }, { name: near, ip: "${NET}" } ]
+samplers:
+  - { daemons: node-1, plugins: [ meminfo ] }
+  - { daemons: node-2, plugins: [ meminfo ], advertise: { to: agg, reconnect: "${AGAIN}" } }
+plugins: { meminfo: { interval: "${EVERY}" }, store_csv: { config: { path: /data } } }
+stores: { memory: { daemons: agg, plugin: store_csv, container: all, schema: meminfo, flush: "${FLUSH}" } }
+"#;
+    let mut world = World::new(1, LdmsVersion::V45, read(yaml));
+    world.skip_convergence_check();
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    let begin_us = world.now_us();
+    world.run_for(90 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
+
+    world.configure(read(&yaml.replace("[1-2]s", "[2-3]s").replace("FLUSH: 5s", "FLUSH: 9s")));
+    world.run_for(90 * SECOND_US);
+    let count = |verb| world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb).count();
+    assert_eq!([Verb::Start, Verb::StrgpAdd].map(count), [2, 1], "the new values take effect");
 }
