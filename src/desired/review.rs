@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::change::Change;
 use super::config::DaemonConfig;
 use super::last_applied::LastApplied;
-use super::updaters::belongs_to;
+use super::updaters::ownership::{adopt, implemented_by};
 use super::write_only::{LimitFlags, WriteOnlyAttributes};
 use super::{DaemonPlugins, advertising, destinations, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
@@ -39,11 +39,14 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
             last_applied.producers.record_limit_flags(name, limits);
         }
     }
+    adopt(config, observed, last_applied);
     let existing = observed.updaters.keys().map(|on_daemon| {
-        let wanted = config.updaters.iter().find(|wanted| belongs_to(on_daemon, &wanted.name));
+        let configured = implemented_by(on_daemon, config, last_applied);
+        let wanted = config.updaters.iter().find(|wanted| Some(&wanted.name) == configured);
         (on_daemon, wanted.map(|wanted| WriteOnlyAttributes::of_updater(wanted)))
     });
-    last_applied.updaters.review(existing);
+    let existing: Vec<_> = existing.collect();
+    last_applied.updaters.review(existing.into_iter());
     for (name, wanted) in config.policies.iter().filter(|(name, _)| observed.policies.contains_key(*name)) {
         last_applied.assume(policies::write_only_entry(name, wanted));
     }

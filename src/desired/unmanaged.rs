@@ -10,7 +10,8 @@ use std::collections::HashSet;
 
 use super::config::DaemonConfig;
 use super::indexed_cluster::IndexedCluster;
-use super::updaters::is_made_by_maestro;
+use super::last_applied::LastApplied;
+use super::updaters::ownership::{is_made_by_maestro, is_managed};
 use crate::config::model::{Coverage, SetCoverage};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
@@ -37,12 +38,13 @@ impl IndexedCluster {
         aggregator: &Name,
         config: &DaemonConfig,
         observed: &Observation,
+        last_applied: &LastApplied,
     ) -> UnmanagedObjects {
         let running = || observed.updaters.iter().filter(|(_, updater)| updater.running);
         let is_ours =
             |producer: &Name| self.group_of(aggregator).is_some_and(|group| group.producers.contains_key(producer));
         let updaters = running().filter(|(name, updater)| {
-            !is_made_by_maestro(name) && overlaps_managed_updater(updater, config, observed, is_ours)
+            !is_managed(name, last_applied) && overlaps_managed_updater(updater, config, observed, is_ours)
         });
         let updaters = updaters.map(|(name, _)| name.clone()).collect();
 

@@ -8,14 +8,12 @@
 //! offset, it misses that tick. The old updater must therefore keep running until the new one has ticked. The
 //! controller delays the removal until then, because this module has no clock.
 //!
-//! On the daemon, an updater is named `updtr_0`, `updtr_0.1` and so on. The Python maestro's `updtr_0_l1-agg-1` is also
-//! recognized, and is kept if it matches the configuration.
-//!
 //! A *share* is a subset of a producer's metric sets. On a daemon, it is an ordinary producer that lists the whole
 //! directory of its sampler. A share therefore has its own updaters, which fetch only its sets. An updater without a
 //! list of sets must not include a share, because it would fetch all sets.
 
 mod boosts;
+pub(super) mod ownership;
 #[cfg(test)]
 mod tests;
 
@@ -25,9 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 
+use self::ownership::{free_names, implemented_by};
 use super::change::{AppliedEntry, Change, Step, Subject};
 use super::comparison::Difference;
-use super::config::{Assignment, BoostConfig, DaemonConfig, UpdaterWanted};
+use super::config::{Assignment, DaemonConfig, UpdaterWanted};
 use super::last_applied::LastApplied;
 use super::write_only::WriteOnlyAttributes;
 use crate::config::model::{
@@ -59,10 +58,8 @@ pub(super) fn changes(
     for (name, parts) in &parts_by_name {
         reconcile_updater(name, parts, (config, observed, last_applied), to_delete, changes);
     }
-    for name in observed.updaters.keys().filter(|name| is_permanent(name)) {
-        if !parts_by_name.keys().any(|wanted| belongs_to(name, wanted)) {
-            changes.push(Change::visible(Subject::Updater(name.clone()), remove(name).into()));
-        }
+    for name in ownership::obsolete(config, observed, last_applied) {
+        changes.push(Change::visible(Subject::Updater(name.clone()), remove(name).into()));
     }
     boosts::remove_unwanted(&boosts, observed, changes);
 }
@@ -80,8 +77,11 @@ fn reconcile_updater(
     to_delete: &BTreeSet<&Name>,
     changes: &mut Vec<Change>,
 ) {
-    let mut ours: BTreeMap<&Name, &ObservedUpdater> =
-        observed.updaters.iter().filter(|(on_daemon, _)| belongs_to(on_daemon, name)).collect();
+    let mut ours: BTreeMap<&Name, &ObservedUpdater> = observed
+        .updaters
+        .iter()
+        .filter(|(on_daemon, _)| implemented_by(on_daemon, config, last_applied) == Some(name))
+        .collect();
     let mut missing: Vec<Cow<'_, UpdaterWanted>> = Vec::new();
     for wanted in parts {
         let given = WriteOnlyAttributes::of_updater(wanted);
@@ -160,39 +160,6 @@ fn part_label(wanted: &UpdaterWanted, parts: &[&UpdaterWanted]) -> Name {
         Some(first) if parts.len() > 1 => Name::from(format!("{} for {first}", wanted.name)),
         _ => wanted.name.clone(),
     }
-}
-
-/// Returns whether an updater that maestro created still lists a producer. Such an updater will be replaced by one
-/// without the producer.
-pub(super) fn still_lists(observed: &Observation, producer: &Name) -> bool {
-    observed.updaters.iter().any(|(name, found)| is_made_by_maestro(name) && found.producers.contains(producer))
-}
-
-/// Returns whether the name is that of a permanent or temporary updater that maestro created.
-pub(crate) fn is_made_by_maestro(on_daemon: &Name) -> bool {
-    is_permanent(on_daemon) || on_daemon.starts_with(BoostConfig::PREFIX)
-}
-
-/// Returns whether the name is that of a permanent maestro updater: `updtr_`, a number, and an optional suffix that
-/// starts with `_` or `.`.
-pub(super) fn is_permanent(on_daemon: &Name) -> bool {
-    let Some(rest) = on_daemon.strip_prefix("updtr_") else { return false };
-    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-    digits > 0 && (rest.len() == digits || rest[digits..].starts_with(['_', '.']))
-}
-
-/// Returns whether an updater on the daemon implements the configured updater `name`.
-pub(crate) fn belongs_to(on_daemon: &Name, name: &Name) -> bool {
-    match on_daemon.strip_prefix(name.as_str()) {
-        Some(rest) => rest.is_empty() || rest.starts_with(['_', '.']),
-        None => false,
-    }
-}
-
-/// Returns the names for an updater that are unused on the daemon, in order.
-fn free_names<'a>(name: &'a Name, observed: &'a Observation) -> impl Iterator<Item = Name> + 'a {
-    let numbered = (1..).map(move |number| Name::from(format!("{name}.{number}")));
-    std::iter::once(name.clone()).chain(numbered).filter(|candidate| !observed.updaters.contains_key(candidate))
 }
 
 /// Returns whether the expressions of an updater match a producer name; `None` if maestro cannot compile them.

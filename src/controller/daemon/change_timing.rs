@@ -22,7 +22,7 @@ use crate::controller::update_schedule::{
     ASSUMED_SETS_PER_PRODUCER, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
 };
 use crate::controller::view::{CollectionState, ProducerView};
-use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, belongs_to};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, LastApplied, Subject, implemented_by};
 use crate::ldmsd::{Attribute, Verb};
 use crate::util::{Name, Now};
 
@@ -104,7 +104,7 @@ impl Reconciler {
                 _ => delays.any,
             }
         } else {
-            updater_removal_delay(change, config, now)
+            updater_removal_delay(change, config, &self.last_applied, now)
         }
     }
 
@@ -179,9 +179,10 @@ pub(super) fn removed_updater(change: &Change) -> Option<Name> {
 
 /// Returns how long the removal of an updater must wait, so that it still fetches at the tick that its replacement
 /// misses. Returns zero for any other change.
-fn updater_removal_delay(change: &Change, config: &DaemonConfig, now: Now) -> Duration {
+fn updater_removal_delay(change: &Change, config: &DaemonConfig, last_applied: &LastApplied, now: Now) -> Duration {
     let Some(removed) = removed_updater(change) else { return Duration::ZERO };
-    let successors = config.updaters.iter().filter(|wanted| belongs_to(&removed, &wanted.name));
+    let configured = implemented_by(&removed, config, last_applied);
+    let successors = config.updaters.iter().filter(|wanted| Some(&wanted.name) == configured);
     successors.map(|successor| until_current_tick_done(successor, now.wall)).max().unwrap_or_default()
 }
 
@@ -216,10 +217,15 @@ mod tests {
                 vec![command(Verb::UpdtrStop, name), command(Verb::UpdtrDel, name)],
             )
         };
-        assert_eq!(updater_removal_delay(&removal("updtr_0.1"), &config, now), Duration::from_millis(300));
-        assert_eq!(updater_removal_delay(&removal("updtr_1"), &config, now), Duration::ZERO, "nothing takes its place");
-        assert_eq!(updater_removal_delay(&removal("boost-1"), &config, now), Duration::ZERO);
+        let applied = LastApplied::default();
+        assert_eq!(updater_removal_delay(&removal("updtr_0.1"), &config, &applied, now), Duration::from_millis(300));
+        assert_eq!(
+            updater_removal_delay(&removal("updtr_1"), &config, &applied, now),
+            Duration::ZERO,
+            "nothing takes its place"
+        );
+        assert_eq!(updater_removal_delay(&removal("boost-1"), &config, &applied, now), Duration::ZERO);
         let start = Change::visible(Subject::Updater("updtr_0".into()), vec![command(Verb::UpdtrStart, "updtr_0")]);
-        assert_eq!(updater_removal_delay(&start, &config, now), Duration::ZERO);
+        assert_eq!(updater_removal_delay(&start, &config, &applied, now), Duration::ZERO);
     }
 }

@@ -53,7 +53,7 @@ impl Reconciler {
     /// Finds updaters and producers that maestro did not create, and that interfere with its own.
     fn unmanaged_objects(&self, site: &IndexedCluster, config: &DaemonConfig) -> Vec<Finding> {
         let UnmanagedObjects { updaters, producers, foreign } =
-            site.unmanaged_objects(self.name(), config, &self.observed);
+            site.unmanaged_objects(self.name(), config, &self.observed, &self.last_applied);
         let mut findings = Vec::new();
         if !updaters.is_empty() {
             let finding = Finding::new(|all| DuplicateUpdaters { aggregators: all.places, updaters: all.objects });

@@ -1,10 +1,8 @@
 //! Property test: daemons start from their generated files, and maestro takes them over without an interruption.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use maestro::config::parse::read_cluster;
-use maestro::desired::startup::StartupFiles;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
@@ -15,32 +13,9 @@ use super::initial_states::variants::variant;
 use crate::harness::clusters::read;
 use crate::harness::invariants::FINDINGS;
 use crate::harness::seeds::proptest_config;
+use crate::harness::startup_files::{commands_of_files, run_files};
 use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
-
-/// Returns the commands in the file of each daemon.
-fn commands_of_files(world: &World, version: LdmsVersion) -> BTreeMap<Name, Vec<Command>> {
-    let files = StartupFiles::of(&world.cluster).for_version(version.numbering());
-    let commands = |name: &Name| {
-        let file = files.file(name).unwrap();
-        let lines = file.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-        lines.map(|line| Command::from_words(line.split(' ')).unwrap()).collect()
-    };
-    world.cluster.daemons.keys().map(|name| (name.clone(), commands(name))).collect()
-}
-
-/// Runs the file of each daemon. Returns the refused commands, each of which would end a real ldmsd.
-fn run_files(world: &mut World, files: &BTreeMap<Name, Vec<Command>>) -> Vec<String> {
-    let mut refused = Vec::new();
-    for (name, daemon) in Arc::clone(&world.cluster).daemons.iter() {
-        for command in &files[name] {
-            if world.network.request_from_other_client(&daemon.host, command).unwrap().code != 0 {
-                refused.push(format!("{name}: {command}"));
-            }
-        }
-    }
-    refused
-}
 
 /// Returns whether a command repeats a line of the `file` whose effect ldmsd does not report.
 fn repeats_unreported_setting(command: &Command, file: &[Command]) -> bool {

@@ -20,5 +20,6 @@ pub(crate) mod sample_loss;
 pub(crate) mod scenarios;
 pub(crate) mod seeds;
 pub(crate) mod standbys;
+pub(crate) mod startup_files;
 pub(crate) mod variants;
 pub(crate) mod world;
