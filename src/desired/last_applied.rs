@@ -136,11 +136,6 @@ impl LastApplied {
         self.remembers(entry) || self.contradicts(entry)
     }
 
-    /// Returns whether updaters are recorded for the daemon's current process.
-    pub(crate) fn has_updaters(&self) -> bool {
-        !self.updaters.is_empty()
-    }
-
     /// Records an entry as sent and active.
     pub(crate) fn enter(&mut self, entry: AppliedEntry) {
         match entry.0 {
@@ -299,6 +294,9 @@ pub struct DaemonRecord {
     /// The plugins that have stopped sampling. After a reload, the daemon no longer shows that they ever sampled.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub interrupted: BTreeSet<Name>,
+    /// The plugins that run with options that maestro did not send.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub found_plugins: BTreeSet<Name>,
     /// The other objects that the daemon may have.
     #[serde(flatten)]
     pub has: Shared<Inventory>,

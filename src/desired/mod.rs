@@ -16,6 +16,7 @@ mod comparison;
 mod config;
 mod daemon_config;
 mod destinations;
+mod edits;
 mod indexed_cluster;
 mod inventory;
 mod last_applied;
@@ -41,10 +42,12 @@ mod write_only;
 
 pub(crate) use advertiser_names::advertiser_in_use;
 pub use change::{AppliedEntry, Change, Step, Subject};
+pub(crate) use comparison::Difference;
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
     ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
+pub(crate) use edits::{Edit, edits};
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};
 pub(crate) use omitted_auth::{ListenerAuth, Peering};

@@ -8,6 +8,7 @@
 //!
 //! A refused configuration is retried without unloading the plugin, because a missing device or file may appear later.
 
+mod edits;
 mod job_sets;
 mod steps;
 #[cfg(test)]

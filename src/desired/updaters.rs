@@ -13,6 +13,7 @@
 //! list of sets must not include a share, because it would fetch all sets.
 
 mod boosts;
+mod edits;
 pub(super) mod ownership;
 #[cfg(test)]
 mod tests;
@@ -22,6 +23,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
+pub(super) use edits::edits;
 
 use self::ownership::{free_names, implemented_by};
 use super::change::{AppliedEntry, Change, Step, Subject};

@@ -94,6 +94,11 @@ fn truncated(names: &NameSet, width: Option<usize>, fold: fn(&[&str]) -> String)
     if names.len() == 1 { whole } else { cut(fits) }
 }
 
+/// Chooses the singular or the plural form for a count.
+pub(crate) fn plural<'a>(count: usize, one: &'a str, several: &'a str) -> &'a str {
+    if count == 1 { one } else { several }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

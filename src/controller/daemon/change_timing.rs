@@ -172,7 +172,7 @@ pub(super) fn deletes_sets(change: &Change) -> bool {
 }
 
 /// Returns the updater that a change removes, if any.
-pub(super) fn removed_updater(change: &Change) -> Option<Name> {
+fn removed_updater(change: &Change) -> Option<Name> {
     let first = change.steps.first().filter(|step| step.command.verb == Verb::UpdtrStop)?;
     first.command.get(Attribute::Name).map(Name::from)
 }

@@ -62,6 +62,7 @@ impl Reconciler {
 
     /// Updates the record of sent settings, and reports the removed settings that stay until the daemon restarts.
     pub(super) fn review_record(&mut self, config: &DaemonConfig, outcome: &mut ReconcileOutcome) {
+        self.note_found_plugins(config);
         review(config, &self.observed, &mut self.last_applied, self.numbering);
         let kept = removed_items_needing_restart(config, &self.observed, &self.last_applied, self.numbering);
         outcome.events.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));

@@ -37,6 +37,7 @@ impl Reconciler {
             findings.push(finding.with_objects(incompatible_aggregators));
         }
         findings.extend(self.conflicts.finding());
+        findings.extend(self.found.finding());
         findings.extend(self.unmanaged_objects(site, config));
         findings.extend(self.sets_renamed_on_restart(site, config));
         findings.extend(self.ineffective_commands());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tracing::debug;
 
-use super::change_timing::{DueChanges, deletes_sets, removed_updater};
+use super::change_timing::{DueChanges, deletes_sets};
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler, read_back};
 use crate::agent::ApplyRequest;
 use crate::controller::data_health::{PluginStats, Restart};
@@ -13,7 +13,7 @@ use crate::desired::{
     Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Subject, changes,
     invalidate_message_subscriptions, samplers, withhold_premature_policies,
 };
-use crate::report::catalog::events::daemons::{ExternalChangeDetected, UnknownUpdaterRemoved};
+use crate::report::catalog::events::daemons::ExternalChangeDetected;
 use crate::util::Now;
 
 impl Reconciler {
@@ -56,7 +56,12 @@ impl Reconciler {
         self.match_listeners(site, context.open_listeners, &mut config, &mut outcome, now);
         self.review_record(&config, &mut outcome);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
-        let needed = if is_paused { Vec::new() } else { self.needed_changes(&config, plugin_stats, now) };
+        let needed = if is_paused {
+            Vec::new()
+        } else {
+            outcome.events.extend(self.log_edits(&config));
+            self.needed_changes(&config, plugin_stats, now)
+        };
         let due = self.select_due(needed, &config, site, schedule, &mut outcome, now);
 
         if !due.changes.is_empty() {
@@ -144,25 +149,12 @@ impl Reconciler {
     }
 
     fn build_apply_request(&mut self, due: DueChanges, config: &DaemonConfig, outcome: &mut ReconcileOutcome) {
-        self.report_unknown_updaters(&due.changes, outcome);
         self.view.in_sync = false;
         self.is_reverting_drift = due.reverts_drift;
         let scope = read_back::read_back_scope(&due.changes, config, &self.observed);
         // A deletion that is delayed on its way could run into the next tick.
         let within = due.changes.iter().any(deletes_sets).then_some(DELETION_WINDOW);
         outcome.order = Some(ApplyRequest { session: self.session, changes: due.changes.into(), scope, within });
-    }
-
-    /// Reports the removal of updaters that are named like maestro's, but that no maestro is known to have created.
-    fn report_unknown_updaters(&self, changes: &[Change], outcome: &mut ReconcileOutcome) {
-        for change in changes {
-            if matches!(change.subject, Subject::Updater(_))
-                && !self.last_applied.has_updaters()
-                && let Some(updater) = removed_updater(change)
-            {
-                outcome.events.push(UnknownUpdaterRemoved { aggregator: self.name().clone(), updater }.into());
-            }
-        }
     }
 
     /// Publishes that the daemon has had all changes that can be sent now, and the weights of its sets

@@ -135,6 +135,18 @@ conditions! {
             .object(plugin)
     }
 
+    /// Plugins were already loaded when maestro first configured their daemons, which do not report plugin options.
+    PLUGIN_OPTIONS_UNKNOWN = PluginOptionsUnknown { daemons: NameSet, plugins: NameSet } => {
+        let subject = format!("{} {}", plural(plugins.len(), "plugin", "plugins"), list(plugins));
+        Condition::new(Impact::None, format!("the options of {subject} on {} are not verified", list(daemons)))
+            .advice(
+                "maestro has no record of sending them, and ldmsd does not report them. The `config` in the YAML file \
+                 takes effect when the ldmsd restarts without these plugins.",
+            )
+            .resolution("no plugin runs with unknown options any more")
+            .affecting(daemons)
+    }
+
     /// Another program keeps reverting maestro's changes.
     CONFLICTING_WRITER = ConflictingWriter { daemons: NameSet } => {
         let places = list(daemons);

@@ -189,6 +189,7 @@ impl Examples {
             },
             "found CONFIG_WITHHELD plugin hfclock",
         );
+        self.add(PluginOptionsUnknown { daemons: nodes(), plugins: only("vmstat") }, "found PLUGIN_OPTIONS_UNKNOWN");
         self.add(PluginNeedsRestart { daemons: nodes(), plugin: "vmstat".into() }, "found PLUGIN_NEEDS_RESTART vmstat");
         self.add(
             ConflictingWriter { daemons: nodes() },

@@ -12,4 +12,5 @@ mod set_deletions;
 mod set_names;
 mod settings;
 mod subscriptions;
+mod takeover;
 mod variables;

@@ -151,6 +151,12 @@ events! {
         ClusterEvent::info(what).advice("Run `maestro_ctrl pause` before you change a daemon manually.").of([daemon])
     }
 
+    /// An object that a daemon had before maestro configured it differs from the configuration.
+    FOUND_OBJECT_CHANGED = FoundObjectChanged { daemon: Name, subject: String, differences: String } => {
+        ClusterEvent::info(format!("maestro is changing {subject} on {daemon} to match the configuration ({differences})"))
+            .of([daemon])
+    }
+
     /// maestro is removing an updater that is named like its own, but that is neither in the configuration nor known
     /// from the checkpoint.
     UPDATER_REMOVED = UnknownUpdaterRemoved { aggregator: Name, updater: Name } => {

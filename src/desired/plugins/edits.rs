@@ -1,0 +1,35 @@
+//! Says what becomes of the plugins that maestro finds on a daemon.
+
+use super::{DaemonPlugins, Instance, State, has_other_library, schedule_differences};
+use crate::desired::inventory::instance_name;
+use crate::desired::{Edit, Subject};
+use crate::util::Name;
+
+impl<'a> DaemonPlugins<'a> {
+    pub(in crate::desired) fn edits(&self) -> impl Iterator<Item = (Subject, Edit)> {
+        self.instances().filter_map(|plugin| Some((Subject::Plugin(plugin.instance.clone()), self.edit_of(&plugin)?)))
+    }
+
+    fn edit_of(&self, plugin: &Instance<'a>) -> Option<Edit> {
+        let Some(found) = plugin.found else { return Some(Edit::Add) };
+        let comparison = self.config.compare();
+        let differences = match (self.state_of(plugin), has_other_library(&plugin.wanted, found)) {
+            (State::Outdated(_), true) => {
+                comparison.value("plugin", plugin.wanted.plugin.as_str(), plugin.loaded_library()).differences
+            }
+            (State::Outdated(_), false) => comparison.value("config", "as in the file", "unknown").differences,
+            (_, true) => return None,
+            (_, false) => schedule_differences(self.config, found, plugin.wanted.schedule.as_ref()?),
+        };
+        Edit::of_existing(differences, true)
+    }
+
+    /// Returns the configured plugins that are loaded although nothing was sent for them, by their names on the daemon.
+    pub(crate) fn unrecorded(&self) -> impl Iterator<Item = Name> {
+        let plugins = self.config.plugins.iter();
+        let names = plugins.map(|(instance, wanted)| instance_name(instance, &wanted.plugin, self.version.numbering()));
+        names.filter(|name| {
+            self.observed.plugins.contains_key(name) && !self.last_applied.knows(&Subject::Plugin(name.clone()))
+        })
+    }
+}

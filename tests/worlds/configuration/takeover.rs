@@ -1,0 +1,102 @@
+//! maestro starts beside daemons that run from hand-written files.
+
+use maestro::ldmsd::{LdmsVersion, Verb};
+use maestro::report::status::Verdict;
+
+use crate::harness::clusters::{TREE, read};
+use crate::harness::scenarios::name;
+use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
+use crate::harness::world::{SECOND_US, World};
+
+/// Starts the daemons from the files for `running`, and then maestro with `yaml`. Also returns when maestro started.
+fn taken_over(version: LdmsVersion, running: &str, yaml: &str) -> (World, u64) {
+    let mut world = World::new(1, version, read(running));
+    let mut files = commands_of_files(&world, version);
+    write_by_hand(&mut files);
+    assert_eq!(run_files(&mut world, &files), [""; 0]);
+    world.configure(read(yaml));
+    world.run_for(20 * SECOND_US);
+    let begin_us = world.now_us();
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    world.skip_convergence_check();
+    (world, begin_us)
+}
+
+fn codes(world: &World) -> Vec<String> {
+    world.status().findings.iter().map(|found| found.code.to_string()).collect()
+}
+
+#[test]
+fn objects_that_do_the_job_are_left_alone() {
+    for version in LdmsVersion::ALL {
+        let (world, begin_us) = taken_over(version, TREE, TREE);
+        let is_replacement =
+            |sent: &String| sent.starts_with("top: strgp_") || sent.starts_with("top: updtr_add name=updtr");
+        assert_eq!(world.sent_since(begin_us).into_iter().find(is_replacement), None);
+        assert_eq!(world.samples_missing(begin_us), [""; 0]);
+        assert_eq!(codes(&world), ["PLUGIN_OPTIONS_UNKNOWN"]);
+    }
+}
+
+#[test]
+fn adopted_updater_follows_the_file_without_loss() {
+    let (mut world, begin_us) = taken_over(LdmsVersion::V45, &TREE.replace("200ms", "100ms"), TREE);
+    world.stop_maestro();
+    world.configure(read(&TREE.replace("400ms", "400ms, sets: [ 'meminfo|loadavg' ]")));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    for aggregator in ["agg-1", "top"].map(name) {
+        assert!(world.updaters_on(&aggregator).keys().all(|updater| updater.starts_with("updtr_")), "{aggregator}");
+    }
+    assert_eq!(world.samples_missing(begin_us), [""; 0]);
+}
+
+#[test]
+fn updater_that_does_another_job_stays() {
+    let (mut world, _) = taken_over(LdmsVersion::V45, &TREE.replace("1s, offset: 400ms", "5s, offset: 400ms"), TREE);
+    assert_eq!(world.updaters_on(&name("top")).into_keys().collect::<Vec<_>>(), ["all-1", "updtr_1"]);
+    world.history.excuse_findings(&maestro::report::catalog::daemon_settings::DuplicateUpdaters::CODE);
+}
+
+#[test]
+fn options_that_maestro_did_not_send_are_noted_until_the_daemon_restarts() {
+    let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &TREE.replace("/data", "/other"));
+    let noted = |world: &World| world.status().findings.iter().map(|found| found.names.folded()).collect::<Vec<_>>();
+    assert_eq!(noted(&world), ["node-[1-6],top"]);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+
+    world.start_maestro();
+    world.kill(&name("node-6"));
+    world.restart(&name("node-6"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!(noted(&world), ["node-[1-5],top"]);
+
+    world.configure(read(&TREE.replace("/data", "/third")));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(noted(&world), ["node-[1-5]"], "a later edit reloads the store");
+}
+
+#[test]
+fn each_changed_object_gets_one_event() {
+    let yaml = TREE.replace("container: all", "container: new, metrics: [ metric_4 ]").replace("400ms", "500ms");
+    let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &yaml);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    let events = world.history.events.iter().filter(|(_, event)| event.code.to_string() == "FOUND_OBJECT_CHANGED");
+    let texts: Vec<&str> = events.map(|(_, event)| &*event.what).filter(|text| text.contains(" top")).collect();
+    let [policy, updater] = texts[..] else { panic!("{texts:?}") };
+    assert!(policy.contains("storage policy memory") && policy.contains("container all -> new"), "{policy}");
+    assert!(policy.contains("-> metric_4") && updater.contains("offset 400ms -> 500ms"), "{texts:?}");
+}
+
+#[test]
+fn idle_job_plugin_is_not_taken_for_a_rejected_one() {
+    let plugin = "{ name: json_stream_sampler, interval: 1s, config: { stream: s, instance_fmt: '%P' } }";
+    let yaml = TREE.replace("loadavg ]", &format!("loadavg, {plugin} ]"));
+    for version in LdmsVersion::ALL {
+        let (mut world, begin_us) = taken_over(version, &yaml, &yaml);
+        assert_eq!(world.verdict().0, Verdict::Ok, "{version:?}");
+        assert!(world.history.commands_since(begin_us).all(|sent| sent.command.verb != Verb::Term));
+    }
+}
