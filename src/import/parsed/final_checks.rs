@@ -1,11 +1,8 @@
 //! Checks a daemon's configuration after all commands are parsed, and remarks where maestro will behave differently.
 
-use super::{DaemonParser, ParsedDaemon, ParsedPlugin, variables};
+use super::{DaemonParser, ParsedDaemon, ParsedPlugin};
 use crate::config::model::{Updater, UpdaterMode};
 use crate::ldmsd::Verb;
-
-/// Variables that need no definition: every shell has `HOSTNAME`, and a missing `LDMS_COMPONENT_ID` is zero.
-const KNOWN_VARIABLES: [&str; 2] = ["HOSTNAME", "LDMS_COMPONENT_ID"];
 
 impl DaemonParser<'_> {
     pub(super) fn finish(&mut self) {
@@ -81,18 +78,13 @@ impl DaemonParser<'_> {
 
     /// Remarks on variables that the file does not define. They come from the environment that starts the daemon.
     fn remark_on_undefined_variables(&mut self) {
-        let DaemonParser { parsed, remarks, .. } = self;
-        let values = parsed.plugins.iter().flat_map(|plugin| &plugin.configs).flatten();
-        for (_, value) in values {
-            for name in value.iter().flat_map(|value| variables::variable_names(value)) {
-                if !KNOWN_VARIABLES.contains(&name) && !parsed.environment.contains_key(name) {
-                    let text = format!(
-                        "`${{{name}}}` is not defined in this daemon's configuration. Keep the variable in the \
-                         environment that starts this ldmsd, or define it under `environment`"
-                    );
-                    remarks.add(&parsed.location, text);
-                }
-            }
+        let DaemonParser { parsed, remarks, used_variables, .. } = self;
+        for name in used_variables.iter().filter(|name| !parsed.environment.contains_key(*name)) {
+            let text = format!(
+                "`${{{name}}}` is not defined in this daemon's configuration. Keep the variable in the environment \
+                 that starts this ldmsd, or define it under `environment`"
+            );
+            remarks.add(&parsed.location, text);
         }
     }
 }

@@ -80,6 +80,7 @@ impl ParsedDaemon {
             remarks,
             started: BTreeSet::new(),
             updaters: Vec::new(),
+            used_variables: BTreeSet::new(),
         };
         // Like ldmsd, process first the commands that other commands may refer to.
         lines.sort_by_key(|line| match line.words.first().map(String::as_str) {
@@ -180,6 +181,7 @@ struct DaemonParser<'r> {
     started: BTreeSet<(Verb, String)>,
     /// The location of each `updtr_add`, in the order of the updaters.
     updaters: Vec<Location>,
+    used_variables: BTreeSet<String>,
 }
 
 impl DaemonParser<'_> {
@@ -187,6 +189,7 @@ impl DaemonParser<'_> {
         self.location = line.location.clone();
         expander.credit_input(&line.words);
         let words: Vec<&str> = line.words.iter().map(String::as_str).collect();
+        self.used_variables.extend(words.iter().copied().flat_map(variables::variable_names).map(str::to_owned));
         if let ["env" | "set" | "export", variables @ ..] = words.as_slice() {
             for (name, value) in variables.iter().filter_map(|variable| variable.split_once('=')) {
                 if !self.reject_substitution(value) {

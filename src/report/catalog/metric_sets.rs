@@ -106,8 +106,9 @@ conditions! {
         let samplers = list(&sets.samplers);
         sets.critical(format!("{samplers} all use the metric set name `{name}`"))
             .advice(
-                "An aggregator accepts each name only once, so the data of only one sampler arrives. Remove \
-                 `instance` from the plugin's `config`, or include the node's name in it.",
+                "An aggregator accepts each name only once, so the data of only one sampler arrives. If `instance` in \
+                 the plugin's `config` has a variable such as `${HOSTNAME}`, the variable is not set on these nodes: \
+                 define it under `environment`. Otherwise remove `instance`, or include the node's name in it.",
             )
             .resolution(format!("the metric sets that {group} collects have unique names"))
             .in_group(group)

@@ -86,7 +86,10 @@ fn generated_files_round_trip_through_import() {
         let files = startup_files(&read(&name, &text_of(&name)));
         let texts: Vec<(&str, &str)> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
         let (yaml, remarks) = imported(&texts);
-        let others = remarks.iter().filter(|remark| remark.is_missing() || !remark.text.contains("`offset`"));
+        let expected = ["`offset`", "`${HOSTNAME}` is not defined", "`${LDMS_COMPONENT_ID}` is not defined"];
+        let others = remarks
+            .iter()
+            .filter(|remark| remark.is_missing() || !expected.iter().any(|text| remark.text.contains(text)));
         assert_eq!(others.count(), 0, "{name}: {remarks:#?}");
         let again = startup_files(&read(&name, &yaml));
         for (file, text) in &files {
@@ -163,7 +166,11 @@ fn shared_sampler_file_applies_to_every_producer_without_a_file() {
     remarks.retain(|remark| remark.locations.iter().any(|place| &*place.file == "samplerd.conf"));
     assert_remarks(
         &remarks,
-        &[("samplerd.conf", Note, &["`${MYCOMPID}`", "`environment`"]), ("samplerd.conf", Note, &["host[1-10]"])],
+        &[
+            ("samplerd.conf", Note, &["`${HOSTNAME}`", "`environment`"]),
+            ("samplerd.conf", Note, &["`${MYCOMPID}`", "`environment`"]),
+            ("samplerd.conf", Note, &["host[1-10]"]),
+        ],
     );
 }
 
@@ -357,8 +364,13 @@ start name=meminfo interval=60s
     let (yaml, remarks) = imported(&[("node.conf", text)]);
     assert!(yaml.contains("hosts: node\n") && !yaml.contains("hostname") && !yaml.contains("cut"), "{yaml}");
     assert_remarks(
-        &remarks[1..],
-        &[("node.conf:1", Omitted, &["$(hostname -s)"]), ("node.conf:4", Omitted, &["`cat /etc/nid | cut -c 2-`"])],
+        &remarks,
+        &[
+            ("node.conf", Note, &["`${HOSTNAME}`"]),
+            ("node.conf", Note, &["`hosts`"]),
+            ("node.conf:1", Omitted, &["$(hostname -s)"]),
+            ("node.conf:4", Omitted, &["`cat /etc/nid | cut -c 2-`"]),
+        ],
     );
 }
 
@@ -471,4 +483,22 @@ fn secret_on_the_command_line_wins_over_the_variable() {
         let (yaml, _) = imported_from(&[("start.sh", &script), ("agg.conf", AGGREGATOR)], &["start.sh"]);
         assert!(yaml.contains("conf: /option") && !yaml.contains("conf: /variable"), "{yaml}");
     }
+}
+
+#[test]
+fn every_undefined_variable_is_named() {
+    let file = "env DEFINED=${BASE}/x\nload name=meminfo\nconfig name=meminfo instance=${HOSTNAME}/${DEFINED}\n\
+                start name=meminfo interval=${EVERY}\n";
+    let (_, remarks) = imported(&[("node.conf", file)]);
+    let is_named =
+        |name: &str| remarks.iter().any(|remark| remark.to_string().contains(&format!("${{{name}}}` is not defined")));
+    assert_eq!(["BASE", "HOSTNAME", "EVERY", "DEFINED"].map(is_named), [true, true, true, false]);
+}
+
+#[test]
+fn listener_on_all_addresses_belongs_to_the_host_of_its_daemon() {
+    let sampler = "listen xprt=sock port=411 host=h\nlisten xprt=sock port=412\n";
+    let aggregator = "prdcr_add name=p host=h port=412 xprt=sock type=active reconnect=1s\nprdcr_start name=p\n";
+    let (yaml, _) = imported(&[("node.conf", sampler), ("agg.conf", aggregator)]);
+    assert_eq!(read("imported.yaml", &yaml).daemons.len(), 2, "{yaml}");
 }
