@@ -77,7 +77,7 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["generate_config_path", "daemon_name"])]
     check: bool,
 
-    /// With --check, exit with status 1 if the file has any warning
+    /// With --check, exit with status 1 if the file has any warning. Notes are allowed
     #[arg(long, requires = "check")]
     strict: bool,
 

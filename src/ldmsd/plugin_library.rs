@@ -65,6 +65,8 @@ pub(crate) enum PluginProperty {
         option: &'static str,
         given: &'static [&'static str],
     },
+    /// The plugin refuses a `config` that lacks one of these options. `a|b` means that either is enough.
+    Requires(&'static [&'static str]),
     /// The plugin refuses a `config` with any other option, which ends an ldmsd that starts from a file.
     AcceptsOnly(&'static [&'static str]),
     /// The plugin refuses unknown options, and the next `config` or `term` then hangs ldmsd.
@@ -179,6 +181,15 @@ impl PluginLibrary {
             PluginRole::EventDriven if self.is_standard() && !may_stand_still => Expectation::WhilePresent,
             PluginRole::EventDriven | PluginRole::Consumer | PluginRole::Store => Expectation::OnEvent,
         }
+    }
+
+    /// Returns the options of [`PluginProperty::Requires`].
+    pub(crate) fn required_options(self) -> &'static [&'static str] {
+        let required = self.properties(LdmsVersion::V45).find_map(|property| match property {
+            PluginProperty::Requires(options) => Some(options),
+            _ => None,
+        });
+        required.unwrap_or_default()
     }
 
     /// Returns the word of [`PluginProperty::SchemasContain`].

@@ -10,6 +10,7 @@ use crate::cli;
 use crate::cli::output::outln;
 use crate::config::model::{Cluster, Daemon, Relations};
 use crate::config::parse::{ExtraWarning, Purpose};
+use crate::config::yaml::diagnostic::DiagnosticLevel;
 use crate::config::yaml::places::ClusterPart;
 use crate::desired::startup::{StartupError, StartupFiles};
 use crate::ldmsd::Verb;
@@ -26,7 +27,7 @@ pub fn check(selection: &Selection, is_strict: bool) -> anyhow::Result<()> {
     let purpose = Purpose::Check(|cluster| [startup_warnings(cluster), pairing_warnings(cluster)].concat());
     let file = cli::read_cluster_file(path, purpose)?;
     cli::print_warnings(path, &file);
-    let warnings = file.warnings.len();
+    let warnings = file.warnings.iter().filter(|found| found.severity == DiagnosticLevel::Warning).count();
     if is_strict && warnings > 0 {
         bail!("{} has {}, which --strict does not allow", path.display(), pluralize(warnings, "warning"));
     }

@@ -4,6 +4,7 @@
 //! measured on real daemons ([`crate::ldmsd::operations::ticks`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
@@ -22,6 +23,9 @@ const FETCH_DURATION_US: u64 = micros(FETCH_TIME);
 const AFTER_HINT_US: u64 = micros(HINT_DELAY);
 /// How long after a tick its sample must still be on offer, so that a copy that the tick looks up can fetch it.
 const FIRST_FETCH_WINDOW_US: u64 = micros(SETTLING_TIME) + 2 * LEVEL_DELAY_US;
+/// The intervals at which moves wait for a tick. Below them, a new copy takes longer than an interval. Above them, a
+/// sample would depend for too long on maestro staying alive.
+const IN_STEP_INTERVALS: RangeInclusive<Duration> = SETTLING_TIME.saturating_mul(2)..=Duration::from_secs(60);
 
 /// An updater whose configured offset is too close to that of its sources.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -179,7 +183,7 @@ impl OffsetPass {
 /// Returns the only schedule on which an updater `fetches`, if it follows the schedules of all `upstream` levels closely
 /// enough. Schedules with another interval do not matter, as for [`collision_delay_us`].
 fn ticks_if_in_step(updater: &Updater, fetches: &BTreeSet<Ticks>, upstream: &BTreeSet<Ticks>) -> Option<Ticks> {
-    let ticks = *fetches.first()?;
+    let ticks = *fetches.first().filter(|ticks| IN_STEP_INTERVALS.contains(&ticks.interval()))?;
     let is_periodic = matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto)
         && fetches.len() == 1
         && updater.interval.duration() == Some(ticks.interval());

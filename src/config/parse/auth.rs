@@ -84,7 +84,7 @@ fn read(node: &Node, report: &Report) -> Option<AuthDomain> {
             }
             _ => {
                 let value = text_of(&entry.value, &entry.key, report)?;
-                if &*entry.key == "conf" {
+                if plugin == "ovis" && &*entry.key == "conf" {
                     warn_if_secret_file_missing(value, entry.value.position, report);
                 }
                 options.insert(entry.key.to_string(), value.to_owned());

@@ -11,7 +11,7 @@ use crate::config::yaml::tree;
 pub(crate) enum Purpose<'a> {
     /// maestro is to manage the cluster.
     Run,
-    /// Like `Run`, with the further warnings that this function finds in a valid cluster.
+    /// Like `Run`, with notes, and with the further warnings that this function finds in a valid cluster.
     Check(fn(&Cluster) -> Vec<ExtraWarning>),
     /// Like `Run`, after an earlier release has run this cluster. If the file still describes it, the errors that such
     /// a release accepted are only warnings.
@@ -63,6 +63,7 @@ pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose<'_>) -> (Op
             for ExtraWarning { part, message, help } in check(cluster) {
                 report.warn_at(&part, message, help);
             }
+            super::notes::check(cluster, &report);
         }
         (Purpose::Upgrade(earlier), Some(cluster))
             if report.has_errors() && without_auth_none(earlier) == without_auth_none(cluster) =>

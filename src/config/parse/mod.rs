@@ -22,6 +22,7 @@ mod encoding;
 mod endpoints;
 mod environment;
 mod listeners;
+mod notes;
 pub(crate) mod plugins;
 mod samplers;
 mod schedule;

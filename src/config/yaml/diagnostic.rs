@@ -23,6 +23,8 @@ pub enum DiagnosticLevel {
     Error,
     /// The file can be used, but probably does not do what the operator intends.
     Warning,
+    /// Advice about a file that works. Only `--check` gives it, and `--strict` allows it.
+    Note,
 }
 
 impl fmt::Display for DiagnosticLevel {
@@ -30,6 +32,7 @@ impl fmt::Display for DiagnosticLevel {
         f.write_str(match self {
             DiagnosticLevel::Error => "error",
             DiagnosticLevel::Warning => "warning",
+            DiagnosticLevel::Note => "note",
         })
     }
 }
@@ -222,6 +225,13 @@ impl Report {
     pub(crate) fn warn_at(&self, part: &ClusterPart, message: impl Into<String>, help: impl Into<String>) {
         if let Some(position) = self.position_of(part) {
             self.warning(position, message, help);
+        }
+    }
+
+    /// Gives advice about a part of the cluster, if its position is known.
+    pub(crate) fn note_at(&self, part: &ClusterPart, message: String, help: String) {
+        if let Some(position) = self.position_of(part) {
+            self.add(DiagnosticLevel::Note, position, message, help);
         }
     }
 

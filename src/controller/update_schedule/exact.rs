@@ -4,7 +4,6 @@
 //! old copy did not store ([`crate::ldmsd::operations::moving`]). The regular tick for that sample is the *missed tick*.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{MAX_FAST_INTERVAL, TICK_MARGIN, ticks_of};
@@ -13,12 +12,8 @@ use crate::desired::IndexedCluster;
 use crate::ldmsd::timing::{CONNECT_TIME, FETCH_TIME, SETTLING_TIME};
 use crate::util::{Name, WallTime};
 
-/// The intervals at which moves wait for a tick. Below them, a new copy takes longer than an interval. Above them, a
-/// sample would depend for too long on maestro staying alive.
-const INTERVALS: RangeInclusive<Duration> = MAX_FAST_INTERVAL..=Duration::from_secs(60);
-
 /// The ticks on which the moves of one group rely. Only *exact* updaters have any: those that are in step with their
-/// sources, at one of the [`INTERVALS`].
+/// sources.
 #[derive(Debug)]
 pub(in crate::controller) struct ExactTiming {
     /// When each exact updater of the group fetches.
@@ -52,9 +47,7 @@ impl ExactTiming {
         in_step: &BTreeMap<Name, Ticks>,
     ) -> ExactTiming {
         let updaters = |group: &Name| site.cluster.groups.get(group).into_iter().flat_map(|group| &group.updaters);
-        let exact = |updater: &Updater| {
-            in_step.get(&updater.name).copied().filter(|ticks| INTERVALS.contains(&ticks.interval()))
-        };
+        let exact = |updater: &Updater| in_step.get(&updater.name).copied();
         let stores = |group: &Name| site.cluster.groups.get(group).is_some_and(|group| !group.stores.is_empty());
         let follows_store =
             |group: &Name| stores(group) || site.relations.all_upstream_groups(group).into_iter().any(stores);

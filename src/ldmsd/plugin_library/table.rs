@@ -68,8 +68,18 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("aries_nic_mmr", Periodic, &[Reload, Rename]),
     plugin("aries_rtr_mmr", Periodic, &[Reload, Rename]),
     plugin("array_example", Periodic, &[Reload, Rename]),
-    plugin("blob_msg_writer", Consumer, &[Rename, HangsAfterRefusal, ReadsMessages]).on(V4_4, &[Reload]),
-    plugin("blob_stream_writer", Consumer, &[Rename, HangsAfterRefusal, ReadsStreams]).on(V4_4, &[Reload]),
+    plugin(
+        "blob_msg_writer",
+        Consumer,
+        &[Requires(&["container", "message_tag|message_channel", "path"]), Rename, HangsAfterRefusal, ReadsMessages],
+    )
+    .on(V4_4, &[Reload]),
+    plugin(
+        "blob_stream_writer",
+        Consumer,
+        &[Requires(&["container", "path", "stream"]), Rename, HangsAfterRefusal, ReadsStreams],
+    )
+    .on(V4_4, &[Reload]),
     plugin("clock", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
     plugin("coretemp", Periodic, &[Reload, Rename, NamedLikeItsSchema, HasLists]),
     plugin("cray_aries_r_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
@@ -79,18 +89,32 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("curated_metrics", Periodic, &[Reload, Rename, LoadTwice, UnloadNeedsUse, HasLists]),
     plugin("cxi_sampler", Periodic, &[Reload, Rename, LoadTwice, HasLists]),
     plugin("daos_sampler", EventDriven, &[Reload, Rename, RejectsEmptyComponentId]),
-    plugin("darshan_stream_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("darshan_stream_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+        .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("dcgm_sampler", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("dstat", Periodic, &[Reload, Rename, AcceptsOnly(DSTAT_OPTIONS)]),
     plugin("edac", Periodic, &[Reload, Rename]),
     plugin(
         "file_importer",
         EventDriven,
-        &[Reload, Rename, LoadTwice, UnloadNeedsUse, SamplesMessages, ReadsMessages, HasSetsPerJob],
+        &[
+            Requires(&["sample_path"]),
+            Reload,
+            Rename,
+            LoadTwice,
+            UnloadNeedsUse,
+            SamplesMessages,
+            ReadsMessages,
+            HasSetsPerJob,
+        ],
     ),
-    plugin("filesingle", Periodic, &[Reload, Rename, LoadTwice]),
+    plugin("filesingle", Periodic, &[Requires(&["conf"]), Reload, Rename, LoadTwice]),
     plugin("fptrans", Periodic, &[Reload, Rename]),
-    plugin("generic_sampler", Periodic, &[Reload, Rename, CrashesWithout { option: "producer", given: &[] }]),
+    plugin(
+        "generic_sampler",
+        Periodic,
+        &[Requires(&["mx"]), Reload, Rename, CrashesWithout { option: "producer", given: &[] }],
+    ),
     plugin("gpumetrics", Periodic, &[Reload, Rename]),
     plugin("grptest", Periodic, &[]),
     plugin("hello_ldms_msg", Consumer, &[Reload, Rename, UnloadNeedsUse, ReadsMessages]),
@@ -108,17 +132,29 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin(
         "json_stream_sampler",
         EventDriven,
-        &[Reload, Rename, LoadTwice, SamplesMessages, ReadsStreams, HasSetsPerJob],
+        &[
+            Requires(&["instance_fmt", "stream"]),
+            Reload,
+            Rename,
+            LoadTwice,
+            SamplesMessages,
+            ReadsStreams,
+            HasSetsPerJob,
+        ],
     ),
     plugin("kgnilnd", Periodic, &[Reload, Rename]),
-    plugin("kokkos_appmon_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("kokkos_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("kokkos_appmon_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+        .on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("kokkos_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("ldms_geopm_sampler", Periodic, &[Reload, Rename]),
     plugin("linux_proc_sampler", EventDriven, &[ReadsMessages, HasSetsPerJob, SchemasContain("linux_proc_sampler")])
         .on(V4_4, &[Reload]),
-    plugin("linux_proc_sampler_argv_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("linux_proc_sampler_env_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
-    plugin("linux_proc_sampler_files_store", Consumer, &[Rename, ReadsStreams]).on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("linux_proc_sampler_argv_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+        .on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("linux_proc_sampler_env_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+        .on(V4_4, &[Reload, UnloadNeedsUse]),
+    plugin("linux_proc_sampler_files_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
+        .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("list_sampler", Periodic, &[Reload, Rename]),
     plugin("lnet_stats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
     plugin("loadavg", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
@@ -167,7 +203,16 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin(
         "store_app",
         Store,
-        &[Reload, Rename, NeedsContainer, NeedsExistingPath, LocksContainer, OmitsProducerName, CrashesOnReopen],
+        &[
+            Requires(&["path"]),
+            Reload,
+            Rename,
+            NeedsContainer,
+            NeedsExistingPath,
+            LocksContainer,
+            OmitsProducerName,
+            CrashesOnReopen,
+        ],
     )
     .on(V4_4, &[UnloadNeedsUse]),
     plugin(
@@ -190,6 +235,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         "store_csv",
         Store,
         &[
+            Requires(&["path|opt_file"]),
             Reload,
             Rename,
             LoadTwice,
@@ -201,9 +247,15 @@ pub(super) static LIBRARIES: &[Entry] = &[
             AppendsToFile,
         ],
     ),
-    plugin("store_flatfile", Store, &[Rename, NeedsContainer, NeedsOwnFiles, CrashesOnReopen]).on(V4_4, &[Reload]),
-    plugin("store_function_csv", Store, &[Reload, Rename, NeedsContainer, NeedsOwnFiles]),
-    plugin("store_influx", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin("store_flatfile", Store, &[Requires(&["path"]), Rename, NeedsContainer, NeedsOwnFiles, CrashesOnReopen])
+        .on(V4_4, &[Reload]),
+    plugin(
+        "store_function_csv",
+        Store,
+        &[Requires(&["derivedconf", "path"]), Reload, Rename, NeedsContainer, NeedsOwnFiles],
+    ),
+    plugin("store_influx", Store, &[Requires(&["host_port"]), Reload, Rename, SendsRows, NeedsContainer])
+        .on(SINCE_4_5, &[CrashesOnFlush]),
     plugin(
         "store_kafka",
         Store,
@@ -214,7 +266,16 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin(
         "store_papi",
         Store,
-        &[Reload, Rename, NeedsContainer, NeedsExistingPath, LocksContainer, OmitsProducerName, KeepsColumns],
+        &[
+            Requires(&["path"]),
+            Reload,
+            Rename,
+            NeedsContainer,
+            NeedsExistingPath,
+            LocksContainer,
+            OmitsProducerName,
+            KeepsColumns,
+        ],
     )
     .on(V4_4, &[UnloadNeedsUse]),
     plugin("store_rabbitkw", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
@@ -223,6 +284,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         "store_slurm",
         Store,
         &[
+            Requires(&["path"]),
             Reload,
             Rename,
             NeedsContainer,
@@ -237,6 +299,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         "store_sos",
         Store,
         &[
+            Requires(&["path"]),
             Reload,
             Rename,
             LoadTwice,
@@ -253,12 +316,14 @@ pub(super) static LIBRARIES: &[Entry] = &[
     .on(V4_4, &[UnloadNeedsUse]),
     plugin("store_test", Store, &[Reload, Rename, LoadTwice, Decompose]),
     plugin("store_timescale", Store, &[Reload, Rename, SendsRows, NeedsContainer]).on(SINCE_4_5, &[CrashesOnFlush]),
-    plugin("store_tutorial", Store, &[Reload, Rename, NeedsContainer, NeedsOwnFiles]).on(SINCE_4_5, &[CrashesOnFlush]),
-    plugin("stream_csv_store", Consumer, &[Reload, Rename, ReadsStreams]),
+    plugin("store_tutorial", Store, &[Requires(&["path"]), Reload, Rename, NeedsContainer, NeedsOwnFiles])
+        .on(SINCE_4_5, &[CrashesOnFlush]),
+    plugin("stream_csv_store", Consumer, &[Requires(&["container", "path", "stream"]), Reload, Rename, ReadsStreams]),
     plugin(
         "stream_dump",
         Consumer,
         &[
+            Requires(&["path"]),
             Reload,
             Rename,
             LoadTwice,

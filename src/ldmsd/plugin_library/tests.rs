@@ -52,6 +52,13 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
             found.push(format!("survives without `{key}`"));
         }
     }
+    // maestro supplies the two options that name the metric set.
+    let is_required =
+        |key: &&String| facts.without[*key] != TrialResult::Fatal && *key != "producer" && *key != "instance";
+    let required = library.required_options().iter().filter_map(|options| options.split('|').next());
+    if facts.works(Trial::Config) && !required.eq(facts.without.keys().filter(is_required)) {
+        found.push(format!("requires {:?}", library.required_options()));
+    }
     found
 }
 

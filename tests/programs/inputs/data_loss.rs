@@ -78,7 +78,14 @@ fn two_plugins_under_one_schema() {
 fn store_without_required_plugin_options() {
     assert_warning("kafka", &[(CSV, "plugin: store_kafka")], "no `decomposition`");
     assert_warning("container", &[("container: site, ", "")], "no `container`");
-    assert_warning("flush", &[(CSV, "plugin: store_influx"), (POLICY_END, "schema: meminfo, flush: 2s }")], "`flush`");
+    assert_warning(
+        "flush",
+        &[
+            (CSV, "plugin: store_influx, config: { host_port: 'db:8086' }"),
+            (POLICY_END, "schema: meminfo, flush: 2s }"),
+        ],
+        "`flush`",
+    );
 }
 
 #[test]
@@ -123,7 +130,7 @@ fn stream_that_does_not_reach_its_store() {
     let levels = |first: &str, second: &str| {
         format!(
             "updaters: [ {{ interval: 1s }} ] }} ]{first} }}\n  - {{ daemons: top, peers: [ {{ daemons: agg }} ]{second}, \
-             plugins: [ {{ name: blob_stream_writer, config: {{ stream: io }} }} ] }}"
+             plugins: [ {{ name: blob_stream_writer, config: {{ stream: io, path: /data, container: io }} }} ] }}"
         )
         .replace("daemons: agg }", "daemons: agg, updaters: [ { interval: 1s } ] }")
     };
@@ -131,7 +138,11 @@ fn stream_that_does_not_reach_its_store() {
     assert_warning("stream_top", &[TOP, (AGGREGATOR_END, &levels(subscribe, ""))], "ends at `agg`");
     assert_warning("stream_first", &[TOP, (AGGREGATOR_END, &levels("", subscribe))], "`agg` does not subscribe");
     assert_eq!(warnings(&[TOP, (AGGREGATOR_END, &levels(subscribe, subscribe))]), "");
-    assert_warning("stream_as_store", &[(CSV, "plugin: stream_csv_store")], "under `plugins`");
+    assert_warning(
+        "stream_as_store",
+        &[(CSV, "plugin: stream_csv_store, config: { stream: io, path: /data, container: io }")],
+        "under `plugins`",
+    );
 }
 
 #[test]

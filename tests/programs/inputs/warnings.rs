@@ -133,3 +133,44 @@ fn invalid_hostlist_of_peers_is_the_only_error() {
     outcome.assert(1, &["unclosed `[`"]);
     assert_eq!(outcome.stderr.matches("error:").count(), 1, "{}", outcome.stderr);
 }
+
+#[test]
+fn strict_check_fails_exactly_for_options_that_every_node_rejects() {
+    let cases = [
+        ("name: filesingle", 1, "`conf`"),
+        ("name: filesingle, config: 'conf=/etc/single'", 0, ""),
+        ("name: filesingle, config: '${OPTIONS}'", 0, ""),
+        ("name: json_stream_sampler, config: { heap_sz: 1024 }", 1, "`stream`"),
+        ("name: vmstat, config: { perm: 999 }", 1, "`perm=999`"),
+        ("name: vmstat, config: { perm: 0o640, uid: nobody-here }", 0, ""),
+    ];
+    for (plugin, code, named) in cases {
+        let auth = "{ plugin: munge, conf: /nonexistent/unused.conf }";
+        check_strictly(&format!(
+            "daemons: [ {{ names: n, hosts: n, endpoints: [ {{ ports: 411, maestro_comm: true, auth: {auth} }} ] }} ]\n\
+             samplers: [ {{ daemons: n, plugins: [ {{ {plugin}, interval: 1s }} ] }} ]\n"
+        ))
+        .assert(code, &[named]);
+    }
+}
+
+fn check_strictly(yaml: &str) -> Finished {
+    let sandbox = Sandbox::new();
+    sandbox.write("c.yaml", yaml);
+    sandbox.ctrl(&["--ldms_config", "c.yaml", "--check", "--strict"])
+}
+
+#[test]
+fn offsets_that_rule_out_exact_moves_get_a_note_with_ones_that_work() {
+    let yaml = r#"
+daemons: [ { names: "d-[1-5]", hosts: "h-[1-5]", endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+samplers: [ { daemons: "d-[1-2]", plugins: [ { name: meminfo, interval: 2s } ] } ]
+aggregators:
+  - { daemons: "d-[3-4]", peers: [ { daemons: "d-[1-2]", updaters: [ { interval: 2s, offset: 400ms } ] } ] }
+  - { daemons: d-5, peers: [ { daemons: "d-[3-4]", updaters: [ { interval: 2s, offset: 800ms } ] } ] }
+"#;
+    check_strictly(yaml).assert(0, &["c.yaml:6:", "note: ", "150ms for `d-[3-4]`", "300ms for `d-5`"]);
+    for exact in [yaml.replace("800ms", "600ms"), yaml.replace("400ms", "150ms").replace("800ms", "300ms")] {
+        assert_eq!(check_strictly(&exact).stderr, "");
+    }
+}

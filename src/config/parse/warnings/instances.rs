@@ -56,7 +56,43 @@ fn check_plugins<'c>(cluster: &'c Cluster, uses: impl Iterator<Item = (&'c Name,
                 format!("maestro withholds plugin `{instance}`{versions}, because {hazard}"),
                 hazard.remedy(),
             );
+        } else {
+            warn_about_refused_options(plugin, &part, report);
         }
+    }
+}
+
+/// Warns about a `config` that the plugin refuses on every node. That ends an ldmsd which starts from a file.
+fn warn_about_refused_options(plugin: &Plugin, part: &ClusterPart, report: &Report) {
+    let Plugin { instance, config, .. } = plugin;
+    // A word that is a variable may stand for any options.
+    let is_open = |config: &PluginConfig| match config {
+        PluginConfig::Line(line) => line.split_whitespace().any(|word| word.starts_with("${")),
+        PluginConfig::Attributes(attributes) => attributes.keys().any(|key| key.starts_with("${")),
+    };
+    let required = plugin.library().required_options().iter();
+    let missing = required.filter(|options| options.split('|').all(|option| plugin.option(option).is_none()));
+    let missing: Vec<&str> = missing.filter_map(|options| options.split('|').next()).collect();
+    if !missing.is_empty() && !config.iter().any(is_open) {
+        let options = missing.join("` and `");
+        report.warn_at(
+            part,
+            format!("ldmsd will reject plugin `{instance}`, because its `config` lacks `{options}`"),
+            format!("add `{options}` to the plugin's `config`"),
+        );
+    }
+    let is_valid = |perm: &str| {
+        perm.contains("${") || matches!(u32::from_str_radix(perm.trim_start_matches("0o"), 8), Ok(1..=0o777))
+    };
+    if plugin.library().is_standard()
+        && plugin.makes_sets()
+        && let Some(perm) = plugin.option("perm").filter(|perm| !is_valid(perm))
+    {
+        report.warn_at(
+            part,
+            format!("plugin `{instance}` cannot use `perm={perm}`, which is not an octal number from 1 to 777"),
+            "write the permissions of the metric sets in octal, such as `0640`",
+        );
     }
 }
 
