@@ -32,6 +32,7 @@ pub mod query;
 mod reconnect_backoff;
 mod session;
 mod settings;
+pub(crate) mod snapshot;
 mod target;
 mod throttle;
 

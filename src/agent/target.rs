@@ -1,6 +1,8 @@
 //! Describes the daemon that an agent connects to.
 
 use crate::config::model::AuthDomain;
+use crate::ldmsd::ConnectOptions;
+use crate::ldmsd::auth::{Auth, AuthConfigError, AuthMethod};
 use crate::util::Name;
 
 /// A daemon and its control endpoint.
@@ -15,6 +17,12 @@ pub struct Target {
 }
 
 impl Target {
+    /// Reads the secret again at each call, because the operator may have corrected it.
+    pub(super) fn connect_options(&self) -> Result<ConnectOptions, AuthConfigError> {
+        let method = AuthMethod::from_options(&self.auth.plugin, &self.auth.options)?;
+        Ok(ConnectOptions::new(self.host.clone(), self.port, Auth { domain: self.auth.name.to_string(), method }))
+    }
+
     /// Returns whether `other` differs at most in its roles (`sections`), and does not turn a non-aggregator into an
     /// aggregator.
     pub(crate) fn can_reuse_connection_for(&self, other: &Target) -> bool {

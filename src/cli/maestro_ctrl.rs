@@ -85,6 +85,11 @@ struct Arguments {
     #[arg(long, alias = "dry-run", conflicts_with_all = ["check", "generate_config_path", "daemon_name", "local"])]
     diff: bool,
 
+    /// With --diff, query the running daemons, and show what a maestro that starts now would change on them. Needs
+    /// neither etcd nor a running maestro
+    #[arg(long, requires = "diff", conflicts_with_all = ["verbose", "max_removed"])]
+    live: bool,
+
     /// With --diff, also list every etcd key that would change
     #[arg(long, requires = "diff")]
     verbose: bool,
@@ -169,8 +174,8 @@ enum Command {
 }
 
 impl Arguments {
-    /// Rejects a `--json` or `--strict` that would be ignored. clap waives `requires` if there is a subcommand, or an option that
-    /// conflicts with `--diff`.
+    /// Rejects a `--json`, `--live` or `--strict` that would be ignored. clap waives `requires` if there is a
+    /// subcommand, or an option that conflicts with `--diff`.
     fn check_ignored_options(&self) -> Result<(), clap::Error> {
         let message = if self.command.is_some() {
             "--json must come after the command, as in `maestro_ctrl history --json`"
@@ -179,6 +184,10 @@ impl Arguments {
         };
         if self.strict && (self.command.is_some() || !self.check) {
             return Err(Arguments::command().error(ErrorKind::ArgumentConflict, "--strict requires --check"));
+        }
+        if self.live && (self.command.is_some() || !self.diff) {
+            return Err(Arguments::command()
+                .error(ErrorKind::ArgumentConflict, "--live requires --diff, or must come after `import`"));
         }
         if self.json && (self.command.is_some() || !self.diff) {
             return Err(Arguments::command().error(ErrorKind::ArgumentConflict, message));
@@ -278,7 +287,7 @@ async fn discover_and_run(
     }
     let is_offline = match &arguments.command {
         Some(command) => matches!(command, Command::Explain(_) | Command::Import(_) | Command::Unsupported { .. }),
-        None => arguments.check || arguments.generate.is_requested(),
+        None => arguments.check || arguments.live || arguments.generate.is_requested(),
     };
     let only_queries_maestro =
         matches!(arguments.command, Some(Command::Status(_) | Command::Nodes(_) | Command::Plan(_) | Command::Names));
@@ -320,7 +329,12 @@ async fn run(arguments: &Arguments, selection: &Selection, started: Instant) -> 
             (None, None) if arguments.check => commands::check(selection, arguments.strict)?,
             (None, None) if arguments.diff => {
                 let Arguments { verbose, json, exit_code, max_removed, .. } = *arguments;
-                return commands::diff(selection, DiffOptions { verbose, json, exit_code, max_removed }).await;
+                let options = DiffOptions { verbose, json, exit_code, max_removed };
+                return if arguments.live {
+                    commands::diff_live(selection, options).await
+                } else {
+                    commands::diff(selection, options).await
+                };
             }
             (None, None) => commands::load(selection, arguments.max_removed).await?,
         },

@@ -63,7 +63,7 @@ pub use review::review;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry, ports_sent_open};
 pub(crate) use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
-pub(crate) use unmanaged::UnmanagedObjects;
+pub(crate) use unmanaged::{UnmanagedObjects, untouched_objects};
 pub(crate) use updaters::ownership::{implemented_by, is_made_by_maestro};
 pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 pub use withholding::Withheld;

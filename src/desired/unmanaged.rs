@@ -8,11 +8,15 @@
 use std::cell::LazyCell;
 use std::collections::HashSet;
 
+use super::advertising::ADVERTISER;
+use super::change::Subject;
 use super::config::DaemonConfig;
 use super::indexed_cluster::IndexedCluster;
+use super::inventory::instance_name;
 use super::last_applied::LastApplied;
 use super::updaters::ownership::{is_made_by_maestro, is_managed};
 use crate::config::model::{Coverage, SetCoverage};
+use crate::ldmsd::Numbering;
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::{Name, NameSet};
@@ -78,6 +82,41 @@ impl IndexedCluster {
         }
         objects
     }
+}
+
+/// Returns the active objects of a daemon that `config` does not have, and that maestro leaves alone.
+pub(crate) fn untouched_objects(
+    config: &DaemonConfig,
+    observed: &Observation,
+    last_applied: &LastApplied,
+    numbering: Numbering,
+) -> Vec<Subject> {
+    let is_configured = |name: &Name| {
+        config.plugins.iter().any(|(instance, wanted)| instance_name(instance, &wanted.plugin, numbering) == *name)
+    };
+    let mut objects: Vec<Subject> =
+        observed.plugins.keys().filter(|name| !is_configured(name)).cloned().map(Subject::Plugin).collect();
+    for (name, found) in observed.producers.iter().filter(|(_, found)| found.state.is_started()) {
+        if !config.producers.contains_key(name)
+            && !config.advertised.contains_key(name)
+            && !config.advertisers.contains_key(name)
+        {
+            objects.push(if found.kind == ADVERTISER {
+                Subject::Advertiser(name.clone())
+            } else {
+                Subject::Producer(name.clone())
+            });
+        }
+    }
+    let listeners =
+        observed.listeners.values().filter(|found| found.running && !config.listeners.contains_key(&found.name));
+    objects.extend(listeners.map(|found| Subject::ProducerListener(found.name.clone())));
+    let updaters = observed.updaters.values().filter(|found| found.running && !is_managed(&found.name, last_applied));
+    objects.extend(updaters.map(|found| Subject::Updater(found.name.clone())));
+    let policies =
+        observed.policies.values().filter(|found| found.running && !config.policies.contains_key(&found.name));
+    objects.extend(policies.map(|found| Subject::StoragePolicy(found.name.clone())));
+    objects
 }
 
 /// Returns whether an updater fetches a set that a configured updater also fetches. `is_ours` takes a producer.

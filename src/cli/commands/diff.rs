@@ -37,6 +37,12 @@ pub struct DiffOptions {
     pub max_removed: Option<u8>,
 }
 
+impl DiffOptions {
+    pub(super) fn exit_status(self, has_changes: bool) -> ExitCode {
+        if has_changes && self.exit_code { ExitCode::from(EXIT_WOULD_CHANGE) } else { ExitCode::SUCCESS }
+    }
+}
+
 /// The configuration that a load would replace.
 struct ActiveConfiguration {
     /// The name of the cluster in etcd, or the path of its file.
@@ -132,7 +138,7 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
         errln!("{name}: {}", large_removal_message(removal, active.max_removed, advice));
     }
-    Ok(if report.has_changes && options.exit_code { ExitCode::from(EXIT_WOULD_CHANGE) } else { ExitCode::SUCCESS })
+    Ok(options.exit_status(report.has_changes))
 }
 
 async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyhow::Result<ActiveConfiguration> {
@@ -207,7 +213,7 @@ impl Report {
     }
 }
 
-fn style_for_loss(loss: Loss) -> Style {
+pub(super) fn style_for_loss(loss: Loss) -> Style {
     match loss {
         Loss::Data => AnsiColor::Red.on_default(),
         Loss::Samples(_) | Loss::SamplesAbove(_) | Loss::QueuedRows => AnsiColor::Yellow.on_default(),
@@ -216,7 +222,7 @@ fn style_for_loss(loss: Loss) -> Style {
 }
 
 /// Joins the lines, each with the escape codes of its style.
-fn styled(lines: Vec<(Style, String)>) -> String {
+pub(super) fn styled(lines: Vec<(Style, String)>) -> String {
     lines.into_iter().map(|(style, line)| format!("{style}{}{style:#}\n", printable(&line))).collect()
 }
 

@@ -5,14 +5,12 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 
 use super::printing::{print, warn_if_has_secrets};
-use crate::agent::Sections;
-use crate::agent::query::{StatusQuery, full_scope};
+use crate::agent::{Sections, snapshot};
 use crate::cli::output::errln;
 use crate::config::model::AuthDomain;
 use crate::config::parse;
@@ -300,19 +298,13 @@ fn matching_paths(pattern: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// The timeout for the status queries to a daemon, and for its set directory.
-const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
-
 /// The status sections that an import queries.
 const IMPORTED_SECTIONS: Sections =
     Sections { aggregates: true, samples: true, advertises: true, listens: true, starts_with: false };
 
 async fn observe(options: ConnectOptions) -> anyhow::Result<Observation> {
     let mut client = Client::connect(options).await?;
-    let query = StatusQuery::new(full_scope(IMPORTED_SECTIONS), IMPORTED_SECTIONS, client.numbering(), true);
-    let answers = client.request_all(query.commands(), QUERY_TIMEOUT).await?;
-    let directory = client.directory(QUERY_TIMEOUT).await?;
     let mut observation = Observation::default();
-    query.parse(&answers, directory).0.update(&mut observation);
+    snapshot::observe(&mut client, IMPORTED_SECTIONS).await?.update(&mut observation);
     Ok(observation)
 }

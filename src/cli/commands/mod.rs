@@ -4,6 +4,7 @@
 mod check;
 mod delete;
 mod diff;
+mod diff_live;
 mod drain;
 mod dump;
 mod events;
@@ -32,6 +33,7 @@ mod target;
 pub use check::check;
 pub use delete::{DeleteArguments, delete};
 pub use diff::{DiffOptions, diff};
+pub use diff_live::diff_live;
 pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
 pub use dump::dump;
 pub use events::{EventsArguments, events};

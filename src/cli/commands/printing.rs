@@ -77,6 +77,11 @@ impl Bar {
 
     pub(super) fn show(&self, progress: &Progress) {
         let (message, part) = describe(progress);
+        self.show_step(message, part);
+    }
+
+    /// `part` is the completed and the total amount of work, if they are known.
+    pub(super) fn show_step(&self, message: String, part: Option<(u64, u64)>) {
         self.0.set_message(message);
         let Some((done, total)) = part else { return };
         if self.0.length() != Some(total) {

@@ -102,7 +102,7 @@ impl Controller {
     }
 
     /// Adds the advertised producers to the cluster in effect, and passes it to the planners of the `changed` groups.
-    pub(super) fn apply_advertised(&mut self, changed: &[Name], now: Now) {
+    pub(in crate::controller) fn apply_advertised(&mut self, changed: &[Name], now: Now) {
         let ClusterState { site, planners, .. } = &mut self.state;
         let advertised = planners.iter().map(|(group, planner)| (group.clone(), planner.advertised(site, group)));
         site.set_advertised(&advertised.collect());

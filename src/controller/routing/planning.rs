@@ -45,7 +45,7 @@ impl Controller {
     }
 
     /// Returns whether the advertised producers of a group have changed.
-    fn discover_advertised(&mut self, group: &Name, now: Now) -> bool {
+    pub(in crate::controller) fn discover_advertised(&mut self, group: &Name, now: Now) -> bool {
         let Some(mut planner) = self.state.planners.remove(group) else { return false };
         let context = plan_context::for_group(&self.state, self.plan_inputs(), group, now);
         let has_changed = context.is_some_and(|context| planner.discover(context));

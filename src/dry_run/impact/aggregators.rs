@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use super::Changes;
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::config::model::AggregatorGroup;
 use crate::desired::IndexedCluster;
+use crate::dry_run::Forecast;
 use crate::dry_run::{MoveReason, Scenario, configured};
 use crate::placement::PlacementInput;
 use crate::util::Name;
@@ -35,7 +37,7 @@ impl Comparison<'_> {
                     Change::new(ChangeKind::GroupRemoved, Loss::Nothing, &summary)
                         .causing([Consequence::NoTakeover, Consequence::KeepsRunning])
                 };
-                self.record([gone], change.in_group(&name));
+                self.changes.record([gone], change.in_group(&name));
             }
         }
     }
@@ -61,15 +63,12 @@ impl Comparison<'_> {
         }
         let forecast = assumed.forecast();
         let all = pluralize(forecast.producers, "producer");
-        let summary = format!("not collected, because group {name} has no available aggregator");
-        let uncollected = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
-        self.record_for_producers(&forecast.uncollected, uncollected.in_group(name));
-        let summary = format!("not stored, because no store selects the metric sets on their new aggregator in {name}");
-        let unstored = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
-        self.record_for_producers(&forecast.unstored, unstored.in_group(name));
+        self.changes.record_unserved(name, &forecast);
         let Some(previous) = previous else {
             let summary = format!("new aggregator group with {all}");
-            return self.record(new, Change::new(ChangeKind::GroupAdded, Loss::Nothing, &summary).in_group(name));
+            return self
+                .changes
+                .record(new, Change::new(ChangeKind::GroupAdded, Loss::Nothing, &summary).in_group(name));
         };
         let moved = |kind, moved_producers, loss, summary: &str| {
             let has_duplicates = moved_producers > 0 && !group.subscriptions.is_empty();
@@ -88,7 +87,7 @@ impl Comparison<'_> {
 
         let (count, loss) = moving(&|_, to| new.contains(to));
         let summary = format!("added to group {previous}, taking over {count} of {all}");
-        self.record(new, moved(ChangeKind::AggregatorAdded, count, loss, &summary));
+        self.changes.record(new, moved(ChangeKind::AggregatorAdded, count, loss, &summary));
 
         let (count, loss) = moving(&|from, _| gone.contains(from));
         for aggregator in gone {
@@ -98,7 +97,7 @@ impl Comparison<'_> {
             let consequence = if is_maestro_up { Consequence::StopAfterHandover } else { Consequence::KeepsRunning };
             let summary = format!("removed from group {previous}. The rest of the group takes over {count} of {all}");
             let change = moved(ChangeKind::AggregatorRemoved, count, loss, &summary);
-            self.record([aggregator], change.causing(is_removed.then_some(consequence)));
+            self.changes.record([aggregator], change.causing(is_removed.then_some(consequence)));
         }
 
         let is_drained = |name: &Name| after.is_drained(name) && !before.is_drained(name);
@@ -112,12 +111,24 @@ impl Comparison<'_> {
             let summary = format!("drained, but still collecting {kept} of {all} for group {previous}");
             moved(ChangeKind::AggregatorDrained, count, loss, &summary).causing([Consequence::NoTakeover])
         };
-        self.record(group.aggregators.iter().filter(|name| is_drained(name)), change);
+        self.changes.record(group.aggregators.iter().filter(|name| is_drained(name)), change);
 
         let is_reported = |name: &Name| new.contains(name) || gone.contains(name) || is_drained(name);
         if let (count @ 1.., loss) = moving(&|from, to| !is_reported(from) && !is_reported(to)) {
             let summary = format!("group {previous} is rebalanced by moving {count} of {all}");
-            self.record(&group.aggregators, moved(ChangeKind::ProducersRebalanced, count, loss, &summary));
+            self.changes.record(&group.aggregators, moved(ChangeKind::ProducersRebalanced, count, loss, &summary));
         }
+    }
+}
+
+impl Changes {
+    /// Records the producers that a placement leaves without an aggregator, or without a store.
+    pub(super) fn record_unserved(&mut self, name: &Name, forecast: &Forecast) {
+        let summary = format!("not collected, because group {name} has no available aggregator");
+        let uncollected = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
+        self.record_for_producers(&forecast.uncollected, uncollected.in_group(name));
+        let summary = format!("not stored, because no store selects the metric sets on their new aggregator in {name}");
+        let unstored = Change::new(ChangeKind::ProducersUncollected, Loss::Data, &summary);
+        self.record_for_producers(&forecast.unstored, unstored.in_group(name));
     }
 }

@@ -71,6 +71,10 @@ pub enum ChangeKind {
     ObjectRemoved,
     ObjectRenamed,
     ObjectChanged,
+    /// Metric sets that arrive in a group now would no longer arrive there.
+    SetsUncollected,
+    /// Metric sets that a group stores now would no longer be stored there.
+    SetsUnstored,
 }
 
 /// What follows from a change, besides lost samples.
@@ -134,6 +138,7 @@ pub enum ObjectKind {
     Listener,
     Plugin,
     ProducerListener,
+    Schema,
     Service,
     Setting,
     StoragePolicy,

@@ -20,7 +20,8 @@ impl Comparison<'_> {
                     self.renamed.insert(other.clone());
                 } else if before.relations.group_of(name).is_none() {
                     let change = Change::new(ChangeKind::DaemonRemoved, Loss::Data, "removed from the configuration");
-                    self.record([name], change.causing([Consequence::CollectionEnds, Consequence::KeepsRunning]));
+                    self.changes
+                        .record([name], change.causing([Consequence::CollectionEnds, Consequence::KeepsRunning]));
                 }
                 continue;
             };
@@ -28,7 +29,7 @@ impl Comparison<'_> {
                 let summary = format!("startup option {option} changes");
                 let mut change = Change::new(ChangeKind::StartupOptionChanged, Loss::Nothing, &summary);
                 change.options.push(OptionChange { name: option.to_owned(), values: None });
-                self.record([name], change.causing([Consequence::NewStartupFileRequired]));
+                self.changes.record([name], change.causing([Consequence::NewStartupFileRequired]));
             }
             let change = match (was.address(), is.address()) {
                 (was, is) if was == is => continue,
@@ -38,7 +39,7 @@ impl Comparison<'_> {
                 _ => Change::new(ChangeKind::AddressChanged, Loss::Nothing, "the address or authentication is changed")
                     .causing([Consequence::OldAddressInUse]),
             };
-            self.record([name], change);
+            self.changes.record([name], change);
         }
         for name in new.map(|daemon| &daemon.name).filter(|name| after.relations.group_of(name).is_none()) {
             let groups: NameSet = after.relations.groups_above(name).cloned().collect();
@@ -49,14 +50,14 @@ impl Comparison<'_> {
             };
             let mut change = Change::new(ChangeKind::DaemonAdded, Loss::Nothing, &summary);
             change.groups.extend(groups.iter().cloned());
-            self.record((!self.renamed.contains(name)).then_some(name), change);
+            self.changes.record((!self.renamed.contains(name)).then_some(name), change);
         }
         // The plugins keep the configuration that they got under the previous name.
         let samples = self.renamed.iter().any(|name| after.should_sample(name));
         let summary = format!("renamed to {}", self.renamed.excerpt());
         let mut change = Change::new(ChangeKind::DaemonRenamed, Loss::Nothing, &summary);
         change.new_names = self.renamed.clone();
-        self.record(old_names.clone(), change.causing(samples.then_some(Consequence::OldNamesInData)));
+        self.changes.record(old_names.clone(), change.causing(samples.then_some(Consequence::OldNamesInData)));
         self.renamed.extend(old_names.into_iter().cloned());
     }
 }

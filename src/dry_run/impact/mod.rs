@@ -13,6 +13,7 @@ mod objects;
 mod plugins;
 mod producers;
 mod stores;
+mod takeover;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +23,7 @@ use std::sync::Arc;
 
 pub use self::change::{Change, ChangeKind, Consequence, Object, ObjectKind, OptionChange, OptionValues};
 pub use self::losses::Loss;
+pub use self::takeover::{Remark, RemarkKind, Takeover, predict_takeover};
 use crate::config::model::Cluster;
 use crate::controller::match_renamed_groups;
 use crate::desired::IndexedCluster;
@@ -44,13 +46,13 @@ pub fn predict_changes(
         after,
         predecessors: match_renamed_groups(&after.cluster, groups),
         renamed: NameSet::default(),
-        changes: BTreeMap::new(),
+        changes: Changes::default(),
     };
     comparison.compare_daemons();
     comparison.compare_aggregators(running);
     comparison.compare_producers();
     comparison.compare_objects();
-    comparison.changes.into_values().collect()
+    comparison.changes.into_list()
 }
 
 /// Returns the loss and the line of text for each change of [`predict_changes`].
@@ -70,11 +72,19 @@ struct Comparison<'a> {
     predecessors: BTreeMap<&'a Name, &'a Name>,
     /// The old and new names of renamed daemons, which count as neither added nor removed.
     renamed: NameSet,
-    /// Changes with the same loss and text are merged.
-    changes: BTreeMap<(Reverse<Loss>, String), Change>,
+    changes: Changes,
 }
 
-impl Comparison<'_> {
+/// Merges the changes with the same loss and text.
+#[derive(Default)]
+struct Changes(BTreeMap<(Reverse<Loss>, String), Change>);
+
+impl Changes {
+    /// Returns the changes, the greatest loss first.
+    fn into_list(self) -> Vec<Change> {
+        self.0.into_values().collect()
+    }
+
     /// Records a change for these daemons, if there are any.
     fn record<'n>(&mut self, daemons: impl IntoIterator<Item = &'n Name>, change: Change) {
         let mut daemons = daemons.into_iter().cloned().peekable();
@@ -92,7 +102,7 @@ impl Comparison<'_> {
     }
 
     fn get_or_insert(&mut self, change: Change) -> &mut Change {
-        self.changes.entry((Reverse(change.loss), change.text.clone())).or_insert(change)
+        self.0.entry((Reverse(change.loss), change.text.clone())).or_insert(change)
     }
 }
 

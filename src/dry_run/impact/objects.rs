@@ -2,6 +2,7 @@
 //! sent. Then predicts the consequences of each added, removed or changed object.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::Duration;
 
 use super::plugins::Configs;
@@ -14,10 +15,10 @@ use crate::desired::{
 };
 use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
 use crate::util::secrets::{HIDDEN, hide, is_secret, values_in};
-use crate::util::{Name, excerpt};
+use crate::util::{Interval, Name, excerpt};
 
 /// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
-type Options = BTreeMap<String, String>;
+pub(super) type Options = BTreeMap<String, String>;
 
 /// The option that marks a service as disabled.
 const DISABLED: &str = "disabled";
@@ -93,7 +94,7 @@ impl Comparison<'_> {
                     changes.extend(configs.reader_reloads(after, daemons[0], plugin));
                 }
                 for change in changes {
-                    self.record(daemons.iter().copied(), change);
+                    self.changes.record(daemons.iter().copied(), change);
                 }
             }
         }
@@ -125,7 +126,7 @@ struct Edit<'a> {
     now: Option<&'a (Subject, Options)>,
     /// The consequence that says on which versions maestro withholds the object.
     withheld: Option<Consequence>,
-    /// Whether the object is a changed updater of a group that stops fetching some metric sets.
+    /// Whether the change of the object keeps some metric sets from being fetched or stored.
     drops_sets: bool,
 }
 
@@ -150,6 +151,21 @@ fn applies_at_runtime(was: &Options, is: &Options) -> bool {
     let changed = differing(was, is);
     let replaces_permission = changed == ["perm"] && was.contains_key("perm") && is.contains_key("perm");
     replaces_permission || changed.iter().all(|option| ["interval", "offset"].contains(option))
+}
+
+/// Returns the change that gives an object of a running daemon the options `is`. `was` is `None` for a new object.
+pub(super) fn found_object_change(
+    site: &IndexedCluster,
+    daemon: &Name,
+    object: &Subject,
+    was: Option<&Options>,
+    is: Options,
+    drops_sets: bool,
+) -> Option<Change> {
+    // The daemon's version has already decided what is withheld or cannot be reloaded.
+    let unrestricted = &DaemonConfig::default();
+    let edit = Edit { object, was, now: Some(&(object.clone(), is)), withheld: None, drops_sets };
+    object_change(site, daemon, Configs { was: unrestricted, is: unrestricted }, edit)
 }
 
 /// Returns the change that an edit of an object makes; `None` if it has no visible effect.
@@ -191,6 +207,9 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         // The daemon starts from a generated file, and nothing changes it while it runs.
         _ if !site.cluster.is_managed(daemon) => (Loss::Nothing, vec![Consequence::NewStartupFileRequired]),
         _ if edit.withheld == Some(Consequence::Withheld) => (Loss::Nothing, Vec::new()),
+        _ if edit.drops_sets && matches!(object, Subject::StoragePolicy(_)) => {
+            (Loss::Data, vec![Consequence::StorageEnds])
+        }
         _ if edit.drops_sets => (Loss::Data, vec![Consequence::CollectionEnds]),
         Some(plugin) => {
             let effects = for_store.or_else(|| assess(site, daemon, object, was, now))?;
@@ -230,7 +249,8 @@ fn assess(
     let is_renamed = now.is_some_and(|(other, _)| other != object);
     let is = now.map(|(_, is)| is);
     let changed = was.zip(is).map(|(was, is)| differing(was, is)).unwrap_or_default();
-    let interval_us = |options: Option<&Options>| options?.get("interval")?.parse::<u64>().ok();
+    let interval_us =
+        |options: Option<&Options>| u64::try_from(Interval::parse(options?.get("interval")?).ok()?.us()?).ok();
     let samples = was.or(is)?.contains_key("interval");
     let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
     let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());
@@ -316,16 +336,18 @@ fn config(site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
     site.daemon_config(daemon, &Roles { advertising, ..Roles::default() }, &Observation::default())
 }
 
+/// Identifies an advertiser by its target, because its name begins with that of its daemon.
+pub(super) fn advertiser_to(host: &str, port: impl Display) -> Subject {
+    Subject::Advertiser(format!("to {host}:{port}").into())
+}
+
 /// Returns the objects that would be created on an empty daemon.
 pub(super) fn objects(config: &DaemonConfig) -> Objects {
     let changes = changes(config, &Observation::default(), &LastApplied::default(), Numbering::V45);
     let object = |change: desired::Change| {
         let options = options(&change.steps);
         match (&change.subject, options.get("host"), options.get("port")) {
-            // An advertiser's name begins with its daemon's name, so it is identified by its target instead.
-            (Subject::Advertiser(_), Some(host), Some(port)) => {
-                (Subject::Advertiser(format!("to {host}:{port}").into()), options)
-            }
+            (Subject::Advertiser(_), Some(host), Some(port)) => (advertiser_to(host, port), options),
             _ => (change.subject, options),
         }
     };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::objects::Options;
 use super::objects::{Objects, describe_options, objects, option_changes};
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, losses};
 use crate::config::model::Daemon;
@@ -30,11 +31,10 @@ impl Comparison<'_> {
             for producer in is.values().filter(|producer| stays(&producer.daemon)) {
                 let object = Subject::Producer(producer.name.clone());
                 if let Some((was, is)) = were.get(&object).zip(are.get(&object)).filter(|(was, is)| was != is) {
-                    let loss = losses::of_new_connection(after, &producer.daemon);
-                    let options = option_changes(was, is);
-                    let summary = format!("producer settings change in group {group} ({})", describe_options(&options));
-                    let change = Change { options, ..Change::new(ChangeKind::ProducerChanged, loss, &summary) };
-                    self.record_for_producers([&producer.name], change.in_group(group).stating_loss());
+                    self.changes.record_for_producers(
+                        [&producer.name],
+                        settings_change(after, group, &producer.daemon, was, is),
+                    );
                 } else if !was.contains_key(&producer.name) {
                     new.insert(&producer.daemon, &producer.name);
                 }
@@ -44,7 +44,7 @@ impl Comparison<'_> {
                 let Some(name) = new.remove(&gone.daemon) else {
                     let summary = format!("removed from the producers of group {group}");
                     let change = Change::new(ChangeKind::ProducerRemoved, Loss::Data, &summary).in_group(group);
-                    self.record_for_producers([&gone.name], change.causing([Consequence::CollectionEnds]));
+                    self.changes.record_for_producers([&gone.name], change.causing([Consequence::CollectionEnds]));
                     continue;
                 };
                 old_names.push(&gone.name);
@@ -53,12 +53,26 @@ impl Comparison<'_> {
             }
             let summary = format!("renamed to {} in the producers of group {group}", names.excerpt());
             let renamed = Change { new_names: names, ..Change::new(ChangeKind::ProducerRenamed, loss, &summary) };
-            self.record_for_producers(old_names, renamed.in_group(group).stating_loss());
+            self.changes.record_for_producers(old_names, renamed.in_group(group).stating_loss());
             let summary = format!("added to the producers of group {group}");
             let added = Change::new(ChangeKind::ProducerAdded, Loss::Nothing, &summary);
-            self.record_for_producers(new.into_values(), added.in_group(group));
+            self.changes.record_for_producers(new.into_values(), added.in_group(group));
         }
     }
+}
+
+/// Returns the change that re-creates a group's producer for `daemon` with other options.
+pub(super) fn settings_change(
+    site: &IndexedCluster,
+    group: &Name,
+    daemon: &Name,
+    was: &Options,
+    is: &Options,
+) -> Change {
+    let options = option_changes(was, is);
+    let summary = format!("producer settings change in group {group} ({})", describe_options(&options));
+    let change = Change::new(ChangeKind::ProducerChanged, losses::of_new_connection(site, daemon), &summary);
+    Change { options, ..change }.in_group(group).stating_loss()
 }
 
 /// Returns the desired state of an aggregator of a group, with all producers of the group.

@@ -1,0 +1,45 @@
+//! The first reconciliation of a daemon without its commands, for a [`Rehearsal`](crate::controller::Rehearsal).
+
+use super::{ReconcileOutcome, Reconciler};
+use crate::controller::data_health::PluginStats;
+use crate::controller::finding::Finding;
+use crate::controller::open_listeners::OpenListeners;
+use crate::controller::update_schedule::UpdateSchedule;
+use crate::desired::{DaemonConfig, IndexedCluster, LastApplied};
+use crate::ldmsd::{Numbering, Observation};
+use crate::report::catalog::daemon_settings::DaemonBusy;
+use crate::util::{NameSet, Now};
+
+/// The input of [`crate::desired::changes`] for one daemon.
+pub(crate) struct Intent<'a> {
+    pub(crate) config: DaemonConfig,
+    pub(crate) observed: &'a Observation,
+    pub(crate) last_applied: &'a LastApplied,
+    pub(crate) numbering: Numbering,
+}
+
+impl Reconciler {
+    /// Returns the intent and the findings. A busy daemon does not report its state, so there is no intent for it.
+    pub(in crate::controller) fn rehearse(
+        &mut self,
+        site: &IndexedCluster,
+        schedule: &UpdateSchedule,
+        open_listeners: &mut OpenListeners,
+        incompatible_aggregators: NameSet,
+        now: Now,
+    ) -> (Option<Intent<'_>>, Vec<Finding>) {
+        if self.busy_since.is_some() {
+            return (None, vec![Finding::new(|all| DaemonBusy { daemons: all.places })]);
+        }
+        let assignment = self.assignment.clone().unwrap_or_default();
+        let outcome = &mut ReconcileOutcome::default();
+        let (mut config, withheld) =
+            self.desired_state(site, schedule, &assignment, &PluginStats::default(), outcome, now);
+        self.match_listeners(site, open_listeners, &mut config, outcome, now);
+        self.review_record(&config, outcome);
+        let findings = self.findings(site, &config, withheld, incompatible_aggregators);
+        let intent =
+            Intent { config, observed: &self.observed, last_applied: &self.last_applied, numbering: self.numbering };
+        (Some(intent), findings)
+    }
+}

@@ -1,0 +1,51 @@
+//! Describes what a maestro that starts now would do to the running daemons. All decisions come from a [`Rehearsal`].
+
+mod data;
+mod moves;
+mod objects;
+mod remarks;
+
+use serde::Serialize;
+
+use self::data::DataFlow;
+use self::remarks::Remarks;
+pub use self::remarks::{Remark, RemarkKind};
+use super::{Change, Changes};
+use crate::controller::Rehearsal;
+use crate::desired::untouched_objects;
+use crate::dry_run::configured;
+
+/// The result of `--diff --live`. Its JSON is a stable interface.
+#[derive(Debug, Serialize)]
+pub struct Takeover {
+    /// The greatest loss comes first.
+    pub changes: Vec<Change>,
+    pub remarks: Vec<Remark>,
+}
+
+/// Returns the effects of a takeover. `rehearsal` must have a report of each of its targets.
+pub fn predict_takeover(mut rehearsal: Rehearsal) -> Takeover {
+    let mut changes = Changes::default();
+    let mut remarks = Remarks::default();
+    let placement = rehearsal.adopt();
+    for (group, scenario) in configured(&placement, &rehearsal.site().cluster) {
+        // maestro plans a group only if it reaches one of its aggregators.
+        if placement.get(&group).is_some_and(|now| now.candidates.iter().any(|candidate| candidate.is_up)) {
+            let forecast = scenario.forecast();
+            moves::record(rehearsal.site(), &group, &forecast, &mut changes);
+            rehearsal.settle(&group, moves::new_owners(&forecast));
+        }
+    }
+    let mut data = DataFlow::default();
+    let conditions = rehearsal.reconcile(|site, daemon, intent| {
+        let untouched = untouched_objects(&intent.config, intent.observed, intent.last_applied, intent.numbering);
+        let drops = data.follow(site, daemon, intent, &untouched);
+        objects::record(site, daemon, intent, drops, &mut changes);
+        moves::record_duplicates(site, daemon, intent, &placement, &mut changes);
+        remarks.add_unreported(daemon, intent);
+        remarks.add_untouched(daemon, intent.observed, untouched);
+    });
+    data.record(&mut changes);
+    remarks.add_uncompared(&rehearsal);
+    Takeover { changes: changes.into_list(), remarks: remarks.into_list(&conditions) }
+}

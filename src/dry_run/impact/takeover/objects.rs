@@ -1,0 +1,85 @@
+//! Describes the edits that a takeover makes to the objects of one daemon, in the words of `--diff`.
+
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
+use super::data::Drops;
+use crate::config::model::ProducerKind;
+use crate::controller::Intent;
+use crate::desired::{DaemonConfig, Difference, Edit, IndexedCluster, ProducerWanted, Run, Subject, edits};
+use crate::dry_run::impact::objects::{Options, advertiser_to, found_object_change, objects};
+use crate::dry_run::impact::producers::settings_change;
+use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object};
+use crate::util::Name;
+
+pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, drops: Drops, changes: &mut Changes) {
+    let Intent { config, observed, last_applied, numbering } = intent;
+    let desired = LazyCell::new(|| objects(&DaemonConfig { producers: BTreeMap::new(), ..config.clone() }));
+    for (subject, edit) in edits(config, observed, last_applied, *numbering) {
+        let (object, drops_sets) = match &subject {
+            Subject::Producer(name) => {
+                if let Some(change) = producer_change(site, daemon, &config.producers[name], &edit) {
+                    changes.record_for_producers([name], change);
+                }
+                continue;
+            }
+            Subject::Advertiser(name) => {
+                let target = &config.advertisers[name].target;
+                (advertiser_to(&target.host, target.port), false)
+            }
+            Subject::Updater(_) => (subject, drops.by_updaters),
+            Subject::StoragePolicy(_) => (subject, drops.by_policies),
+            _ => (subject, false),
+        };
+        let options = desired.get(&object).cloned().unwrap_or_default();
+        let plain = |kind, loss, predicate: &str| Change {
+            object: Object::of(&object),
+            ..Change::new(kind, loss, &format!("{object} {predicate}"))
+        };
+        let change = match edit {
+            Edit::Add => found_object_change(site, daemon, &object, None, options, false),
+            Edit::Change(differences) => {
+                let (was, is) = before_and_after(options, &differences);
+                // Another library samples other metric sets.
+                let replaces_sets = is.contains_key("interval") && was.get("plugin") != is.get("plugin");
+                found_object_change(site, daemon, &object, Some(&was), is, drops_sets || replaces_sets)
+            }
+            Edit::Start => Some(plain(ChangeKind::ObjectChanged, Loss::Nothing, "is started")),
+            Edit::Remove if drops_sets => {
+                Some(plain(ChangeKind::ObjectRemoved, Loss::Data, "is removed").causing([Consequence::CollectionEnds]))
+            }
+            Edit::Remove => Some(plain(ChangeKind::ObjectRemoved, Loss::Nothing, "is removed")),
+        };
+        if let Some(change) = change {
+            changes.record([daemon], change);
+        }
+    }
+}
+
+/// Returns `None` for a producer that is added to be started, which is reported with the moves.
+fn producer_change(site: &IndexedCluster, aggregator: &Name, wanted: &ProducerWanted, edit: &Edit) -> Option<Change> {
+    let group = site.relations.group_of(aggregator)?;
+    if let Edit::Change(differences) = edit {
+        let (was, is) = before_and_after(Options::new(), differences);
+        return Some(settings_change(site, group, &wanted.producer.daemon, &was, &is));
+    }
+    let summary = if wanted.producer.kind == ProducerKind::Bridge {
+        format!("started in group {group}")
+    } else if wanted.run == Run::Started {
+        return None;
+    } else {
+        format!("added to the other aggregators of group {group}, stopped until a failover")
+    };
+    Some(Change::new(ChangeKind::ProducerAdded, Loss::Nothing, &summary).in_group(group))
+}
+
+/// Returns the options that an object has and those that it gets, which agree except for the `differences`.
+fn before_and_after(mut is: Options, differences: &[Difference]) -> (Options, Options) {
+    is.retain(|option, _| differences.iter().all(|difference| difference.option != option));
+    let mut was = is.clone();
+    for Difference { option, found, wanted } in differences.iter().cloned() {
+        was.extend(found.map(|value| (option.to_owned(), value)));
+        is.extend(wanted.map(|value| (option.to_owned(), value)));
+    }
+    (was, is)
+}
