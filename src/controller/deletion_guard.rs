@@ -15,6 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::daemon::deletes_sets;
 use super::daemon::{ObserveOutcome, ReconcileOutcome};
 use super::daemons::collectors;
 use super::finding::Finding;
@@ -108,12 +109,13 @@ impl DeletionGuard {
         now: Now,
     ) -> Vec<Transition> {
         let Some(reconciler) = state.daemons.get(daemon) else { return Vec::new() };
-        let deleted = outcome.order.as_ref().map_or(0, |order| reconciler.sets_deleted_by(&order.changes, now));
-        if deleted == 0 {
+        let Some(order) = outcome.order.as_ref().filter(|order| order.changes.iter().any(deletes_sets)) else {
             return Vec::new();
-        }
+        };
+        // Also a stop whose sets have vanished meanwhile ends the wait of a disconnection.
+        let deleted = reconciler.sets_deleted_by(&order.changes, now);
         let sets_at_stake = deleted + sets_of_down_producers(state, daemon);
-        let holders = holders_of_sets(state, daemon);
+        let holders = if deleted == 0 { BTreeSet::new() } else { holders_of_sets(state, daemon) };
         let endangered: Vec<&Name> =
             holders.iter().filter(|holder| self.is_endangered(state, holder, sets_at_stake)).collect();
         if endangered.is_empty() {

@@ -167,7 +167,7 @@ impl ReconcileOutcome {
 }
 
 /// Returns whether a change deletes metric sets, which is unsafe near a tick.
-pub(super) fn deletes_sets(change: &Change) -> bool {
+pub(in crate::controller) fn deletes_sets(change: &Change) -> bool {
     change.steps.iter().any(|step| matches!(step.command.verb, Verb::PrdcrStop | Verb::Term))
 }
 
