@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::standbys;
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
+use super::{reach, standbys};
 use crate::controller::daemons::collectors;
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
@@ -88,7 +88,10 @@ pub(super) fn change_owners(
     let mut first_starts = Moves::default();
     for (producer, to) in new_owners {
         match state.owners.get(&producer).cloned() {
-            None => first_starts.add(&to, &to, &producer),
+            None => {
+                state.newly_placed.insert(producer.clone(), context.now.mono + READY_TIMEOUT);
+                first_starts.add(&to, &to, &producer);
+            }
             Some(from) if from == to => continue,
             Some(from) if !context.views.is_up(&from) => {
                 redirect_handovers(state, &producer, &to, context.now);
@@ -228,7 +231,7 @@ pub(super) fn awaits_paused_downstream(
 
 /// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
 /// started or connected there. Moving a producer that has just been taken over would lose as many samples again.
-/// The sets of a daemon that has just come back must first be looked up downstream, on one owner only.
+/// The sets of a daemon that is new or has just come back must first be looked up downstream, on one owner only.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
     let pinned_until = state.pinned.get(producer).copied();
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
@@ -236,7 +239,8 @@ fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, fro
     let ready_deadline = unready.map(|view| view.unready_since.max(connected_at(view)) + READY_TIMEOUT);
     let returned_at =
         context.source(producer).filter(|daemon| daemon.source.down.is_none()).and_then(|daemon| daemon.since);
-    let lookup_deadline = returned_at.map(|returned_at| returned_at + READY_TIMEOUT);
+    let new_until = state.newly_placed.get(producer).copied().filter(|_| reach::can_connect(context, from, producer));
+    let lookup_deadline = returned_at.map(|returned_at| returned_at + READY_TIMEOUT).max(new_until);
     pinned_until.max(ready_deadline).max(lookup_deadline).filter(|until| context.now.mono < *until)
 }
 
