@@ -80,3 +80,28 @@ async fn drain_until_up_stores_and_prints_an_end_after_24_hours() {
     assert_eq!(drain.until_ms.unwrap() - drain.since_ms.unwrap(), 24 * 3_600_000);
     assert_eq!(result["until_ms"].as_u64(), drain.until_ms);
 }
+
+#[tokio::test]
+async fn live_diff_only_queries_and_needs_neither_etcd_nor_maestro() {
+    let (site, mut maestro) = Site::with_maestro().await;
+    maestro.until_healthy().await;
+    let counters = site.until_stable().await;
+    maestro.end("KILL").await;
+    let diff = "--ldms_config cluster.yaml --diff --live --json --exit-code";
+    assert_eq!(json_of(&site, diff, 0)["changes"], json!([]));
+
+    site.write("cluster.yaml", &[SLOWER]);
+    let report = json_of(&site, diff, 2);
+    assert_eq!(kinds(&report), ["object_changed"]);
+    assert_eq!(report["changes"][0]["daemons"]["names"], "sampler-[1-8]");
+    assert_eq!(site.counters().await, counters);
+
+    site.sim_command("kill", &["sampler-3"]);
+    let remark = &json_of(&site, diff, 2)["remarks"][0];
+    assert_eq!([&remark["kind"], &remark["daemons"]["names"]], ["unreachable", "sampler-3"]);
+}
+
+#[test]
+fn live_diff_fails_if_no_daemon_responds() {
+    Site::without_daemons().ctrl("--ldms_config cluster.yaml --diff --live").assert(1, &["sampler-[1-8]", "no daemon"]);
+}

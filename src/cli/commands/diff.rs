@@ -135,6 +135,9 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     let name = &report.cluster;
     let KeyCounts { changed, added, removed } = report.keys;
     errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
+    if active.running.is_none() && report.has_changes && report.changes.as_ref().is_some_and(Vec::is_empty) {
+        errln!("{name}: no maestro is registered, so the daemons may differ from etcd. Check them with --diff --live");
+    }
     if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
         errln!("{name}: {}", large_removal_message(removal, active.max_removed, advice));
     }

@@ -45,7 +45,8 @@ pub async fn diff_live(selection: &Selection, options: DiffOptions) -> anyhow::R
     let cluster = path.display().to_string();
     if responding == 0 {
         bail!(
-            "{}no daemon of {cluster} could be queried. Check that the daemons run, and that this user and host can connect to them",
+            "{}no daemon of {cluster} could be queried. Check that the daemons run, and that this user and host \
+             can connect to them",
             lines(&takeover)
         );
     }

@@ -82,6 +82,7 @@ pub enum ChangeKind {
 #[serde(rename_all = "snake_case")]
 pub enum Consequence {
     CollectionEnds,
+    ProducerMayNeedRestart,
     StorageEnds,
     SamplingEnds,
     SamplesSkipped,
@@ -223,6 +224,10 @@ impl Consequence {
     fn sentence(self) -> &'static str {
         match self {
             Self::CollectionEnds => "Collection of the affected metric sets stops.",
+            Self::ProducerMayNeedRestart => {
+                "If ldmsd refuses to re-create a producer, restart the aggregator. Until then, the producer keeps its \
+                 settings, or stays stopped if its address has changed."
+            }
             Self::StorageEnds => "Storing stops for the previous schemas, unless another storage policy covers them.",
             Self::SamplingEnds => "Its metric sets are no longer sampled.",
             Self::SamplesSkipped => "Samples that are taken between two updates are not collected.",

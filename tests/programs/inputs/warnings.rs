@@ -157,7 +157,7 @@ fn strict_check_fails_exactly_for_options_that_every_node_rejects() {
 fn check_strictly(yaml: &str) -> Finished {
     let sandbox = Sandbox::new();
     sandbox.write("c.yaml", yaml);
-    sandbox.ctrl(&["--ldms_config", "c.yaml", "--check", "--strict"])
+    sandbox.run("maestro_ctrl --ldms_config c.yaml --check --strict")
 }
 
 #[test]

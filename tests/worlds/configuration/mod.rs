@@ -5,7 +5,7 @@ mod checkpoint;
 mod drift;
 mod edits;
 mod generated_files;
-mod initial_states;
+pub(crate) mod initial_states;
 mod omitted_auth;
 mod removed_advertisers;
 mod set_deletions;

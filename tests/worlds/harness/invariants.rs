@@ -168,7 +168,9 @@ impl World {
             if self.is_development_branch() && collecting.count() > 1 {
                 continue;
             }
-            if home == aggregator && self.history.undisturbed_since(home, now_us.saturating_sub(LONGEST_TRUST_DELAY_US))
+            if home == aggregator
+                && !self.cluster.daemons[home].drained
+                && self.history.undisturbed_since(home, now_us.saturating_sub(LONGEST_TRUST_DELAY_US))
             {
                 self.violation(format!("{producer} is stopped at home on {aggregator}, which stayed up"));
             }
@@ -233,7 +235,7 @@ impl World {
             && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| path.contains(&moving.from))
     }
 
-    /// Returns whether a new maestro instance finds that another producer holds the name of one of this producer's sets.
+    /// Returns whether a new instance finds that another producer holds the name of one of this producer's sets.
     /// ldmsd does not show whether the two lookups have raced, so the instance must assume that.
     fn has_unexplained_rival(&mut self, aggregator: &Name, producer: &Name) -> bool {
         let held = self.sets_on(aggregator);

@@ -8,7 +8,7 @@ use crate::controller::Intent;
 use crate::desired::{DaemonConfig, IndexedCluster, Run, Subject};
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, ObjectKind};
 use crate::ldmsd::Observation;
-use crate::ldmsd::observation::{ObservedProducerSet, ObservedUpdater};
+use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ObservedUpdater};
 use crate::util::Name;
 
 /// The metric sets that each group collects now, by group and set name.
@@ -52,16 +52,17 @@ impl DataFlow {
 
         let mut sets = self.0.remove(group).unwrap_or_default();
         for (name, producer) in &observed.producers {
-            let source = site.cluster.groups[group].producers.get(name).map_or(name, |configured| &configured.daemon);
+            let (source, successor) = source_and_successor(site, group, producer);
             let upstream = site.relations.group_of(source).and_then(|group| self.0.get(group));
             // A producer that moves meets the same desired objects on its new aggregator, but not the untouched ones.
             let stays = config.run_state_of(name) != Run::Stopped;
             for set in producer.sets.iter().filter(|set| set.state.is_ready() && running.pulls(name, set)) {
-                let pulls = |updater: &Coverage| updater.has(name) && updater.fetches(set);
+                let pulls = |updater: &Coverage| updater.has(successor) && updater.fetches(set);
                 let is_pulled = updaters.iter().any(|updater| updater.as_ref().is_none_or(pulls))
                     || (stays && untouched.pulls(name, set));
                 let stores = |policy: &PolicyFilter<'_>| policy.matches(&set.schema, name);
-                let is_selected = policies.iter().any(|policy| policy.as_ref().is_none_or(stores))
+                let will_store = |policy: &PolicyFilter<'_>| policy.matches(&set.schema, successor);
+                let is_selected = policies.iter().any(|policy| policy.as_ref().is_none_or(will_store))
                     || (stays && untouched.policies.iter().any(stores));
                 let is_stored = running.policies.iter().any(stores);
                 drops.by_updaters |= !is_pulled;
@@ -102,6 +103,26 @@ impl DataFlow {
                 changes.record([&set.origin], change.in_group(group));
             }
         }
+    }
+}
+
+/// Returns the daemon that a producer collects, and the producer that collects it after the takeover. That is another
+/// one if the daemon has advertised itself, but the file lists it under `peers`.
+fn source_and_successor<'a>(
+    site: &'a IndexedCluster,
+    group: &Name,
+    found: &'a ObservedProducer,
+) -> (&'a Name, &'a Name) {
+    let source = site.cluster.groups[group].producers.get(&found.name).map_or(&found.name, |known| &known.daemon);
+    let as_peer = || {
+        let peer = found.sets.iter().find_map(|set| site.peer_named_by(group, &set.instance))?;
+        let (_, producer) = site.relations.collected_by(peer).iter().find(|(by, _)| by == group)?;
+        Some((peer, producer))
+    };
+    if site.cluster.daemons.contains_key(source) {
+        (source, &found.name)
+    } else {
+        as_peer().unwrap_or((source, &found.name))
     }
 }
 

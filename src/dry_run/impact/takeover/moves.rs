@@ -49,8 +49,7 @@ pub(super) fn record_duplicates(
     let stopped =
         started.filter(|name| intent.config.run_state_of(name) == Run::Stopped && owner(name) != Some(daemon));
     let summary = format!("stopped on {daemon}, because group {group} keeps only one connection to each daemon");
-    changes.record_for_producers(
-        stopped,
-        Change::new(ChangeKind::ProducerRemoved, Loss::Nothing, &summary).in_group(group),
-    );
+    // The next level may be fetching the sets through the connection that ends.
+    let loss = losses::of_handover(site, &site.cluster.groups[group]);
+    changes.record_for_producers(stopped, Change::new(ChangeKind::ProducerRemoved, loss, &summary).in_group(group));
 }

@@ -61,7 +61,10 @@ fn producer_change(site: &IndexedCluster, aggregator: &Name, wanted: &ProducerWa
     let group = site.relations.group_of(aggregator)?;
     if let Edit::Change(differences) = edit {
         let (was, is) = before_and_after(Options::new(), differences);
-        return Some(settings_change(site, group, &wanted.producer.daemon, &was, &is));
+        // Whether ldmsd can delete a producer depends on how it was started, which ldmsd does not report.
+        let mut change = settings_change(site, group, &wanted.producer.daemon, &was, &is);
+        change.consequences.push(Consequence::ProducerMayNeedRestart);
+        return Some(change);
     }
     let summary = if wanted.producer.kind == ProducerKind::Bridge {
         format!("started in group {group}")

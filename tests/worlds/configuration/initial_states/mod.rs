@@ -6,7 +6,7 @@
 //! use `PROPTEST_CASES=5000 cargo test --test worlds initial_states`.
 
 mod daemon_history;
-pub(super) mod variants;
+pub(crate) mod variants;
 
 use std::collections::BTreeSet;
 
