@@ -29,6 +29,12 @@ fn daemon_at_a_new_address_is_fully_configured() {
                 assert_ne!(world.faults_of_state(), [""; 0]);
                 world.network.kill(host);
                 world.excuse_loss(daemon, 0);
+                // Its producer stays until the aggregators have restarted.
+                for aggregator in ["l1-agg-1", "l1-agg-2"].map(name) {
+                    world.run_for(30 * SECOND_US);
+                    world.kill(&aggregator);
+                    world.restart(&aggregator);
+                }
                 world.run_for(90 * SECOND_US);
             }
             let case = format!("{daemon} of {aggregators}, old daemon alive: {is_old_daemon_alive}");

@@ -49,7 +49,8 @@ fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up
     world.run_for(7 * SECOND_US);
     world.kill(&name("agg-2"));
     world.kill(&name("agg-3"));
-    world.run_for(SECOND_US);
+    // A producer takes up to a second to connect, and its sets are looked up after that.
+    world.run_for(2 * SECOND_US);
     assert_eq!(world.sets_on(&restarted).len(), 12);
     world.skip_convergence_check();
 }

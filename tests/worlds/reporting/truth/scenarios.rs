@@ -1,4 +1,4 @@
-//! What the random worlds do not judge: the work that jobs cause, and reports that leave the result unchanged.
+//! Checks beyond the random worlds: the work that jobs cause, and reports that leave the result unchanged.
 
 use maestro::controller::Rebalance;
 use maestro::ldmsd::{LdmsVersion, Verb};
@@ -8,8 +8,8 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, NodeImage};
 
 use super::changes::Change;
-use super::site::{Site, YAML};
-use crate::harness::clusters::read;
+use super::site::{Site, YAML, nodes};
+use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
 use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::MS_US;
@@ -68,7 +68,8 @@ fn node_without_sets_does_not_hide_the_loss_of_the_others() {
     site.run(40);
     let since_us = site.world.now_us();
     site.apply(Change::Outage(&["agg-1", "agg-2", "agg-3"]));
-    site.run(20);
+    // Without sets, a producer of an unknown host name cannot be identified, and is awaited for a minute.
+    site.run(if site.world.variant == Variant::Aliased { 70 } else { 20 });
     assert_eq!(site.misreported_loss(since_us, 1), None);
 }
 
@@ -102,7 +103,8 @@ fn restart_that_changes_the_columns_of_a_file_is_logged_with_the_old_ones() {
 #[test]
 fn starting_cluster_is_not_called_collected_before_a_row_is_stored() {
     in_each(&Variant::ALL, || {
-        let Site { mut world, .. } = Site::new(1, LdmsVersion::V45, YAML);
+        let Site { mut world, .. } = Site::new(1, LdmsVersion::V45, TREE);
+        world.slow.extend(nodes().map(|node| (node, 500 * MS_US)));
         world.start_maestro();
         while world.network.rows.is_empty() {
             let (verdict, sentence) = world.verdict();
