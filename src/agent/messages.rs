@@ -30,7 +30,7 @@ pub enum Message {
         /// Whether to query immediately instead of with the next scheduled probe.
         is_urgent: bool,
     },
-    /// Read the metric names of a set, on a connection of its own. If that succeeds, the result is a [`Report::Metrics`].
+    /// Read the metric names of a set, on a connection of its own. Success yields a [`Report::Metrics`].
     LookUp { set: String },
     /// Query an aggregator for all metric sets that it collects. The result is a [`Report::Sets`].
     ListSets {

@@ -342,7 +342,7 @@ impl ArrivalMonitor {
         is_confirmed
     }
 
-    /// Replaces the active alerts. Returns how the others have ended, and the losses of plugins that have not recovered.
+    /// Replaces the active alerts. Returns how the others ended, and the losses of plugins that have not recovered.
     fn replace_alerts(
         &mut self,
         state: &ClusterState,

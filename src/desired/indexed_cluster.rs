@@ -90,7 +90,7 @@ impl IndexedCluster {
         has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
     }
 
-    /// Returns whether all plugins of a sampler wait for a job, a mount or a message, so that it may have no metric set.
+    /// Returns whether all plugins of a sampler wait for a job, a mount or a message, so that it may have no set.
     pub(crate) fn may_be_idle(&self, daemon: &Name) -> bool {
         let mut plugins = self.relations.plugins_of(&self.cluster, daemon).filter(|plugin| !plugin.stores()).peekable();
         self.relations.group_of(daemon).is_none()

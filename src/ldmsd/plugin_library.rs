@@ -23,14 +23,14 @@ pub(crate) enum PluginRole {
     Store,
 }
 
-/// What a healthy sampler plugin does.
+/// The behavior of a healthy sampler plugin.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Expectation {
-    /// It has a metric set, which advances at each interval.
+    /// The plugin always has a metric set, which advances at each interval.
     Periodic,
-    /// It may have no set, but the sets that it has advance at each interval.
+    /// The plugin may have no set, but the sets that it has advance at each interval.
     WhilePresent,
-    /// It may have no set, and its sets may stand still.
+    /// The plugin may have no set, and its sets may stand still.
     OnEvent,
     /// Only its samples can tell, because it is a site's own plugin.
     #[default]

@@ -96,8 +96,8 @@ impl Plugin {
         self.library().stores()
     }
 
-    /// Returns the messaging services from which the plugin receives its data on LDMS 4.5. It receives nothing until they
-    /// are enabled.
+    /// Returns the messaging services from which the plugin receives its data on LDMS 4.5. It receives nothing until
+    /// they are enabled.
     pub fn services(&self) -> &'static [MessagingService] {
         let library = self.library();
         match (library.has(PluginProperty::ReadsStreams), library.has(PluginProperty::ReadsMessages)) {

@@ -20,7 +20,7 @@ pub(super) struct FileColumns(BTreeMap<(Name, Name), File>);
 struct File {
     path: String,
     metrics: Vec<String>,
-    /// Changes with the length of an array, each element of which is a column. `None` if it is not the same for all rows.
+    /// Changes with the length of an array, each element of which is a column. `None` if it differs between rows.
     row_bytes: Option<u64>,
 }
 

@@ -20,7 +20,7 @@ pub enum Decomposition {
     },
 }
 
-/// What a sampler's directory shows of the metrics of a set.
+/// The properties of a set's metrics that a sampler's directory reports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Shape {
     pub digest: u64,
@@ -29,7 +29,7 @@ pub(crate) struct Shape {
     pub row_bytes: Option<u64>,
 }
 
-/// What a running storage policy demands of a metric set.
+/// The requirement that a metric set must meet for a running storage policy to store it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Demand<'a> {
     /// Without a decomposition, a policy accepts only the digest of its first set, even if it lists `metrics`.

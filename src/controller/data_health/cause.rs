@@ -37,7 +37,7 @@ pub(crate) enum SamplingFault {
     Absent,
     /// The plugin has never sampled on any daemon.
     Silent,
-    /// The same for a site's own plugin, which may be waiting for an event.
+    /// A site's own plugin delivers no samples, but may only be waiting for an event.
     Unproven,
     /// The plugin has begun a sample and does not finish it.
     Hung,

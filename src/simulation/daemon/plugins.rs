@@ -34,7 +34,7 @@ pub(super) struct Plugin {
     is_broken: bool,
     /// The plugin's metric set. Its timestamp is that of the last sample before the plugin was last stopped.
     set: Option<MetricSet>,
-    /// What the sets of a plugin look like that creates none in `config`.
+    /// The template for the sets of a plugin that creates none in `config`.
     job_template: Option<MetricSet>,
     /// By job ID, or 0 for a set that all jobs share.
     job_sets: BTreeMap<u64, JobSet>,

@@ -1,4 +1,4 @@
-//! What can happen to a cluster that runs jobs. Whether a change stops rows is measured, not stated here.
+//! The events and faults of a cluster that runs jobs. Whether a change stops rows is measured, not stated here.
 
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::{Conditions, NodeImage};

@@ -1,4 +1,5 @@
-//! Judges what maestro says by the rows that the simulated daemons have stored. It knows nothing of updaters or policies.
+//! Judges what maestro says by the rows that the simulated daemons have stored.
+//! It knows nothing of updaters or policies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
