@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::config::DaemonConfig;
 use super::indexed_cluster::IndexedCluster;
-use super::updaters::ownership::is_permanent;
+use super::updaters::ownership::{is_of_other_cluster, is_permanent};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::Name;
@@ -12,14 +12,6 @@ use crate::util::alternation::distinguishing_patterns;
 
 /// The expression that matches all producers.
 const ALL: &str = ".*";
-
-/// Returns whether a name is that of another cluster's permanent updater: the prefix of that cluster, which is empty
-/// for the first one, an underscore, and a name that maestro gives.
-pub(super) fn is_of_other_cluster(updater: &Name) -> bool {
-    updater.split_once('_').is_some_and(|(prefix, rest)| {
-        prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') && is_permanent(&rest.into())
-    })
-}
 
 impl IndexedCluster {
     /// Returns whether another cluster collects on an aggregator: one of its updaters has a producer that is not this

@@ -6,7 +6,6 @@
 
 use super::{differences, producer_matcher};
 use crate::config::model::Updater;
-use crate::desired::second_cluster::is_of_other_cluster;
 use crate::desired::{AppliedEntry, BoostConfig, DaemonConfig, LastApplied};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
@@ -96,6 +95,14 @@ pub(in crate::desired) fn is_permanent(on_daemon: &Name) -> bool {
     let Some(rest) = on_daemon.strip_prefix("updtr_") else { return false };
     let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
     digits > 0 && (rest.len() == digits || rest[digits..].starts_with(['_', '.']))
+}
+
+/// Returns whether a name is that of another cluster's permanent updater: the prefix of that cluster, which is empty
+/// for the first one, an underscore, and a name that maestro gives.
+pub(in crate::desired) fn is_of_other_cluster(updater: &Name) -> bool {
+    updater.split_once('_').is_some_and(|(prefix, rest)| {
+        prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') && is_permanent(&rest.into())
+    })
 }
 
 fn is_named_after(on_daemon: &Name, name: &Name) -> bool {
