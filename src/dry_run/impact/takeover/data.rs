@@ -71,7 +71,7 @@ impl DataFlow {
                 let before = upstream.and_then(|sets| sets.get(&set.instance));
                 let arrives = is_pulled && before.is_none_or(|before| before.stays_collected);
                 let collected = sets.entry(set.instance.clone()).or_insert_with(|| CollectedSet {
-                    origin: before.map_or(source, |before| &before.origin).clone(),
+                    origin: before.map_or_else(|| daemon_behind(site, source, set), |before| before.origin.clone()),
                     schema: Arc::clone(&set.schema),
                     is_stored: false,
                     stays_collected: false,
@@ -124,6 +124,13 @@ fn source_and_successor<'a>(
     } else {
         as_peer().unwrap_or((source, &found.name))
     }
+}
+
+/// Returns `source`, unless it is no daemon of the cluster and the set is named after one.
+fn daemon_behind(site: &IndexedCluster, source: &Name, set: &ObservedProducerSet) -> Name {
+    let daemons = &site.cluster.daemons;
+    let named = set.instance.split_once('/').map(|(daemon, _)| Name::from(daemon));
+    named.filter(|named| daemons.contains_key(named) && !daemons.contains_key(source)).unwrap_or_else(|| source.clone())
 }
 
 /// Some of the running updaters and storage policies of a daemon.

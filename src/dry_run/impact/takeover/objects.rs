@@ -62,9 +62,8 @@ fn producer_change(site: &IndexedCluster, aggregator: &Name, wanted: &ProducerWa
     if let Edit::Change(differences) = edit {
         let (was, is) = before_and_after(Options::new(), differences);
         // Whether ldmsd can delete a producer depends on how it was started, which ldmsd does not report.
-        let mut change = settings_change(site, group, &wanted.producer.daemon, &was, &is);
-        change.consequences.push(Consequence::ProducerMayNeedRestart);
-        return Some(change);
+        let change = settings_change(site, group, &wanted.producer.daemon, &was, &is);
+        return Some(change.causing([Consequence::ProducerMayNeedRestart]));
     }
     let summary = if wanted.producer.kind == ProducerKind::Bridge {
         format!("started in group {group}")
