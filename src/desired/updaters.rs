@@ -99,7 +99,11 @@ fn reconcile_updater(
         let missing_producers = |pieces: &[(&Name, &ObservedUpdater)]| {
             missing_producers(wanted, &is_for, pieces, (config, observed), to_delete)
         };
-        let whole = matching.iter().find(|piece| missing_producers(&[**piece]).is_empty());
+        // Another piece may also pull producers that the configuration does not have.
+        let includes_others = |(name, found): &(&Name, &ObservedUpdater)| {
+            matching.iter().all(|(other, piece)| other == name || piece.producers.is_subset(&found.producers))
+        };
+        let whole = matching.iter().find(|piece| missing_producers(&[**piece]).is_empty() && includes_others(piece));
         let pieces = match whole {
             Some(whole) => vec![*whole],
             None if matching.is_empty() || config.is_settled => {

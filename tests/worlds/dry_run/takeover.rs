@@ -215,6 +215,13 @@ fn each_edit_is_predicted() {
 }
 
 #[test]
+fn producer_that_the_file_lacks_stays_collected_while_the_others_change() {
+    as_written("only a configured producer can be missing from the file");
+    let yaml = edited(&[("6]-ep\", reconnect: 1s", "4]-ep\", reconnect: 2s")]);
+    check_takeover(running_world(Origin::EarlierMaestro, LdmsVersion::V45, TREE).unwrap(), &yaml).unwrap();
+}
+
+#[test]
 fn daemons_that_match_the_file_have_no_changes() {
     for version in LdmsVersion::ALL {
         assert_eq!(predict(&mut running_world(Origin::EarlierMaestro, version, TREE).unwrap()), []);
