@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use crate::config::model::{Routes, SetIdentity, StoragePolicy};
+use crate::config::model::{Routes, SetCoverage, SetIdentity, StoragePolicy};
 use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::{
     Arrived, Cause, Columns, Demand, Intake, Level, Missing, MissingSets, SetCopies, Shape, current_columns,
@@ -13,6 +13,9 @@ use crate::controller::data_health::{
 };
 use crate::controller::state::{ClusterState, Connection};
 use crate::controller::update_schedule::fetch_interval;
+use crate::controller::view::DaemonViews;
+use crate::desired::is_made_by_maestro;
+use crate::ldmsd::observation::ObservedUpdater;
 use crate::util::Name;
 
 /// The metric sets that have reached a group, by set name.
@@ -68,6 +71,7 @@ pub(super) fn compare_with_upstream(
         fetch_interval: fetch_interval(group),
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
         pulls_schema: &|group, schema| pulled.contains(&(group, schema)) || surveyed_copies(state, group).is_empty(),
+        foreign_updaters: group.aggregators.iter().flat_map(|aggregator| foreign_updaters(state, aggregator)).collect(),
         has_lists: &|schema| state.plugin_stats.has_lists(schema),
         shape: &|sampler, set, schema| {
             let set = state.set_on(sampler, set, schema)?;
@@ -91,6 +95,16 @@ pub(super) fn compare_with_upstream(
         (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
     });
     Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes }
+}
+
+fn foreign_updaters<'a>(
+    state: &'a ClusterState,
+    aggregator: &'a Name,
+) -> impl Iterator<Item = (&'a Name, &'a ObservedUpdater, SetCoverage)> {
+    let updaters = state.daemons.observed(aggregator).into_iter().flat_map(|observed| observed.updaters.values());
+    updaters
+        .filter(|found| found.running && !is_made_by_maestro(&found.name))
+        .filter_map(move |found| Some((aggregator, found, SetCoverage::of_observed(found)?)))
 }
 
 fn demand<'a>(state: &'a ClusterState, aggregator: &Name, policy: &StoragePolicy) -> Option<Demand<'a>> {

@@ -32,8 +32,11 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
     for copies in copies_sorted_by_set(level).chunk_by(|left, right| left.set == right.set) {
         let Some(&LocatedCopy { set, .. }) = copies.first() else { continue };
         let check = SetCheck { level, set, copies, upstream: level.upstream_sets.get(set) };
-        // A copy that was fetched once stays ready, so only the configuration shows that it is no longer pulled.
-        if copies.iter().all(|located| check.is_pulled(located.copy) == Some(false)) {
+        // A copy that was fetched once stays ready, so only the updaters show that it is no longer pulled.
+        if copies
+            .iter()
+            .all(|located| check.is_pulled(located.copy) == Some(false) && !check.has_foreign_updater(located))
+        {
             missing.extend(check.diagnose_unpulled());
             continue;
         }
@@ -113,6 +116,14 @@ impl SetCheck<'_> {
             &copy.producer,
             SetIdentity { name: self.set, schema: &copy.schema },
         )
+    }
+
+    fn has_foreign_updater(&self, located: &LocatedCopy<'_>) -> bool {
+        self.level.foreign_updaters.iter().any(|(aggregator, updater, sets)| {
+            *aggregator == located.aggregator
+                && updater.producers.contains(&located.copy.producer)
+                && sets.has(self.set, &located.copy.schema)
+        })
     }
 
     /// Reports a set that no updater of the group pulls, if a storage policy lacks it as a result. A set that is stored

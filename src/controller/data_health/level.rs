@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use super::acceptance::{Demand, Shape};
 use super::{Cause, SetCopies, SetCopy};
-use crate::config::model::{AggregatorGroup, Cluster, Routes, Ticks, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Cluster, Routes, SetCoverage, Ticks, UpdaterMode};
+use crate::ldmsd::observation::ObservedUpdater;
 use crate::report::catalog::storage::MetricDifference;
 use crate::util::Name;
 use crate::util::time::{MonoTime, WallTime};
@@ -34,6 +35,8 @@ pub(crate) struct Level<'a> {
     pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
     /// Takes any group and a schema, and returns whether the group pulls a set of that schema.
     pub pulls_schema: &'a dyn Fn(&Name, &str) -> bool,
+    /// The running updaters that maestro has not created, each with its aggregator and the sets that it pulls.
+    pub foreign_updaters: Vec<(&'a Name, &'a ObservedUpdater, SetCoverage)>,
     /// Takes a schema, and returns whether its sets contain lists.
     pub has_lists: &'a dyn Fn(&str) -> bool,
     /// Takes a sampler, a set name and a schema.

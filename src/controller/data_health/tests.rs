@@ -104,6 +104,7 @@ impl Fixture {
                 has_lists: &|_| true,
                 shape: &|sampler, set, _| Some(Shape { digest: metrics_digest(sampler, set)?, ..Shape::default() }),
                 size_bytes: &|_, _, _| None,
+                foreign_updaters: Vec::new(),
                 pulls_schema: &|_, _| false,
                 routes: &Routes::of(&self.cluster, &Relations::of(&self.cluster)),
                 name: &name,
