@@ -9,6 +9,7 @@ use super::balancer::load_of;
 use super::handover::{awaits_paused_downstream, needs_boost};
 use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
+use crate::config::model::Coverage;
 use crate::controller::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{
     MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
@@ -55,12 +56,16 @@ enum Step {
 /// Takes the next step of each handover. A producer whose new owner is ready is marked to be stopped on the previous
 /// one.
 pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
-    let sets = if state.handovers.is_empty() { 0 } else { sets_per_tick(context) };
+    if state.handovers.is_empty() {
+        return;
+    }
+    let sets = sets_per_tick(context);
+    let updaters: Vec<_> = context.group.updaters.iter().map(Coverage::of).collect();
     // All steps are decided first, because abandoning one handover changes an owner on which another may depend.
     let steps: Vec<(HandoverKey, Step)> = state
         .handovers
         .iter()
-        .map(|(key, handover)| (key.clone(), next_step(state, context, key, handover, sets)))
+        .map(|(key, handover)| (key.clone(), next_step(state, context, key, handover, sets, &updaters)))
         .collect();
     let mut taken_over = Moves::default();
     let mut released = Moves::default();
@@ -176,6 +181,7 @@ fn next_step(
     key: &HandoverKey,
     handover: &Handover,
     sets_per_tick: usize,
+    updaters: &[Option<Coverage>],
 ) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
     if handover.is_stopping {
@@ -185,7 +191,7 @@ fn next_step(
         // The producer was only a standby. If it were fetched until it stops, its sets would briefly appear downstream.
         return Step::StopStandby;
     }
-    let pending = PendingHandover { state, context, key, handover, previous, sets_per_tick };
+    let pending = PendingHandover { state, context, key, handover, previous, sets_per_tick, updaters };
     // Cheap queries do not show that sets have become ready, so a view from before the handover may be out of date. The
     // aggregator is being queried.
     if previous.seen_at < Some(handover.since) {
@@ -194,7 +200,7 @@ fn next_step(
     if previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
         return Step::Stop;
     }
-    if !previous.state().is_ready() {
+    if !previous.state().is_ready() || pending.leaves_all_sets_behind() {
         // No sample can be lost. But the stop would wait for a gap between ticks, and a tick can make the sets ready.
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &key.from);
         let up_since = context.views.up(&key.from).and_then(|view| view.since).unwrap_or_default();
@@ -222,6 +228,8 @@ struct PendingHandover<'a> {
     previous: &'a ProducerView,
     /// The number of sets for which the stop must leave a tick time.
     sets_per_tick: usize,
+    /// The configured updaters of the group; `None` for one that only the daemons can evaluate.
+    updaters: &'a [Option<Coverage>],
 }
 
 impl PendingHandover<'_> {
@@ -260,19 +268,33 @@ impl PendingHandover<'_> {
             Some(_) => {
                 (view.ready >= load_of(context, [successor]).unwrap_or_default().sets).then_some(view.ready_since)
             }
-            None => {
-                (view.ready >= self.previous.ready && !self.lacks_sets(successor, owner)).then_some(view.ready_since)
-            }
+            None => self.has_moving_sets(successor, owner, view).then_some(view.ready_since),
         }
     }
 
-    /// Returns whether `owner` has yet to look up a set that is ready on the previous owner. The numbers of ready sets
-    /// do not show that if it has others instead.
-    fn lacks_sets(&self, successor: &Name, owner: &Name) -> bool {
+    /// Divides the sets that are ready on the previous owner into those that move and those that are left behind,
+    /// because only an earlier or a foreign updater has pulled them.
+    fn ready_sets(&self) -> (Vec<&ObservedProducerSet>, Vec<&ObservedProducerSet>) {
+        let HandoverKey { producer, from } = self.key;
+        self.sets_on(from, producer).filter(|set| set.state.is_ready()).partition(|set| {
+            let pulls = |updater: &Coverage| updater.has(producer) && updater.may_fetch(&set.instance, &set.schema);
+            self.updaters.iter().any(|updater| updater.as_ref().is_none_or(pulls))
+        })
+    }
+
+    fn leaves_all_sets_behind(&self) -> bool {
+        let (_, left_behind) = self.ready_sets();
+        left_behind.len() >= self.previous.ready
+    }
+
+    /// Returns whether `owner` has looked up all sets that move.
+    fn has_moving_sets(&self, successor: &Name, owner: &Name, view: &ProducerView) -> bool {
+        let (moving, left_behind) = self.ready_sets();
+        // The numbers alone do not show whether the owner has other sets instead.
         let unready = self.sets_on(owner, successor).filter(|set| !set.state.is_ready());
         let unready: HashSet<&str> = unready.map(|set| &*set.instance).collect();
-        self.sets_on(&self.key.from, &self.key.producer)
-            .any(|set| set.state.is_ready() && unready.contains(&*set.instance))
+        view.ready + left_behind.len() >= self.previous.ready
+            && moving.iter().all(|set| !unready.contains(&*set.instance))
     }
 
     fn sets_on(&self, aggregator: &Name, producer: &Name) -> impl Iterator<Item = &ObservedProducerSet> {

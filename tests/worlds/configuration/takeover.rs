@@ -1,6 +1,8 @@
 //! maestro starts beside daemons that run from hand-written files.
 
 use maestro::ldmsd::{LdmsVersion, Verb};
+use maestro::report::catalog::daemon_settings::DuplicateUpdaters;
+use maestro::report::catalog::metric_sets::SetsNotPulled;
 use maestro::report::status::Verdict;
 
 use crate::harness::clusters::{TREE, read};
@@ -62,7 +64,28 @@ fn adopted_updater_follows_the_file_without_loss() {
 fn updater_that_does_another_job_stays() {
     let (mut world, _) = taken_over(LdmsVersion::V45, &TREE.replace("1s, offset: 400ms", "5s, offset: 400ms"), TREE);
     assert_eq!(world.updaters_on(&name("top")).into_keys().collect::<Vec<_>>(), ["all-1", "updtr_1"]);
-    world.history.excuse_findings(&maestro::report::catalog::daemon_settings::DuplicateUpdaters::CODE);
+    world.history.excuse_findings(&DuplicateUpdaters::CODE);
+}
+
+#[test]
+fn sets_that_only_a_foreign_updater_pulls_are_not_called_missing() {
+    let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &TREE.replace("400ms", "400ms, sets: [ loadavg ]"));
+    assert!(world.network.rows.last().unwrap().sampled_us > world.now_us() - 3 * SECOND_US);
+    assert_ne!(world.verdict().0, Verdict::Critical, "{:?}", codes(&world));
+    world.history.excuse_findings(&DuplicateUpdaters::CODE);
+}
+
+#[test]
+fn drain_completes_without_the_sets_that_the_file_does_not_pull() {
+    for selection in ["sets: [ meminfo ]", "producers: [ { regex: '-[1-5]' } ]"] {
+        let yaml = TREE.replace("200ms", &format!("200ms, {selection}"));
+        let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &yaml);
+        world.drain(&name("agg-3"));
+        world.run_for(20 * SECOND_US);
+        assert!(world.sets_on(&name("agg-3")).is_empty(), "{selection}");
+        world.history.excuse_findings(&DuplicateUpdaters::CODE);
+        world.history.excuse_findings(&SetsNotPulled::CODE);
+    }
 }
 
 #[test]
