@@ -10,7 +10,8 @@
 //! lets a small machine simulate the largest existing system (158,976 nodes).
 //!
 //! With `--starts 20 --against PROGRAM`, only startup is measured, alternating with the maestro of another release and
-//! the `maestro_ctrl` beside it. `--changes` and `--drains` add further steps to each round.
+//! the `maestro_ctrl` beside it. `--changes` and `--drains` add further steps to each round. With `--storm`, an aggregator
+//! is killed during the start, a staggered boot or a restart of all samplers.
 //!
 //! As a smoke test, the benchmark uses a small cluster.
 
@@ -19,6 +20,7 @@
 mod cluster;
 mod starts;
 mod steps;
+mod storms;
 mod usage;
 mod virtual_site;
 mod world;
@@ -32,6 +34,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::Shape;
 use crate::steps::{Measurement, Measurements, measure};
+use crate::storms::Storm;
 
 /// Measures maestro with clusters of simulated daemons.
 #[derive(Debug, Clone, Parser)]
@@ -43,6 +46,9 @@ struct Options {
     /// Have the daemons in this process, at virtual time and without sockets
     #[arg(long = "virtual")]
     virtual_time: bool,
+    /// Let the samplers advertise themselves, instead of listing them under `peers`
+    #[arg(long, conflicts_with = "virtual_time")]
+    advertise: bool,
     /// How many aggregators each group has [default: one for 156 samplers, or for 2500 virtual ones, at least 4]
     #[arg(long)]
     aggregators: Option<usize>,
@@ -76,6 +82,9 @@ struct Options {
     /// After each start, also run this many drains of one sampler each at the same time
     #[arg(long, requires = "starts")]
     drains: Option<usize>,
+    /// Measure a failover during this event, instead of a plain start
+    #[arg(long, requires = "starts", conflicts_with_all = ["changes", "drains"])]
+    storm: Option<Storm>,
     /// What maestro is started with besides, as in `-- --member-lease 30s`
     #[arg(last = true)]
     maestro: Vec<String>,
@@ -98,7 +107,7 @@ impl Options {
         let aggregators = self.aggregators.unwrap_or((samplers / groups / each).max(4));
         assert!(aggregators > 1, "a group needs at least two aggregators because one is killed");
         let has_top = groups == 1 && !self.no_top;
-        Shape { samplers, aggregators, groups, has_top, interval: *self.interval }
+        Shape { samplers, aggregators, groups, has_top, advertises: self.advertise, interval: *self.interval }
     }
 }
 

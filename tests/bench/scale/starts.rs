@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use crate::Options;
 use crate::cluster::Shape;
 use crate::steps::{CHANGES, MAESTRO, START, changes, start};
+use crate::storms::{self, STORM};
 use crate::world::World;
 
 /// Starts a cluster `count` times with each program and prints the median and range of each measurement.
 pub(crate) async fn compare(shape: &Shape, count: usize, options: &Options) {
     let programs: Vec<PathBuf> = options.against.iter().cloned().chain([PathBuf::from(MAESTRO)]).collect();
-    let mut labels: Vec<&str> = START.into_iter().chain(["  peak memory of maestro, MB"]).collect();
+    let mut labels = if options.storm.is_some() { STORM.to_vec() } else { START.to_vec() };
+    labels.push("  peak memory of maestro, MB");
     labels.extend(CHANGES.into_iter().filter(|_| options.changes));
     labels.extend(options.drains.map(|_| "simultaneous drains"));
     let mut taken = vec![vec![Vec::new(); labels.len()]; programs.len()];
@@ -37,7 +39,10 @@ pub(crate) async fn compare(shape: &Shape, count: usize, options: &Options) {
 /// Runs one program with a new cluster. Returns its measurements, or `None` on timeout.
 async fn round(shape: &Shape, program: &Path, options: &Options) -> Option<Vec<f64>> {
     let mut world = World::start(shape, options.instances, program).await;
-    let mut figures = start(&mut world, program, options).await?.to_vec();
+    let mut figures = match options.storm {
+        Some(storm) => storms::measure(&mut world, shape, program, storm, options).await?.to_vec(),
+        None => start(&mut world, program, options).await?.to_vec(),
+    };
     figures.push(world.peak_memory_kb() as f64 / 1024.0);
     if options.changes {
         figures.extend(changes(&world, shape, options).await?);

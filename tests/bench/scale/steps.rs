@@ -27,7 +27,7 @@ pub(crate) const CHANGES: [&str; 3] = [
 ];
 
 /// The aggregator that the benchmark kills.
-const VICTIM: &str = "agg-2";
+pub(crate) const VICTIM: &str = "agg-2";
 
 /// A labeled, formatted result.
 #[derive(Debug)]
@@ -151,12 +151,12 @@ async fn change_interval_during_handover(world: &World, interval: Duration, opti
 }
 
 /// The seconds between two timestamps given in microseconds.
-fn seconds(from_us: u64, to_us: u64) -> f64 {
+pub(crate) fn seconds(from_us: u64, to_us: u64) -> f64 {
     let us = i64::try_from(to_us).unwrap() - i64::try_from(from_us).unwrap();
     us as f64 / 1e6
 }
 
-fn producers_on(world: &World, aggregator: &str) -> Vec<String> {
+pub(crate) fn producers_on(world: &World, aggregator: &str) -> Vec<String> {
     let running = world.running().into_iter().filter(|daemon| daemon.name == aggregator);
     running.flat_map(|daemon| daemon.producers).map(|producer| producer.name).collect()
 }

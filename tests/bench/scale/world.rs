@@ -150,10 +150,17 @@ impl World {
         begin.elapsed()
     }
 
-    /// Kills or starts an aggregator of the first simulator. Returns the time at which the simulator did so.
+    /// Kills or starts an aggregator. Returns the time at which the simulator did so.
     pub(crate) fn control(&self, action: &str, aggregator: &str) -> u64 {
-        self.run_sim_command(0, &[action, aggregator]);
+        let number = aggregator.trim_start_matches("agg-").parse().unwrap();
+        self.run_sim_command(self.shape.simulation_of_aggregator(number), &[action, aggregator]);
         self.running().iter().find(|daemon| daemon.name == aggregator).expect("the aggregator exists").since_us
+    }
+
+    /// Kills, starts or restarts the samplers of a host.
+    pub(crate) fn control_samplers(&self, action: &str, host: usize) {
+        let (first, last) = self.shape.samplers_of_host(host);
+        self.run_sim_command(self.shape.simulation_of_host(host), &[action, &format!("sampler-[{first}-{last}]")]);
     }
 
     /// The running producers of each first-level aggregator.
