@@ -24,6 +24,7 @@ pub(crate) mod serde_hostlist;
 pub mod shared;
 pub mod shell;
 pub mod size;
+pub(crate) mod sorted_lookup;
 pub(crate) mod spread;
 pub mod time;
 pub(crate) mod typography;

@@ -16,8 +16,9 @@ use super::GroupPlanner;
 use super::identification::{Sighting, identify};
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon, Producer};
 use crate::controller::plan::PlanContext;
-use crate::controller::view::DaemonView;
+use crate::controller::view::{DaemonView, ProducerView};
 use crate::desired::IndexedCluster;
+use crate::util::sorted_lookup::SortedLookup;
 use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// How long a new producer waits for more connections and for more producers. Advertisers connect at random moments
@@ -42,36 +43,34 @@ impl Roster {
         self.newcomers.values().min().map(|first_seen| *first_seen + DISCOVERY_TIMEOUT)
     }
 
-    /// Removes the new producers that must still wait from `daemons`. They join together if possible, so that they are
-    /// placed in blocks.
+    /// Removes the new producers that must still wait from `daemons`, and returns them. They join together if possible,
+    /// so that they are placed in blocks.
     fn hold_back_newcomers(
-        &mut self,
+        &self,
         daemons: &mut AdvertisedDaemons,
         sightings: &BTreeMap<&Name, Sighting<'_>>,
         context: PlanContext<'_>,
-    ) {
+    ) -> BTreeMap<Name, MonoTime> {
         let now = context.now.mono;
-        let is_new = |producer: &Name| !self.daemons.contains_key(producer) && !sightings[producer].is_started;
+        let mut known = SortedLookup::new(&self.daemons);
+        let new = daemons.keys().filter(|producer| known.get(producer).is_none() && !sightings[producer].is_started);
         let first_seen = |producer: &Name| self.newcomers.get(producer).copied().unwrap_or(now);
-        let new: BTreeMap<Name, MonoTime> = daemons
-            .keys()
-            .filter(|producer| is_new(producer))
-            .map(|producer| (producer.clone(), first_seen(producer)))
-            .collect();
-        self.newcomers = new;
-        if self.newcomers.is_empty() {
-            return;
+        let mut newcomers: BTreeMap<Name, MonoTime> =
+            new.map(|producer| (producer.clone(), first_seen(producer))).collect();
+        if newcomers.is_empty() {
+            return newcomers;
         }
         let aggregators = context.up().count();
         let is_connected_to_all = |producer: &Name| sightings[producer].connections == aggregators;
+        let has_waited = |first_seen: &MonoTime| now >= *first_seen + DISCOVERY_TIMEOUT;
         let expected = context.site.relations.daemons_advertising_to(context.name);
         let are_all_there = daemons.len() >= expected.filter(|daemon| context.views.may_be_up(daemon)).count()
-            && self.newcomers.keys().all(is_connected_to_all);
-        if are_all_there || self.next_deadline().is_some_and(|deadline| deadline <= now) {
-            self.newcomers
-                .retain(|producer, first_seen| !is_connected_to_all(producer) && now < *first_seen + DISCOVERY_TIMEOUT);
+            && newcomers.keys().all(is_connected_to_all);
+        if are_all_there || newcomers.values().any(has_waited) {
+            newcomers.retain(|producer, first_seen| !is_connected_to_all(producer) && !has_waited(first_seen));
         }
-        daemons.retain(|producer, _| !self.newcomers.contains_key(producer));
+        daemons.retain(|producer, _| !newcomers.contains_key(producer));
+        newcomers
     }
 }
 
@@ -84,30 +83,30 @@ impl GroupPlanner {
         if !listens && self.roster.daemons.is_empty() {
             return false;
         }
-        let known = self.roster.daemons.clone();
+        let known = &self.roster.daemons;
         let mut sightings = sightings(context);
         let are_all_up = context.up().count() == context.group.aggregators.len();
-        let gone: BTreeSet<&Name> =
-            known.keys().filter(|producer| are_all_up && !sightings.contains_key(producer)).collect();
-        for producer in known.keys() {
-            sightings.entry(producer).or_default();
-        }
-        let identified = identify(context, &sightings, &known);
+        let mut seen = SortedLookup::new(&sightings);
+        let unseen: BTreeSet<&Name> = known.keys().filter(|producer| seen.get(producer).is_none()).collect();
+        sightings.extend(unseen.iter().map(|producer| (*producer, Sighting::default())));
+        let identified = identify(context, &sightings, known);
 
-        let mut daemons = AdvertisedDaemons::new();
-        for (&producer, sighting) in &sightings {
-            let previous = known.get(producer);
+        let (mut previous, mut identified) = (SortedLookup::new(known), SortedLookup::new(&identified));
+        let daemons = sightings.iter().filter_map(|(&producer, sighting)| {
+            let previous = previous.get(producer);
             let has_left =
                 |daemon: &&Name| *daemon != producer && !context.site.relations.is_advertising(daemon, context.name);
             let is_unlisted = listens && (sighting.connections > 0 || previous == Some(producer));
-            let retired = previous.filter(has_left).or_else(|| context.site.peer_named_by(context.name, sighting.set?));
-            let unidentified = retired.or(is_unlisted.then_some(producer)).filter(|_| !gone.contains(producer));
-            if let Some(daemon) = identified.get(producer).copied().or(unidentified) {
-                daemons.insert(producer.clone(), daemon.clone());
-            }
-        }
-        self.roster.hold_back_newcomers(&mut daemons, &sightings, context);
-        if daemons == known {
+            let retired =
+                || previous.filter(has_left).or_else(|| context.site.peer_named_by(context.name, sighting.set?));
+            let is_gone = are_all_up && unseen.contains(producer);
+            let unidentified = || retired().or(is_unlisted.then_some(producer)).filter(|_| !is_gone);
+            let daemon = identified.get(&producer).copied().or_else(unidentified)?;
+            Some((producer.clone(), daemon.clone()))
+        });
+        let mut daemons: AdvertisedDaemons = daemons.collect();
+        self.roster.newcomers = self.roster.hold_back_newcomers(&mut daemons, &sightings, context);
+        if daemons == self.roster.daemons {
             return false;
         }
         self.pass_on_homes(&daemons);
@@ -163,21 +162,27 @@ impl GroupPlanner {
 }
 
 /// Returns the advertised producers that the aggregators report.
-fn sightings(context: PlanContext<'_>) -> BTreeMap<&Name, Sighting<'_>> {
-    let mut sightings: BTreeMap<&Name, Sighting<'_>> = BTreeMap::new();
+fn sightings<'a>(context: PlanContext<'a>) -> BTreeMap<&'a Name, Sighting<'a>> {
+    let mut reports = Vec::new();
     for (aggregator, daemon) in context.up() {
-        let observed = context.views.observed(aggregator);
-        for (producer, view) in daemon.producers.iter().filter(|(_, view)| view.is_advertised) {
-            let sighting = sightings.entry(producer).or_default();
-            sighting.connections += usize::from(view.is_advertising());
-            sighting.is_started |= view.is_started;
-            if view.offered > 0 {
-                let set = observed.and_then(|observed| observed.producers.get(producer)?.sets.first());
-                sighting.set = set.map(|set| set.instance.as_str());
-            }
-        }
+        let advertised = daemon.producers.iter().filter(|(_, view)| view.is_advertised);
+        reports.extend(advertised.map(|(producer, view)| (producer, aggregator, view)));
     }
-    sightings
+    // The reports of each aggregator are sorted already, so this only merges them.
+    reports.sort_by_key(|(producer, ..)| *producer);
+    let combine = |reports: &[(&'a Name, &'a Name, &'a ProducerView)]| {
+        let (producer, ..) = reports[0];
+        let offering = reports.iter().rfind(|(.., view)| view.offered > 0);
+        let observed =
+            offering.and_then(|(_, aggregator, _)| context.views.observed(aggregator)?.producers.get(producer));
+        let sighting = Sighting {
+            connections: reports.iter().filter(|(.., view)| view.is_advertising()).count(),
+            is_started: reports.iter().any(|(.., view)| view.is_started),
+            set: observed.and_then(|observed| observed.sets.first()).map(|set| set.instance.as_str()),
+        };
+        (producer, sighting)
+    };
+    reports.chunk_by(|(one, ..), (next, ..)| one == next).map(combine).collect()
 }
 
 /// Returns the daemons that should advertise themselves to a group, and that have no producer in it.
@@ -197,7 +202,8 @@ pub(in crate::controller) fn disconnected_advertisers(
     now: Now,
 ) -> NameSet {
     let is_overdue = reception_deadline(view, now).is_none() && view.source.is_configured;
-    let is_disconnected = |producer: &&Producer| match view.producers.get(&producer.name) {
+    let mut reported = SortedLookup::new(&view.producers);
+    let is_disconnected = |producer: &&Producer| match reported.get(&producer.name) {
         Some(found) => !found.is_advertising(),
         None => is_overdue && site.advertised_to(&producer.daemon).any(|target| target == aggregator),
     };

@@ -9,6 +9,7 @@ use crate::config::model::Producer;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::Health;
 use crate::placement::{Load, PlacementInput, Role, Tolerance, Unit, Weight};
+use crate::util::sorted_lookup::SortedLookup;
 use crate::util::{Name, Now};
 
 /// Metric sets are balanced only when every sampler that is up has reported its own, or this long after the first
@@ -120,7 +121,11 @@ pub(super) fn placeable_producers(context: PlanContext<'_>) -> Vec<&Name> {
 /// Returns the weight and the current aggregators of each producer. Aggregators are given by their index in the group.
 fn units(state: &GroupState, context: PlanContext<'_>, producers: &[&Name]) -> Vec<Unit> {
     let indices: HashMap<&Name, u16> = context.group.aggregators.iter().zip(0..).collect();
-    let indices_in = |map| look_up_sorted(producers, map).map(|aggregator| indices.get(aggregator?).copied());
+    let indices = &indices;
+    let indices_in = |map| {
+        let mut aggregators = SortedLookup::new(map);
+        producers.iter().map(move |producer| indices.get(&aggregators.get(*producer)?).copied())
+    };
     let mut homes = indices_in(&state.homes);
     let mut owners = indices_in(&state.owners);
     let mut standbys = indices_in(&state.standbys);
@@ -131,15 +136,6 @@ fn units(state: &GroupState, context: PlanContext<'_>, producers: &[&Name]) -> V
         standby: standbys.next().flatten(),
     };
     weights(context, producers).into_iter().map(unit).collect()
-}
-
-/// Looks up each of the sorted `keys` in `map`. Walking through both in step is much faster than a search for each key.
-fn look_up_sorted<'m>(keys: &[&Name], map: &'m BTreeMap<Name, Name>) -> impl Iterator<Item = Option<&'m Name>> {
-    let mut entries = map.iter().peekable();
-    keys.iter().map(move |wanted| {
-        while entries.next_if(|(key, _)| *key < *wanted).is_some() {}
-        entries.next_if(|(key, _)| key == wanted).map(|(_, value)| value)
-    })
 }
 
 /// Returns the weight of each producer: that of its metric sets, or the same for all. A sampler with unknown sets gets

@@ -12,6 +12,7 @@ use crate::config::model::{AdvertisedDaemons, Daemon};
 use crate::controller::plan::PlanContext;
 use crate::controller::sampler_report::SamplerReport;
 use crate::util::Name;
+use crate::util::sorted_lookup::SortedLookup;
 
 /// The combined reports of all running aggregators on one advertised producer.
 #[derive(Debug, Default)]
@@ -46,8 +47,9 @@ pub(super) fn identify<'a>(
     let publishers = LazyCell::new(|| publishers_by_set(context, expected.iter().copied()));
 
     let mut claims = Vec::with_capacity(sightings.len());
+    let mut known = SortedLookup::new(known);
     for (producer, sighting) in sightings {
-        let previous = known.get(*producer).and_then(|daemon| expected.get(daemon)).copied();
+        let previous = known.get(producer).and_then(|daemon| expected.get(daemon)).copied();
         // maestro names the sets of a plugin after the daemon, unless the plugin has an `instance`.
         let mut by_set = sighting.set.and_then(|set| expected.get(&Name::from(set.split('/').next()?))).copied();
         let mut by_host = None;

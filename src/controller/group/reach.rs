@@ -12,6 +12,7 @@ use crate::config::model::Producer;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::ProducerView;
 use crate::placement::{Candidate, Reach};
+use crate::util::sorted_lookup::SortedLookup;
 use crate::util::{MonoTime, Name};
 
 /// The time for a daemon to connect to all its aggregators. That takes up to 5 s with the default `reconnect`.
@@ -32,12 +33,13 @@ pub(super) fn of_advertised(
 ) -> BTreeMap<Name, Reach> {
     let indices: BTreeMap<&Name, u16> = candidates.iter().map(|candidate| &candidate.name).zip(0..).collect();
     let index_of = |aggregator: &Name| indices.get(aggregator).copied();
-    let up: Vec<_> = context.up().filter_map(|(name, view)| Some((index_of(name)?, view))).collect();
+    let mut up: Vec<_> =
+        context.up().filter_map(|(name, view)| Some((index_of(name)?, SortedLookup::new(&view.producers)))).collect();
     let is_available = |index: &u16| candidates[usize::from(*index)].readiness().is_available();
 
     let reach = |Producer { name, daemon, .. }: &Producer| {
         let listed: Vec<(u16, &ProducerView)> =
-            up.iter().filter_map(|(index, view)| Some((*index, view.producers.get(name)?))).collect();
+            up.iter_mut().filter_map(|(index, producers)| Some((*index, producers.get(name)?))).collect();
         let mut connected_to: BTreeSet<u16> =
             listed.iter().filter(|(_, view)| view.is_advertising()).map(|(index, _)| *index).collect();
         let mut targets: BTreeSet<u16> = context.site.advertised_to(daemon).filter_map(index_of).collect();
@@ -49,8 +51,12 @@ pub(super) fn of_advertised(
         targets.extend(context.drains.removed().filter_map(index_of));
 
         if connected_to.iter().any(is_available) {
-            let owner = state.owners.get(name).filter(|owner| reconnect_deadline(context, owner, name).is_some());
-            connected_to.extend(owner.and_then(index_of));
+            if let Some((owner, index)) = state.owners.get(name).and_then(|owner| Some((owner, index_of(owner)?)))
+                && !connected_to.contains(&index)
+                && reconnect_deadline(context, owner, name).is_some()
+            {
+                connected_to.insert(index);
+            }
         } else {
             // The daemon is down, so the producer waits for it like a configured one.
             connected_to.clone_from(&targets);
