@@ -6,15 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::slow_reconnects::if_slow;
+use super::slow_reconnects::{FIRST_ATTEMPT_TIMEOUT, if_slow};
 use crate::controller::view::{DaemonView, ProducerView};
 use crate::desired::{IndexedCluster, advertiser_in_use};
 use crate::ldmsd::observation::{Observation, ProducerState};
 use crate::ldmsd::timing::CONNECT_TIME;
+use crate::util::time::times;
 use crate::util::{MonoTime, Name};
 
 /// An aggregator that has accepted an advertisement reports the connection within this time.
 const ACCEPT_TIMEOUT: Duration = CONNECT_TIME.saturating_add(Duration::from_millis(500));
+/// The reports of an aggregator take longer, and are read less often, the more daemons advertise to it.
+const ACCEPT_TIMEOUT_PER_DAEMON: Duration = Duration::from_millis(2);
 
 /// What the aggregators to which a daemon advertises itself report about their connections to it.
 #[derive(Debug, Default)]
@@ -23,7 +26,8 @@ pub(super) struct AdvertiserHealth {
     disconnected_since: BTreeMap<Name, MonoTime>,
     /// The aggregators that have closed the advertiser's connection, because it was dead.
     closed_by: BTreeSet<Name>,
-    /// The advertisers that may be waiting for a long `reconnect` interval, each with the time of that suspicion.
+    /// The advertisers that may be waiting for a long `reconnect` interval, each with the time after which a poll
+    /// shows that.
     awaiting_poll: BTreeMap<Name, MonoTime>,
     /// The endpoints of the removed aggregators that are still handing over. Their advertisers keep running.
     pub(super) leaving_endpoints: BTreeSet<String>,
@@ -67,9 +71,14 @@ impl AdvertiserHealth {
         has_any
     }
 
-    /// Returns the advertisers whose state must be polled soon.
-    pub(super) fn awaiting_poll(&self) -> impl Iterator<Item = &Name> {
-        self.awaiting_poll.keys()
+    /// Returns the advertisers whose state must be polled now.
+    pub(super) fn awaiting_poll(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
+        self.awaiting_poll.iter().filter(move |(_, due)| **due <= now).map(|(advertiser, _)| advertiser)
+    }
+
+    /// Returns when the next advertiser joins [`Self::awaiting_poll`].
+    pub(super) fn next_poll_at(&self, now: MonoTime) -> Option<MonoTime> {
+        self.awaiting_poll.values().copied().filter(|due| *due > now).min()
     }
 
     pub(super) fn on_daemon_up(&mut self) {
@@ -100,14 +109,18 @@ impl AdvertiserHealth {
     ) -> Vec<Name> {
         let mut restarts = Vec::new();
         let view_of = |advertiser: &Name| view.producers.get(advertiser_in_use(advertiser, observed));
+        let accept_timeout = ACCEPT_TIMEOUT.max(times(ACCEPT_TIMEOUT_PER_DAEMON, site.advertisers.len()));
         for (advertiser, since) in self.disconnected(site, daemon) {
-            if view_of(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since)) {
+            if view_of(advertiser).is_some_and(|advertiser| is_rejected(advertiser, since, accept_timeout)) {
                 restarts.push(advertiser.clone());
             }
         }
         for (advertiser, since) in std::mem::take(&mut self.awaiting_poll) {
             let Some(report) = view_of(&advertiser) else { continue };
             let state = observed.producers.get(advertiser_in_use(&advertiser, observed)).map(|observed| observed.state);
+            // An advertiser that has just been started is DISCONNECTED until its first attempt.
+            let is_new = report.connection_since.is_none();
+            let since = if is_new { since.max(report.unready_since + FIRST_ATTEMPT_TIMEOUT) } else { since };
             if report.seen_at <= Some(since) {
                 self.awaiting_poll.insert(advertiser, since);
             } else if state == Some(ProducerState::Disconnected) {
@@ -136,8 +149,8 @@ fn advertisers_of<'a>(site: &'a IndexedCluster, daemon: &Name) -> impl Iterator<
 /// Returns whether an advertiser keeps reporting a connection that its aggregator does not have.
 ///
 /// After a restart that did not help, the timeout is as long as the problem has lasted, so the restarts back off.
-fn is_rejected(advertiser: &ProducerView, disconnected_since: MonoTime) -> bool {
+fn is_rejected(advertiser: &ProducerView, disconnected_since: MonoTime, accept_timeout: Duration) -> bool {
     let connected_at = advertiser.connection_since.map_or(disconnected_since, |since| since.max(disconnected_since));
-    let timeout = ACCEPT_TIMEOUT.max(connected_at - disconnected_since);
+    let timeout = accept_timeout.max(connected_at - disconnected_since);
     advertiser.is_connected && advertiser.seen_at >= Some(connected_at + timeout)
 }

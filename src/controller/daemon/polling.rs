@@ -57,13 +57,13 @@ impl Reconciler {
         now: Now,
     ) {
         let mut awaited = self.stopping_or_reconnecting_producers();
-        let is_restarting = !awaited.is_empty() || self.advertisers.awaiting_poll().next().is_some();
+        let is_restarting = !awaited.is_empty() || self.advertisers.awaiting_poll(now.mono).next().is_some();
         awaited.extend(assignment.awaited.iter().cloned());
         let is_at_rest = awaited.is_empty();
         outcome.checkpoint = Some(if is_at_rest { Activity::AtRest } else { Activity::Busy });
         awaited.extend(self.unready_producers().cloned());
         let disconnected = self.advertisers.disconnected(site, self.name()).map(|(advertiser, _)| advertiser);
-        let advertisers = disconnected.chain(self.advertisers.awaiting_poll());
+        let advertisers = disconnected.chain(self.advertisers.awaiting_poll(now.mono));
         awaited.extend(advertisers.map(|advertiser| advertiser_in_use(advertiser, &self.observed).clone()));
 
         let returning: Vec<Name> =
@@ -93,6 +93,7 @@ impl Reconciler {
             }
         }
         outcome.requeue_by(self.refresh.next_deadline());
+        outcome.requeue_by(self.advertisers.next_poll_at(now.mono));
     }
 
     /// Returns whether the plan waits for a producer to connect, or for a first report about it. Unlike a lookup, that

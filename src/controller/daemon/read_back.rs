@@ -18,7 +18,11 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
             Subject::ProducerStopped(name) | Subject::Producer(name) | Subject::Advertiser(name) => {
                 producers.insert(name.clone());
             }
-            Subject::ProducersStarted(_) => producers.extend(producers_to_start(config, observed)),
+            Subject::ProducersStarted(_) => {
+                producers.extend(producers_to_start(config, observed));
+                // An advertised producer has joined the matching updaters without a command, and may have matched none.
+                scope.updaters |= !config.advertised.is_empty();
+            }
             Subject::Updater(_) | Subject::Boost(_) => scope.updaters = true,
             Subject::ProducerListener(_) => scope.listeners = true,
             Subject::StoragePolicy(_) => scope.policies = true,

@@ -16,7 +16,7 @@ use crate::util::{ExponentialBackoff, MonoTime, Name, Now, WallTime};
 /// A restart saves no time if the `reconnect` interval is no longer than this.
 pub(super) const MAX_RECONNECT_WAIT: Duration = CONNECT_TIME.saturating_mul(2);
 /// How long a producer that has just been started may take for its first attempt, on a busy aggregator.
-const FIRST_ATTEMPT_TIMEOUT: Duration = CONNECT_TIME.saturating_mul(3);
+pub(super) const FIRST_ATTEMPT_TIMEOUT: Duration = CONNECT_TIME.saturating_mul(3);
 /// A producer is restarted only on a report that is this recent, because it may have connected since.
 const MAX_REPORT_AGE: Duration = Duration::from_millis(500);
 /// The delay between restarts of a producer. Restarts end once it has outgrown the `reconnect` interval.

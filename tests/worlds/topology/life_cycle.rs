@@ -1,7 +1,8 @@
 //! A producer belongs to its daemon when the daemon or its aggregator joins, fails, returns or leaves.
 
 use maestro::config::model::Cluster;
-use maestro::controller::Rebalance;
+use maestro::controller::{CheckpointEntries, Rebalance};
+use maestro::ldmsd::Verb;
 use maestro::report::catalog::collection::AdvertisingIncompatible;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
@@ -220,5 +221,42 @@ fn upgraded_sampler_moves_to_an_aggregator_of_its_own_version() {
         assert_eq!(rows(&world)[&name("node-1")].aggregator, Some(name("agg-3")));
         assert_eq!(world.samples_missing(begin_us), [""; 0]);
         world.skip_convergence_check();
+    });
+}
+
+#[test]
+fn start_restarts_no_advertiser_that_is_about_to_connect() {
+    in_each(&Variant::ADVERTISING, || {
+        let mut world = World::new(1, LdmsVersion::V45, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")));
+        // maestro learns of the listeners only after it has started the advertisers.
+        world.slow.extend(["agg-1", "agg-2", "agg-3"].map(|aggregator| (name(aggregator), 10 * MS_US)));
+        world.start_maestro();
+        world.run_for(15 * SECOND_US);
+
+        world.assert_spread("agg-[1-3]", &[4; 3]);
+        let stops = world.history.commands_since(0).filter(|sent| sent.command.verb == Verb::AdvertiserStop);
+        assert_eq!(stops.count(), 0);
+        world.assert_converges();
+    });
+}
+
+#[test]
+fn advertiser_that_an_adopted_updater_does_not_match_is_pulled_within_seconds() {
+    in_each(&[Variant::Aliased], || {
+        // With this expression, the samplers stay under `peers`.
+        let narrow = TREE.replace("200ms", "200ms, producers: [ { regex: '-[1-5]' } ]");
+        let mut world = World::new(1, LdmsVersion::V45, read(&narrow));
+        // Without a checkpoint, the producers of the earlier configuration stay.
+        world.skip_convergence_check();
+        world.start_maestro();
+        world.run_for(15 * SECOND_US);
+        world.stop_maestro();
+        world.entries = CheckpointEntries::default();
+        world.configure(read(TREE));
+
+        world.start_maestro();
+        world.run_for(15 * SECOND_US);
+
+        assert!(world.sets_on(&name("top")).contains("node-6/meminfo"));
     });
 }
