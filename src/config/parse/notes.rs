@@ -1,14 +1,46 @@
 //! Gives advice about a configuration that works, but could work better.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::config::model::{Cluster, Relations, Updater};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::util::Name;
+
+/// Above this number of connections from the advertising samplers of one group, smaller groups are advisable.
+const MAX_ADVERTISED_CONNECTIONS: usize = 50_000;
 
 pub(super) fn check(cluster: &Cluster, report: &Report) {
     let relations = Relations::of(cluster);
     note_inexact_moves(cluster, &relations, report);
+    note_many_connections(cluster, &relations, report);
+}
+
+/// Notes the groups that need very many connections, because each sampler advertises to many aggregators.
+fn note_many_connections(cluster: &Cluster, relations: &Relations, report: &Report) {
+    let mut connections: BTreeMap<&Name, (usize, &Name)> = BTreeMap::new();
+    for (entry, samplers) in &cluster.samplers {
+        for advertiser in &samplers.advertisers {
+            let targets = advertiser.targets.iter();
+            let aggregators = targets.filter_map(|target| relations.aggregator_at(&target.host, target.port));
+            for group in aggregators.filter_map(|aggregator| relations.group_of(aggregator)) {
+                connections.entry(group).or_insert((0, entry)).0 += advertiser.daemons.len();
+            }
+        }
+    }
+    for (group, (count, entry)) in connections.into_iter().filter(|(_, (count, _))| *count > MAX_ADVERTISED_CONNECTIONS)
+    {
+        let samplers = relations.daemons_advertising_to(group).count();
+        report.note_at(
+            &ClusterPart::Samplers(entry.clone()),
+            format!(
+                "advertising to `{group}` takes {count} connections, and up to {samplers} open files on each aggregator"
+            ),
+            "form smaller groups, such as 1,000 samplers with 8 aggregators, or list the samplers under `peers`"
+                .to_owned(),
+        );
+    }
 }
 
 /// Notes explicit offsets with which a move stores samples twice, if the offsets that maestro would choose avoid that.

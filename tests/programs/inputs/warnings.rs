@@ -161,6 +161,19 @@ fn check_strictly(yaml: &str) -> Finished {
 }
 
 #[test]
+fn group_with_very_many_advertising_connections_gets_a_note() {
+    let yaml = r#"
+daemons:
+  - { names: "n-[1-1000]", hosts: "n-[1-1000]", endpoints: [ { ports: 411, maestro_comm: true } ] }
+  - { names: "a-[1-64]", hosts: "a-[1-64]", endpoints: [ { names: "a-[1-64]", ports: 411, maestro_comm: true } ] }
+samplers: [ { daemons: "n-[1-1000]", plugins: [ { name: meminfo, interval: 2s } ], advertise: { to: "a-[1-64]" } } ]
+aggregators: [ { daemons: "a-[1-64]", prdcr_listen: [ { updaters: [ { interval: 2s } ] } ] } ]
+"#;
+    check_strictly(yaml).assert(0, &["c.yaml:5:", "note: ", "64000 connections", "1000 open files"]);
+    assert_eq!(check_strictly(&yaml.replace("1-64", "1-8")).stderr, "");
+}
+
+#[test]
 fn offsets_that_rule_out_exact_moves_get_a_note_with_ones_that_work() {
     let yaml = r#"
 daemons: [ { names: "d-[1-5]", hosts: "h-[1-5]", endpoints: [ { ports: 411, maestro_comm: true } ] } ]
