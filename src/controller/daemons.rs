@@ -139,6 +139,10 @@ impl DaemonViews for Daemons {
         self.get(aggregator).map(Reconciler::boosts)
     }
 
+    fn has_ignored_start(&self, aggregator: &Name) -> bool {
+        self.get(aggregator).is_some_and(Reconciler::has_ignored_start)
+    }
+
     fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {
         self.get(aggregator).is_some_and(|aggregator| aggregator.is_starting(producer))
     }

@@ -35,6 +35,8 @@ pub enum Event {
     FullDisks(NameSet),
     /// The decomposition files that maestro can read on its own host have changed.
     DecompositionsRead(Decompositions),
+    /// Whether the following reports may be seconds old, because maestro cannot keep up with them.
+    Overloaded(bool),
     /// maestro is about to exit. The caller keeps sending events until [`super::Controller::may_exit`].
     Exiting,
     /// The deadline from [`super::Controller::next_wake`] has passed.

@@ -41,6 +41,8 @@ pub(super) struct PlanContext<'a> {
     pub(super) is_weighed: bool,
     /// Until when no handover may begin, because a neighboring level is handing producers over.
     pub(super) handovers_blocked_until: Option<MonoTime>,
+    /// Whether the views may be seconds older than their times say.
+    pub(super) is_overloaded: bool,
     pub(super) now: Now,
 }
 

@@ -45,6 +45,7 @@ pub(super) fn for_group<'a>(
         is_upstream_ready: is_upstream_ready(state, name),
         is_weighed: is_balanced_by_sets(state, group),
         handovers_blocked_until: handovers_blocked_until(state, name, now.mono),
+        is_overloaded: state.is_overloaded,
         now,
     })
 }

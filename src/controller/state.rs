@@ -36,6 +36,8 @@ pub(super) struct ClusterState {
     pub(super) planners: BTreeMap<Name, GroupPlanner>,
     pub(super) plugin_stats: PluginStats,
     pub(super) decompositions: Decompositions,
+    /// The observations of daemons may be seconds older than their times say.
+    pub(super) is_overloaded: bool,
 }
 
 /// The connection from an aggregator to one of its producers.

@@ -6,10 +6,10 @@
 //! name. The link definitions at the end of this file also show the module of each item.
 //!
 //! All three paths go through one event loop, [`run`]. The loop waits for configurations, daemon reports, status
-//! requests and timers, and passes each event to [`Controller::handle`]. That function records the event and then
-//! processes two queues: first the groups that need planning, then the daemons that need reconciling. Queued work
-//! normally runs later in the same call. If hundreds of items are waiting, some run in the next call. The call returns
-//! [`Action`]s, which [`Executor::execute`] executes.
+//! requests and timers, and passes the waiting events to the two halves of [`Controller::handle`]. The first records
+//! each event. The second processes two queues: first the groups that need planning, then the daemons that need
+//! reconciling. Queued work normally runs later in the same call. If hundreds of items are waiting, some run in the
+//! next call. The call returns [`Action`]s, which [`Executor::execute`] executes.
 //!
 //! # From the YAML file to a started producer
 //!

@@ -69,6 +69,11 @@ impl HostClock {
         self.newest = None;
     }
 
+    /// Forgets the time of the last poll, because the daemon may have responded much earlier.
+    pub(super) fn forget_poll_time(&mut self) {
+        self.polled_at = None;
+    }
+
     /// Records the timestamp of the daemon's newest sample. Returns whether the confirmed skew has changed.
     pub(super) fn record_newest_sample(&mut self, newest: Option<WallTime>, now: Now) -> bool {
         let previous_poll = self.polled_at.replace(now.mono);

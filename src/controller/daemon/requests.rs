@@ -102,6 +102,12 @@ impl Reconciler {
         self.is_up() && self.advertisers.request_slow_reconnect_poll(site, &self.target.daemon, aggregator, now.mono)
     }
 
+    /// Keeps the delay of the next report from looking like a wrong clock or a stopped plugin.
+    pub(in crate::controller) fn expect_late_report(&mut self, now: Now) {
+        self.clock.forget_poll_time();
+        self.sampling.extend_waits(now.mono);
+    }
+
     /// Records that the host of a producer lost an address `age` ago.
     pub(in crate::controller) fn on_producer_host_moved(&mut self, producer: &Name, age: Duration, now: Now) {
         self.moved_hosts.insert(producer.clone(), age, now.mono);

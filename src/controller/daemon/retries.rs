@@ -185,6 +185,13 @@ impl Retries {
             .filter_map(|(subject, attempt)| Some((subject, attempt.ineffective_command.as_ref()?)))
     }
 
+    /// Returns whether the daemon has accepted a start of producers that it still needs.
+    pub(super) fn has_ignored_start(&self) -> bool {
+        self.attempts.iter().any(|(subject, attempt)| {
+            matches!(subject, Subject::ProducersStarted(_)) && attempt.is_needed && attempt.was_accepted
+        })
+    }
+
     /// Allows accepted changes to be sent again immediately, so that no failover waits.
     pub(super) fn on_desired_state_changed(&mut self) {
         for (_, attempt) in self.attempts.iter_mut() {

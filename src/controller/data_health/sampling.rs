@@ -142,6 +142,13 @@ impl SamplingTracker {
         self.unfinished = LiteMap::new();
     }
 
+    /// Gives each plugin that is not known to have stopped the full time for its next sample, counted from `now`.
+    pub(crate) fn extend_waits(&mut self, now: MonoTime) {
+        for (_, plugin) in self.plugins.iter_mut().filter(|(_, plugin)| !plugin.is_interrupted) {
+            plugin.waiting_since = now;
+        }
+    }
+
     /// Records the newest sample of each plugin. Returns the plugins that have a new sample to compare with an earlier
     /// one.
     pub(crate) fn record_poll(&mut self, newest: &LiteMap<Name, NewestSample>, now: MonoTime) -> Vec<NewSample> {

@@ -2,7 +2,8 @@
 //!
 //! A producer has no problem if it has no sets to collect, or if no updater matches its sets.
 
-use std::collections::{BTreeMap, HashSet};
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use super::GroupPlanner;
@@ -46,6 +47,7 @@ pub(super) struct Diagnosis<'a> {
     coverage: Vec<Option<Coverage>>,
     /// The producers that some aggregator is collecting.
     collected: HashSet<&'a Name>,
+    advertised_hosts: OnceCell<AdvertisedHosts<'a>>,
 }
 
 impl<'a> Diagnosis<'a> {
@@ -62,6 +64,7 @@ impl<'a> Diagnosis<'a> {
             failure_detector,
             coverage: context.group.updaters.iter().map(Coverage::of).collect(),
             collected: collected_producers(context, failure_detector),
+            advertised_hosts: OnceCell::new(),
         }
     }
 
@@ -200,7 +203,7 @@ impl<'a> Diagnosis<'a> {
         let is_overdue = context.now.mono >= problem.since + ADVERTISEMENT_TIMEOUT;
         // ldmsd accepts the command that starts the producer, and only logs that it has failed.
         let stays_in_standby = || {
-            let owner = problem.aggregator.filter(|owner| !context.drains.is_paused(owner));
+            let owner = problem.aggregator.filter(|owner| context.views.has_ignored_start(owner));
             owner.and_then(|owner| context.views.up(owner)?.producers.get(name)).is_some_and(|view| view.is_waiting)
         };
         match (context.group.producers.get(name), &problem.why) {
@@ -281,7 +284,8 @@ impl<'a> Diagnosis<'a> {
             return None;
         }
         let daemon = context.site.cluster.daemons.get(daemon)?;
-        Some(match find_name_conflict(daemon, context.group.advertised()) {
+        let hosts = self.advertised_hosts.get_or_init(|| AdvertisedHosts::of(context.group.advertised()));
+        Some(match hosts.find_conflict(daemon) {
             Some((other, host)) => CollectionObstacle::HostNameConflict {
                 group: context.name.clone(),
                 other: other.clone(),
@@ -363,18 +367,31 @@ fn explain_missing_advertisement(context: PlanContext<'_>) -> CollectionObstacle
     CollectionObstacle::NoAdvertisement { group: context.name.clone(), filters }
 }
 
-/// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together with
-/// that host name. An aggregator rejects the second advertiser of a name.
-fn find_name_conflict<'p>(
-    daemon: &Daemon,
-    mut advertised: impl Iterator<Item = &'p Producer>,
-) -> Option<(&'p Name, &'p str)> {
-    let aliases: Vec<String> = endpoint_aliases(daemon).collect();
-    advertised.find_map(|producer| {
-        let (host, _) = producer.name.rsplit_once(':')?;
-        let conflicts = address::is_localhost(host) || aliases.contains(&host.to_ascii_lowercase());
-        conflicts.then_some((&producer.daemon, host))
-    })
+/// The host names under which daemons have advertised themselves, each with its daemon.
+#[derive(Default)]
+struct AdvertisedHosts<'p> {
+    by_lowercase_name: HashMap<String, (&'p Name, &'p str)>,
+    localhost: Option<(&'p Name, &'p str)>,
+}
+
+impl<'p> AdvertisedHosts<'p> {
+    fn of(advertised: impl Iterator<Item = &'p Producer>) -> AdvertisedHosts<'p> {
+        let mut hosts = AdvertisedHosts::default();
+        for producer in advertised {
+            let Some((host, _)) = producer.name.rsplit_once(':') else { continue };
+            hosts.by_lowercase_name.entry(host.to_ascii_lowercase()).or_insert((&producer.daemon, host));
+            if address::is_localhost(host) {
+                hosts.localhost.get_or_insert((&producer.daemon, host));
+            }
+        }
+        hosts
+    }
+
+    /// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together
+    /// with that host name. An aggregator rejects the second advertiser of a name.
+    fn find_conflict(&self, daemon: &Daemon) -> Option<(&'p Name, &'p str)> {
+        endpoint_aliases(daemon).find_map(|alias| self.by_lowercase_name.get(&alias).copied()).or(self.localhost)
+    }
 }
 
 #[cfg(test)]
@@ -391,7 +408,7 @@ mod tests {
             [("Node-2:411", Some("Node-2")), ("localhost:411", Some("localhost")), ("node-1:411", None)]
         {
             let advertised = Producer::advertised(&producer.into(), &other);
-            let conflict = find_name_conflict(&daemon, [&advertised].into_iter());
+            let conflict = AdvertisedHosts::of([&advertised].into_iter()).find_conflict(&daemon);
             assert_eq!(conflict, expected.map(|host| (&other, host)), "{producer}");
         }
     }

@@ -12,6 +12,9 @@ use crate::util::{Name, Now};
 impl Controller {
     pub(in crate::controller) fn on_agent_report(&mut self, daemon: &Name, mut report: Report, now: Now) {
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
+        if self.state.is_overloaded {
+            reconciler.expect_late_report(now);
+        }
         let event = reconciler.strip_name_prefix(&mut report, &self.state.site, &self.state.settings.cluster);
         self.emit_about(daemon, event);
         match report {

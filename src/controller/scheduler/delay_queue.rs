@@ -51,6 +51,13 @@ impl DelayQueue {
         self.by_deadline.insert((deadline, name.clone()), reason.into());
     }
 
+    /// Moves all names from `other` into this queue.
+    pub(in crate::controller) fn append(&mut self, other: &mut DelayQueue) {
+        for ((deadline, name), reason) in std::mem::take(other).by_deadline {
+            self.schedule(&name, deadline, reason);
+        }
+    }
+
     pub(in crate::controller) fn remove(&mut self, name: &Name) {
         if let Some((name, deadline)) = self.deadlines.remove_entry(name) {
             self.by_deadline.remove(&(deadline, name));

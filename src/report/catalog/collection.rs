@@ -71,6 +71,8 @@ pub enum CollectionObstacle {
     OnlyPausedAggregators {
         paused: NameSet,
     },
+    /// maestro's observations are too old to show the cause.
+    MaestroOverloaded,
     /// An obstacle that was read from the JSON of a status, which has only its text and key.
     Published {
         text: String,
@@ -170,7 +172,9 @@ impl CollectionObstacle {
                 if !filters.is_empty() {
                     text += &format!("Check that the samplers match {} in `prdcr_listen`. ", filters.join(" and "));
                 }
-                return text + "Check with `hostname` that no two nodes have the same host name.";
+                return text
+                    + "Check with `hostname` that no two nodes have the same host name, and that each aggregator's \
+                       limit on open files exceeds the number of samplers in the group.";
             }
             CollectionObstacle::HostNameConflict { group, other, host } => {
                 return format!(
@@ -194,6 +198,9 @@ impl CollectionObstacle {
             CollectionObstacle::AggregatorCannotConnect { uses_munge: false } => {
                 "maestro can reach the daemons, but their aggregator cannot. Check the aggregator's network, and run \
                  `getent ahosts HOST` there: ldmsd tries only the first address."
+            }
+            CollectionObstacle::MaestroOverloaded => {
+                "maestro is overloaded, so it cannot determine the cause yet. See MAESTRO_OVERLOADED."
             }
             CollectionObstacle::Published { text, .. } => text,
         };

@@ -173,6 +173,17 @@ conditions! {
             .resolution(format!("maestro on {host} is below its connection limit again"))
     }
 
+    /// maestro handles the responses of daemons seconds after they have arrived.
+    MAESTRO_OVERLOADED = MaestroOverloaded { host: Name } => {
+        Condition::advisory(format!("maestro on {host} is overloaded"))
+            .advice(
+                "The status can be several seconds out of date, and changes take longer. Failover has priority. If \
+                 this lasts, give maestro more CPU time.",
+            )
+            .resolution(format!("maestro on {host} has caught up"))
+            .object(host)
+    }
+
     /// maestro cannot open its HTTP port. It retries every 10 seconds.
     LISTEN_FAILED = ListenFailed { address: String, error: String } => {
         Condition::advisory(format!("cannot listen at {address}: {error}"))

@@ -317,6 +317,7 @@ impl CollectionObstacle {
             }
             CollectionObstacle::DaemonPaused => "paused",
             CollectionObstacle::HostNameNotResolved => "host name not resolved",
+            CollectionObstacle::MaestroOverloaded => "maestro overloaded",
             CollectionObstacle::KeepsRestarting => "keeps restarting",
             CollectionObstacle::FailoverPaused => {
                 "Their aggregator is down, and nobody takes over while all is paused."

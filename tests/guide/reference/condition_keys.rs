@@ -469,6 +469,7 @@ impl Examples {
             ConnectionLimitReached { host: "adm-1".into(), waiting: 9, open_file_limit: 1_024, error: None },
             "found maestro on adm-1 has no room for the connections to 9 samplers; they stay as they are",
         );
+        self.add(MaestroOverloaded { host: "adm-1".into() }, "found MAESTRO_OVERLOADED adm-1");
         self.add(ListenFailed { address: "adm-1:4411".into(), error: error() }, "found cannot listen at adm-1:4411");
         self.add(
             ListenLoopbackOnly { address: "adm-1:4411".into() },

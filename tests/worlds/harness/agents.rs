@@ -135,7 +135,12 @@ impl World {
             if matches!(event, Report::Down { .. }) {
                 self.schedule_reconnect(name);
             }
-            self.deliver_event(controller::Event::Daemon { daemon: name.clone(), event });
+            let event = controller::Event::Daemon { daemon: name.clone(), event };
+            if self.report_delay_us > 0 && self.group_of(name).is_none() {
+                self.at(self.now_us() + self.report_delay_us, SimEvent::LateReport(event));
+            } else {
+                self.deliver_event(event);
+            }
         }
         self.poll_agent(name);
     }

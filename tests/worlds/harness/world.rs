@@ -90,6 +90,8 @@ pub(crate) struct World {
     exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
     pub(crate) slow: BTreeMap<Name, u64>,
+    /// How long the report of a sampler waits for the controller.
+    pub(crate) report_delay_us: u64,
     at_this_moment: (u64, usize),
     pub(crate) has_ended: bool,
     pub(crate) history: History,
@@ -132,6 +134,8 @@ pub(crate) enum SimEvent {
         hung: Name,
         hung_us: u64,
     },
+    /// A report reaches a controller that is behind.
+    LateReport(Event),
     Fault(Fault),
     /// A request from an instance reaches etcd.
     Call(Call),
@@ -211,6 +215,7 @@ impl World {
             breaking: BTreeSet::new(),
             exemptions: Exemptions::default(),
             slow: BTreeMap::new(),
+            report_delay_us: 0,
             at_this_moment: (0, 0),
             has_ended: false,
             history: History::default(),
@@ -415,6 +420,7 @@ impl World {
             SimEvent::TakeoverDue { taken } => self.check_takeover(&taken),
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
             SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
+            SimEvent::LateReport(event) => self.deliver_event(event),
             SimEvent::Fault(fault) => self.inject(fault),
             SimEvent::Call(call) => self.take_call(call),
             SimEvent::Message(message) => self.take_message(message),

@@ -4,5 +4,6 @@ mod alert_state;
 mod findings;
 mod golden;
 mod missing_sets;
+mod overload;
 mod status;
 mod truth;
