@@ -143,6 +143,10 @@ impl DaemonViews for Daemons {
         self.get(aggregator).is_some_and(Reconciler::has_ignored_start)
     }
 
+    fn is_stranded(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.get(aggregator).is_some_and(|aggregator| aggregator.is_stranded(producer))
+    }
+
     fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {
         self.get(aggregator).is_some_and(|aggregator| aggregator.is_starting(producer))
     }

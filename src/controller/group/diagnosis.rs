@@ -219,6 +219,11 @@ impl<'a> Diagnosis<'a> {
                         .then_some(CollectionObstacle::MustAdvertiseAgain)
                 }
             }
+            (_, UncollectedReason::NotConnected)
+                if problem.aggregator.is_some_and(|owner| context.views.is_stranded(owner, name)) =>
+            {
+                Some(CollectionObstacle::ProducerUndeletable)
+            }
             // The shares of one producer also have the same daemon, but each has its own sets.
             (Some(Producer { share: None, daemon, .. }), UncollectedReason::NotReady | UncollectedReason::NoSets)
                 if is_collected(daemon) =>

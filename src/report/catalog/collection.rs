@@ -71,6 +71,8 @@ pub enum CollectionObstacle {
     OnlyPausedAggregators {
         paused: NameSet,
     },
+    /// The producer has an old address, and ldmsd refuses to delete it.
+    ProducerUndeletable,
     /// maestro's observations are too old to show the cause.
     MaestroOverloaded,
     /// An obstacle that was read from the JSON of a status, which has only its text and key.
@@ -198,6 +200,10 @@ impl CollectionObstacle {
             CollectionObstacle::AggregatorCannotConnect { uses_munge: false } => {
                 "maestro can reach the daemons, but their aggregator cannot. Check the aggregator's network, and run \
                  `getent ahosts HOST` there: ldmsd tries only the first address."
+            }
+            CollectionObstacle::ProducerUndeletable => {
+                "The address of each producer has changed, but the aggregator refuses to delete the old producer. \
+                 Restart the aggregator's ldmsd."
             }
             CollectionObstacle::MaestroOverloaded => {
                 "maestro is overloaded, so it cannot determine the cause yet. See MAESTRO_OVERLOADED."

@@ -317,6 +317,7 @@ impl CollectionObstacle {
             }
             CollectionObstacle::DaemonPaused => "paused",
             CollectionObstacle::HostNameNotResolved => "host name not resolved",
+            CollectionObstacle::ProducerUndeletable => "producer undeletable",
             CollectionObstacle::MaestroOverloaded => "maestro overloaded",
             CollectionObstacle::KeepsRestarting => "keeps restarting",
             CollectionObstacle::FailoverPaused => {

@@ -1,6 +1,7 @@
 //! maestro starts beside daemons that run from hand-written files.
 
 use maestro::ldmsd::{LdmsVersion, Verb};
+use maestro::report::catalog::collection::CollectionObstacle;
 use maestro::report::catalog::daemon_settings::DuplicateUpdaters;
 use maestro::report::catalog::metric_sets::SetsNotPulled;
 use maestro::report::status::Verdict;
@@ -8,6 +9,7 @@ use maestro::report::status::Verdict;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
 use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
+use crate::harness::variants::as_written;
 use crate::harness::world::{SECOND_US, World};
 
 /// Starts the daemons from the files for `running`, and then maestro with `yaml`. Also returns when maestro started.
@@ -128,4 +130,28 @@ fn idle_job_plugin_is_not_taken_for_a_rejected_one() {
         assert_eq!(world.verdict().0, Verdict::Ok, "{version:?}");
         assert!(world.history.commands_since(begin_us).all(|sent| sent.command.verb != Verb::Term));
     }
+}
+
+#[test]
+fn producer_that_cannot_get_its_new_address_asks_for_a_restart_of_its_aggregator() {
+    as_written("only a configured producer has an address");
+    let mut world = World::new(1, LdmsVersion::V45, read(&TREE.replace("10001", "10002")));
+    let files = commands_of_files(&world, LdmsVersion::V45);
+    assert_eq!(run_files(&mut world, &files), [""; 0]);
+    // The stranded producers lose samples until the restart.
+    world.skip_convergence_check();
+    world.run_for(20 * SECOND_US);
+    world.configure(read(TREE));
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    let uncollected = world.status().groups.swap_remove(0).uncollected;
+    let stranded = uncollected.iter().filter(|entry| entry.cause_key == CollectionObstacle::ProducerUndeletable.key());
+    assert_eq!(stranded.map(|entry| entry.producers.len()).sum::<usize>(), 6, "{uncollected:#?}");
+
+    let aggregators = ["agg-1", "agg-2", "agg-3"].map(name);
+    aggregators.iter().for_each(|aggregator| world.kill(aggregator));
+    aggregators.iter().for_each(|aggregator| world.restart(aggregator));
+    world.run_for(30 * SECOND_US);
+
+    world.assert_spread("agg-[1-3]", &[4; 3]);
 }
