@@ -202,7 +202,7 @@ mod tests {
             now = now.max(scheduler.next_deadline().unwrap());
             assert_eq!(scheduler.take_due_groups(now).len(), 1);
             scheduler.on_planned(&group, Some(now), now);
-            now = now + PLAN_TIME;
+            now += PLAN_TIME;
             scheduler.on_step_ended(now);
             plans += 1;
         }

@@ -58,13 +58,16 @@ impl OverloadDetector {
         if is_overloaded == was_overloaded {
             return None;
         }
-        let condition = MaestroOverloaded { host: self.host.clone() };
         if is_overloaded {
-            self.recorder.raise(condition);
+            self.recorder.raise(self.condition());
         } else {
-            self.recorder.clear(Condition::from(condition).id());
+            self.recorder.clear(self.condition().id());
         }
         Some(is_overloaded)
+    }
+
+    fn condition(&self) -> Condition {
+        MaestroOverloaded { host: self.host.clone() }.into()
     }
 
     fn start_probe(&mut self) {
@@ -74,6 +77,13 @@ impl OverloadDetector {
             sleep_until(due).await;
             reports.wait_like_a_sampler().await;
         });
+    }
+}
+
+/// The recorder outlives the event loop, which starts again when etcd replaces the local copy of the configuration.
+impl Drop for OverloadDetector {
+    fn drop(&mut self) {
+        self.recorder.withdraw(self.condition().id());
     }
 }
 
@@ -96,5 +106,9 @@ mod tests {
         assert_eq!(poll(0, 8), (None, 1));
         assert_eq!(poll(17, 17), (None, 1));
         assert_eq!(poll(18, 18), (Some(false), 0));
+
+        assert_eq!(poll(18, 30), (Some(true), 1));
+        drop(detector);
+        assert_eq!(recorder.conditions(), []);
     }
 }
