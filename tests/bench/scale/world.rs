@@ -169,6 +169,13 @@ impl World {
         let mut running: Vec<Running> =
             with_aggregators.flat_map(|part| self.query_json::<Vec<Running>>(part, "running")).collect();
         running.retain(|daemon| daemon.name != "top");
+        if self.shape.advertises {
+            // An advertised producer is connected to every aggregator, so it counts only from its lookups.
+            for producers in running.iter_mut().map(|daemon| &mut daemon.producers) {
+                producers.retain(|producer| producer.ready_sets > 0);
+                producers.iter_mut().for_each(|producer| producer.started_us = producer.ready_us);
+            }
+        }
         running
     }
 
