@@ -31,8 +31,9 @@ impl Repetitions {
     /// Records a sent command. Returns a violation message if the command exceeds one of the [`BOUNDS`].
     pub(crate) fn sent(&mut self, at_us: u64, daemon: &Name, command: &Command) -> Option<String> {
         let object = match command.get(Attribute::Name) {
-            Some(name) => format!("{} {name}", command.verb),
-            None => command.to_string(),
+            // An updater needs one such command for each of its patterns.
+            Some(name) if command.verb != Verb::UpdtrMatchAdd => format!("{} {name}", command.verb),
+            _ => command.to_string(),
         };
         // An updater that names its producers is replaced whenever one of them leaves.
         if command.verb == Verb::PrdcrStop && !self.times_us.contains_key(&(daemon.clone(), object.clone())) {
