@@ -31,8 +31,11 @@ use crate::util::{MonoTime, Name, Now};
 const FIRST_AFFECTED_BUILD: u32 = 176;
 /// The references that a new connection has in addition to one for each of its sets.
 const SPARE_REFERENCES: usize = 3;
-/// The time limit for the aggregators to disconnect, and again for the daemons to apply their changes.
-const PHASE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time limit for the aggregators to disconnect. A slow one needs several attempts to stop a producer between two
+/// ticks, and a deletion without it can lose its sets permanently.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time limit for the daemons to apply their changes.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How late an aggregator may report a new connection.
 const REPORTING_DELAY: Duration = Duration::from_secs(5);
 /// The time from the last deletion until connections with a half-used reference count are renewed, because more sets
@@ -122,7 +125,8 @@ impl DeletionGuard {
             for holder in &holders {
                 self.record_deletion(state, holder, deleted, now.mono);
             }
-            for disconnection in self.disconnections.values_mut() {
+            // A deletion that has not waited for a disconnection is not the one for which it was started.
+            for disconnection in self.disconnections.values_mut().filter(|each| each.is_complete) {
                 if let Some(is_sent) = disconnection.waiting.get_mut(daemon) {
                     *is_sent = true;
                 }
@@ -144,7 +148,7 @@ impl DeletionGuard {
     pub(super) fn disconnect(&mut self, daemon: &Name, waiting: Option<&Name>, now: MonoTime) -> Transition {
         let disconnection = self.disconnections.entry(daemon.clone()).or_insert_with(|| Disconnection {
             since: now,
-            until: now + PHASE_TIMEOUT,
+            until: now + DISCONNECT_TIMEOUT,
             is_complete: false,
             waiting: BTreeMap::new(),
         });
@@ -186,7 +190,7 @@ impl DeletionGuard {
         self.disconnections.retain(|daemon, disconnection| {
             if !disconnection.is_complete && (is_disconnected(state, daemon) || now >= disconnection.until) {
                 disconnection.is_complete = true;
-                disconnection.until = now + PHASE_TIMEOUT;
+                disconnection.until = now + DELETION_TIMEOUT;
                 let waiting = disconnection.waiting.keys().cloned().collect();
                 transitions.push(Transition::Disconnected { daemon: daemon.clone(), waiting });
             }
@@ -328,12 +332,13 @@ fn has_handovers_nearby(state: &ClusterState, daemon: &Name) -> bool {
     !groups.filter_map(|group| state.planners.get(group)).all(GroupPlanner::is_at_rest)
 }
 
-/// Returns whether no aggregator of this maestro instance fetches from a daemon.
+/// Returns whether no aggregator that this maestro instance can change fetches from a daemon.
 fn is_disconnected(state: &ClusterState, daemon: &Name) -> bool {
     collectors(&state.site, daemon).all(|(aggregator, producer)| {
         let observed = state.daemons.observed(aggregator).and_then(|observed| observed.producers.get(producer));
         let running = state.daemons.running(aggregator, producer);
         !state.daemons.is_up(aggregator)
+            || state.drains.is_paused(aggregator)
             || running.is_some_and(|running| running.state() == CollectionState::StandsBy)
             || observed.is_none_or(|observed| matches!(observed.state, ProducerState::Stopped | ProducerState::Standby))
     })

@@ -276,6 +276,11 @@ impl FailureDetector {
         Some((explain_unresponsive(&error.reason.to_string(), suspect.proof.is_some()), suspect.since))
     }
 
+    /// Returns whether a request to an aggregator has timed out, and the aggregator has not been declared failed.
+    pub(super) fn has_timed_out(&self, aggregator: &Name) -> bool {
+        self.suspects.get(aggregator).is_some_and(|suspect| matches!(suspect.phase, Phase::TimedOut { .. }))
+    }
+
     /// Returns since when an aggregator has been unresponsive, if it has timed out and has neither a [`ProofOfLife`]
     /// nor been declared failed.
     pub(super) fn timed_out_without_proof_since(&self, aggregator: &Name) -> Option<MonoTime> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
 use super::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
+use super::failure_detector::FailureDetector;
 use super::group::GroupPlanner;
 use super::plan::{PlanContext, PlanOutcome};
 use super::plan_context::{self, PlanInputs};
@@ -170,6 +171,7 @@ pub(super) fn with_context<T>(
     test: impl FnOnce(PlanContext<'_>) -> T,
 ) -> T {
     let inputs = PlanInputs {
+        failure_detector: &FailureDetector::default(),
         replaced: &BTreeSet::new(),
         checkpoint: &Checkpoint::default(),
         disconnections: &BTreeMap::new(),

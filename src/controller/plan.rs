@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::checkpoint::Checkpoint;
 use super::daemons::collectors;
 use super::drains::Drains;
+use super::failure_detector::FailureDetector;
 use super::settings::Settings;
 use super::update_schedule::{ExactTiming, UpdateSchedule};
 use super::view::{CollectionState, DaemonView, DaemonViews, Health};
@@ -27,6 +28,7 @@ pub(super) struct PlanContext<'a> {
     pub(super) views: &'a dyn DaemonViews,
     pub(super) drains: &'a Drains,
     pub(super) settings: &'a Settings,
+    pub(super) failure_detector: &'a FailureDetector,
     /// The unresponsive aggregators, of any group, whose producers have been taken over.
     pub(super) replaced: &'a BTreeSet<Name>,
     /// Lists the shares (parts) of the producers that a previous run has split.

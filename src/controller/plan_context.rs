@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::checkpoint::Checkpoint;
+use super::failure_detector::FailureDetector;
 use super::group::GroupPlanner;
 use super::plan::{Disconnection, PlanContext};
 use super::set_weights::is_balanced_by_sets;
@@ -16,6 +17,7 @@ const MAX_HANDOVER_BLOCK: Duration = Duration::from_secs(60);
 /// What planners read from other components. The fields are described at [`PlanContext`].
 #[derive(Clone, Copy)]
 pub(super) struct PlanInputs<'a> {
+    pub(super) failure_detector: &'a FailureDetector,
     pub(super) replaced: &'a BTreeSet<Name>,
     pub(super) checkpoint: &'a Checkpoint,
     pub(super) disconnections: &'a BTreeMap<Name, Disconnection>,
@@ -38,6 +40,7 @@ pub(super) fn for_group<'a>(
         views: &state.daemons,
         drains: &state.drains,
         settings: &state.settings,
+        failure_detector: inputs.failure_detector,
         replaced: inputs.replaced,
         checkpoint: inputs.checkpoint,
         disconnections: inputs.disconnections,

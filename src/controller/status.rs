@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::configuration::Configuration;
 use super::exemptions::{drained_samplers, paused_daemons};
-use super::failure_detector::FailureDetector;
 use super::plan_context::{self, PlanInputs};
 use super::state::ClusterState;
 use super::view::{Health, Outage};
@@ -12,13 +11,7 @@ use crate::report::TOGETHER_MS;
 use crate::report::status::{self, Down, Group, Refusal, Samplers, Status};
 use crate::util::{NameSet, Now};
 
-pub(super) fn status(
-    state: &ClusterState,
-    configuration: &Configuration,
-    inputs: PlanInputs<'_>,
-    failure_detector: &FailureDetector,
-    now: Now,
-) -> Status {
+pub(super) fn status(state: &ClusterState, configuration: &Configuration, inputs: PlanInputs<'_>, now: Now) -> Status {
     let refusals: Vec<Refusal> = state.daemons.names().flat_map(|name| state.refusals_of(name)).collect();
     Status {
         at_ms: now.wall.as_millis(),
@@ -29,7 +22,7 @@ pub(super) fn status(
             daemons: configuration.cluster().daemons.len(),
             ..status::Configuration::default()
         },
-        groups: groups(state, inputs, failure_detector, now),
+        groups: groups(state, inputs, now),
         samplers: samplers(state),
         refusals: Refusal::merge(&refusals),
         ..Status::default()
@@ -37,14 +30,14 @@ pub(super) fn status(
 }
 
 /// Returns the status of each group, in the direction of the data flow.
-fn groups(state: &ClusterState, inputs: PlanInputs<'_>, failure_detector: &FailureDetector, now: Now) -> Vec<Group> {
+fn groups(state: &ClusterState, inputs: PlanInputs<'_>, now: Now) -> Vec<Group> {
     let mut planners: Vec<_> = state.planners.iter().collect();
     planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
     planners
         .into_iter()
         .filter_map(|(group, planner)| {
             let context = plan_context::for_group(state, inputs, group, now)?;
-            Some(planner.status(context, &state.planners, failure_detector))
+            Some(planner.status(context, &state.planners))
         })
         .collect()
 }

@@ -10,7 +10,6 @@ use super::GroupPlanner;
 use super::advertised::absent_daemons;
 use super::identification::endpoint_aliases;
 use crate::config::model::{Coverage, Daemon, Producer, ProducerKind};
-use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::update_schedule::fetch_interval;
 use crate::controller::view::{CollectionState, DaemonView, Health, ProducerView};
@@ -42,7 +41,6 @@ pub(super) struct Diagnosis<'a> {
     context: PlanContext<'a>,
     /// The planners of all groups.
     planners: &'a BTreeMap<Name, GroupPlanner>,
-    failure_detector: &'a FailureDetector,
     /// The producers and sets that each updater matches; `None` if only the daemon can evaluate the updater.
     coverage: Vec<Option<Coverage>>,
     /// The producers that some aggregator is collecting.
@@ -55,15 +53,13 @@ impl<'a> Diagnosis<'a> {
         planner: &'a GroupPlanner,
         context: PlanContext<'a>,
         planners: &'a BTreeMap<Name, GroupPlanner>,
-        failure_detector: &'a FailureDetector,
     ) -> Diagnosis<'a> {
         Diagnosis {
             planner,
             context,
             planners,
-            failure_detector,
             coverage: context.group.updaters.iter().map(Coverage::of).collect(),
-            collected: collected_producers(context, failure_detector),
+            collected: collected_producers(context),
             advertised_hosts: OnceCell::new(),
         }
     }
@@ -101,7 +97,7 @@ impl<'a> Diagnosis<'a> {
             let since = self.planner.takeovers.failed_at(name).unwrap_or(self.expected_since(context.daemon_of(name)));
             return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
-        if let Some(since) = self.failure_detector.timed_out_without_proof_since(owner) {
+        if let Some(since) = self.context.failure_detector.timed_out_without_proof_since(owner) {
             return Some(Problem { why: UncollectedReason::AggregatorSilent, aggregator: Some(owner), since });
         }
         self.problem_on_owner(name, owner)
@@ -350,9 +346,10 @@ impl<'a> Diagnosis<'a> {
 }
 
 /// Returns the producers that deliver new samples to an aggregator which is known to be working.
-fn collected_producers<'a>(context: PlanContext<'a>, failure_detector: &FailureDetector) -> HashSet<&'a Name> {
-    let working =
-        context.up().filter(|(aggregator, _)| failure_detector.timed_out_without_proof_since(aggregator).is_none());
+fn collected_producers<'a>(context: PlanContext<'a>) -> HashSet<&'a Name> {
+    let working = context
+        .up()
+        .filter(|(aggregator, _)| context.failure_detector.timed_out_without_proof_since(aggregator).is_none());
     let delivers = |view: &ProducerView| {
         matches!(view.state(), CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false })
     };

@@ -31,7 +31,7 @@ use crate::util::{MonoTime, Name, Now};
 /// How long a producer that has been started may take to have ready sets.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the group is planned while a handover waits for a paused downstream aggregator.
-const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts a handover for each misplaced producer: one that runs on an aggregator other than its owner, because a hung
 /// aggregator has recovered or the producer was started manually. A producer that is collecting there is stopped only

@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::handover::{awaits_paused_downstream, needs_boost};
+use super::handover::{PAUSE_POLL_INTERVAL, awaits_paused_downstream, needs_boost};
 use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
 use crate::config::model::Coverage;
@@ -25,8 +25,8 @@ use crate::util::{MonoTime, Name};
 const BOOSTED_UPDATE_DELAY: Duration = SETTLING_TIME.saturating_add(TICK_TIME.saturating_mul(4));
 /// How long before a stop the downstream aggregators are asked for their sets. Their last tick is over by then.
 const REPORT_LEAD: Duration = Duration::from_millis(50);
-/// If a downstream aggregator takes longer to respond, its previous report decides.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long after a request, plus one interval, the downstream aggregators are asked again.
+const REPORT_LIFETIME: Duration = Duration::from_secs(4);
 /// A new owner that is not ready after this time is considered unable to collect the producer. Long
 /// intervals extend it.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -321,11 +321,17 @@ impl PendingHandover<'_> {
         let is_boosted =
             context.first_fetch_start(&self.key.from, &self.key.producer).is_some_and(|start| start <= now.mono);
         let disconnection = Disconnection::downstream_of(context.disconnections, &self.key.from);
-        if is_boosted && disconnection.is_none() {
-            return Step::WaitUntil(self.deadline().max(now.mono + MAX_OBSERVATION_DELAY));
+        if disconnection.is_none() {
+            if is_boosted {
+                return Step::WaitUntil(self.deadline().max(now.mono + MAX_OBSERVATION_DELAY));
+            }
+            let successors = self.state.successors(context.group, &self.key.producer);
+            if successors.iter().any(|(_, owner)| context.disconnections.contains_key(*owner)) {
+                return Step::WaitUntil(now.mono + MAX_OBSERVATION_DELAY);
+            }
         }
         let earliest = self.earliest_stop(ready_since).max(now.mono);
-        let links = if now.mono < self.deadline() { self.contested_links() } else { Vec::new() };
+        let links = self.contested_links();
         if let Some(disconnection) = disconnection {
             if !disconnection.is_complete {
                 return Step::WaitUntil(disconnection.until);
@@ -381,7 +387,8 @@ impl PendingHandover<'_> {
         contested_links(self.context, Owner { name: &self.key.from, ready_since: self.previous.ready_since }, owners)
     }
 
-    /// Returns the step that obtains a current report about `links`; `None` if there is one, or if it is overdue.
+    /// Returns the step that obtains a current report about `links`; `None` if there is one. The previous report of an
+    /// aggregator that maestro cannot reach counts as current.
     fn step_to_report(&self, links: &[Link<'_>], stop_at: MonoTime) -> Option<Step> {
         let now = self.context.now.mono;
         if links.is_empty() {
@@ -391,21 +398,29 @@ impl PendingHandover<'_> {
             return Some(Step::WaitUntil(stop_at - REPORT_LEAD));
         }
         // A report that came too late for one safe moment serves the next.
-        let lifetime = REPORT_TIMEOUT + self.context.schedule.longest_interval(self.context.name);
+        let lifetime = REPORT_LIFETIME + self.context.schedule.longest_interval(self.context.name);
         let Some(asked_at) = self.handover.asked_downstream_at.filter(|time| now <= *time + lifetime) else {
             return Some(Step::Ask(
                 links.iter().map(|link| (link.aggregator.clone(), link.producer.clone())).collect(),
             ));
         };
-        let is_awaited = now < asked_at + REPORT_TIMEOUT && links.iter().any(|link| link.view.seen_at < Some(asked_at));
-        is_awaited.then(|| Step::WaitUntil(now + REPORT_LEAD))
+        let is_awaited = |link: &Link<'_>| {
+            link.view.seen_at < Some(asked_at) && !self.context.failure_detector.has_timed_out(link.aggregator)
+        };
+        links.iter().any(is_awaited).then(|| Step::WaitUntil(now + REPORT_LEAD))
     }
 
     /// Stops the producer, unless one of `links` must be closed first.
     fn last_step(&self, links: &[Link<'_>]) -> Step {
         let moving = self.sets_on(&self.key.from, &self.key.producer).map(|set| &*set.instance).collect();
-        let endangered = links.iter().filter(|link| link.may_have_lost(self.context, &moving));
-        let daemons: Vec<Name> = endangered.map(|link| link.upstream.clone()).collect();
+        let endangered: Vec<_> = links.iter().filter(|link| link.may_have_lost(self.context, &moving)).collect();
+        if endangered.iter().any(|link| self.context.drains.is_paused(link.aggregator)) {
+            return Step::WaitUntil(self.context.now.mono + PAUSE_POLL_INTERVAL);
+        }
+        // A link that has outlasted its disconnection cannot be closed.
+        let is_over = |daemon: &Name| self.context.disconnections.get(daemon).is_some_and(|each| each.is_complete);
+        let daemons: Vec<Name> =
+            endangered.iter().map(|link| link.upstream).filter(|daemon| !is_over(daemon)).cloned().collect();
         if daemons.is_empty() { Step::Stop } else { Step::Disconnect(daemons) }
     }
 }

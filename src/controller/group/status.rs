@@ -8,7 +8,6 @@ use super::state::Moves;
 use super::{GroupPlanner, balancer, uncollected};
 use crate::config::model::Exemption;
 use crate::controller::drains::DrainCause;
-use crate::controller::failure_detector::FailureDetector;
 use crate::controller::plan::PlanContext;
 use crate::controller::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
 use crate::ldmsd::PluginProperty;
@@ -26,10 +25,9 @@ impl GroupPlanner {
         &self,
         context: PlanContext<'_>,
         planners: &BTreeMap<Name, GroupPlanner>,
-        failure_detector: &FailureDetector,
     ) -> Group {
         let pinned = self.state.pinned.iter().filter(|(_, until)| context.now.mono < **until);
-        let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners, failure_detector));
+        let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners));
         self.explain_pause(context, &mut summary.uncollected);
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
@@ -43,7 +41,7 @@ impl GroupPlanner {
             level: context.site.relations.level_of(context.name),
             is_placed: self.is_placed(),
             producers: summary.producer_count,
-            aggregators: aggregators.map(|name| self.aggregator_status(context, name, failure_detector)).collect(),
+            aggregators: aggregators.map(|name| self.aggregator_status(context, name)).collect(),
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
             pinned: pinned.map(|(producer, _)| producer.clone()).collect(),
@@ -78,15 +76,10 @@ impl GroupPlanner {
         }
     }
 
-    fn aggregator_status(
-        &self,
-        context: PlanContext<'_>,
-        name: &Name,
-        failure_detector: &FailureDetector,
-    ) -> Aggregator {
+    fn aggregator_status(&self, context: PlanContext<'_>, name: &Name) -> Aggregator {
         let view = context.views.of(name);
         // The view of an unresponsive aggregator says that it is up until other aggregators take over from it.
-        let (state, since_ms) = match failure_detector.reported_outage(name) {
+        let (state, since_ms) = match context.failure_detector.reported_outage(name) {
             Some((reason, since)) => (DaemonState::Down { reason }, Some(context.now.wall_at(since).as_millis())),
             None => (self.daemon_state(context, name), view.and_then(|view| health_since_ms(view, context.now))),
         };

@@ -164,6 +164,12 @@ impl Daemon {
         }
     }
 
+    /// Returns whether this daemon loses a metric set permanently if a producer drops it while it is connected.
+    pub fn has_lost_lookup_race(&self, producer: &str) -> bool {
+        let mut sets = self.producers.get(producer).into_iter().flat_map(|producer| producer.sets.values());
+        sets.any(|set| set.state == SetState::Start && set.lost_lookup_race)
+    }
+
     /// Permanently stops the updates of this daemon's valid copy of a metric set, which happens when another producer
     /// drops a set of the same name.
     ///

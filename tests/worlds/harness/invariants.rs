@@ -156,6 +156,10 @@ impl World {
             if self.group_of(&source).is_some() && self.sets_on(&source).is_empty() {
                 continue;
             }
+            // Only a disconnection keeps such a set from being lost for good.
+            if self.network.daemon(self.host(aggregator)).is_some_and(|daemon| daemon.has_lost_lookup_race(producer)) {
+                continue;
+            }
             if self.may_look_up_twice(aggregator, &source) || self.has_unexplained_rival(aggregator, producer) {
                 continue;
             }

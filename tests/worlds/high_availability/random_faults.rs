@@ -1,8 +1,10 @@
 //! Randomized worlds with three maestro instances, and seeded faults of instances, etcd and daemons.
 
+use crate::harness::final_checks::REST_US;
 use crate::harness::random_worlds::{DRAINS_IN_ONE_OF, FAULTS_US, end_with_lone_failures, world};
 use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
-use crate::harness::world::SECOND_US;
+use crate::harness::variants::{Variant, in_each};
+use crate::harness::world::{SECOND_US, World};
 
 const USUAL_SEEDS: usize = 5;
 /// Seeds that cover these cases: an instance stopped a producer that no other aggregator collected yet, because the
@@ -12,11 +14,25 @@ const REGRESSIONS: &[u64] = &[10, 32, 35, 44, 196, 100_055];
 
 #[test]
 fn random_worlds_with_three_instances_converge_without_loss() {
-    run_seeds_with_loss_limits(&chosen_seeds(USUAL_SEEDS, REGRESSIONS), live);
+    run_seeds_with_loss_limits(&chosen_seeds(USUAL_SEEDS, REGRESSIONS), |seed| {
+        end_with_lone_failures(&mut after_faults(seed))
+    });
 }
 
-/// Runs the world for `seed` and returns the failed checks.
-fn live(seed: u64) -> Vec<String> {
+/// A sampler restarts while two aggregators collect it. The storing aggregator needs 1.5 s for each response.
+#[test]
+fn slow_aggregator_keeps_the_sets_that_it_has_looked_up_on_two_owners() {
+    in_each(&[Variant::Sets], || {
+        let mut world = after_faults(196);
+        world.end_faults();
+        assert_eq!(world.run_until_converged(REST_US), [""; 0]);
+        let disconnects = |line: &String| line.starts_with("l2-agg: prdcr_stop");
+        assert!(world.sent_since(0).iter().any(disconnects), "the seed no longer leads to a race");
+        world.skip_convergence_check();
+    });
+}
+
+fn after_faults(seed: u64) -> World {
     let mut world = world(seed);
     world.settings.standby = seed % 5 == 4;
     world.start_instances(3);
@@ -32,5 +48,5 @@ fn live(seed: u64) -> Vec<String> {
     }
     world.draw_peer_faults(FAULTS_US);
     world.run_for(FAULTS_US + 5 * SECOND_US);
-    end_with_lone_failures(&mut world)
+    world
 }
