@@ -50,6 +50,9 @@ pub struct Candidate {
     pub is_drained_by_command: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_paused: bool,
+    /// A request to the aggregator has timed out, but it has not been found to have failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unresponsive: bool,
     /// The aggregator fails to store data that another member of its group can store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cannot_store: bool,
@@ -75,6 +78,7 @@ impl Candidate {
             is_drained: false,
             is_drained_by_command: false,
             is_paused: false,
+            is_unresponsive: false,
             cannot_store: false,
             is_disconnected: false,
             most_producers: None,
@@ -86,6 +90,7 @@ impl Candidate {
         Readiness {
             is_down: !self.is_up,
             is_paused: self.is_paused,
+            is_unresponsive: self.is_unresponsive,
             cannot_store: self.cannot_store,
             is_disconnected: self.is_disconnected,
             is_returning: !self.is_schedulable,

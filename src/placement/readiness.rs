@@ -11,6 +11,8 @@ pub struct Readiness {
     pub is_down: bool,
     /// maestro sends the aggregator no commands, so it can neither start nor stop a producer.
     pub is_paused: bool,
+    /// The aggregator may be collecting, but maestro's commands do not reach it.
+    pub is_unresponsive: bool,
     /// The aggregator fails to store what another member of its group can store.
     pub cannot_store: bool,
     /// A downstream aggregator is not connected to the aggregator, and would miss its samples.
@@ -56,9 +58,10 @@ pub enum Role {
 pub fn roles(group: &[Readiness]) -> Vec<Role> {
     let best = group.iter().copied().filter(|readiness| readiness.is_available()).min();
     let role = |readiness: &Readiness| {
+        let is_beyond_control = (readiness.is_paused || readiness.is_unresponsive) && !readiness.is_down;
         if Some(*readiness) == best {
             Role::Takes
-        } else if (readiness.is_paused && !readiness.is_down) || Some(readiness.once_connected()) <= best {
+        } else if is_beyond_control || Some(readiness.once_connected()) <= best {
             Role::Keeps
         } else {
             Role::Yields
@@ -80,6 +83,7 @@ mod tests {
         let returning = Readiness { is_returning: true, ..ready };
         let disconnected = Readiness { is_disconnected: true, ..ready };
         let paused = Readiness { is_paused: true, ..ready };
+        let unresponsive = Readiness { is_unresponsive: true, ..ready };
         let cannot_store = Readiness { cannot_store: true, ..drained };
         for (group, expected) in [
             ([ready, ready], [Takes, Takes]),
@@ -88,6 +92,8 @@ mod tests {
             ([drained, returning], [Takes, Yields]),
             ([drained, ready], [Yields, Takes]),
             ([paused, drained], [Keeps, Takes]),
+            ([unresponsive, drained], [Keeps, Takes]),
+            ([unresponsive, down], [Takes, Yields]),
             ([paused, down], [Keeps, Yields]),
             ([Readiness { is_down: true, ..paused }, ready], [Yields, Takes]),
             ([cannot_store, drained], [Yields, Takes]),

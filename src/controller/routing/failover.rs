@@ -28,6 +28,9 @@ use crate::util::{MonoTime, Name, Now};
 impl Controller {
     /// Handles a change in how a connected aggregator responds: a reply is late, has timed out, or has finally arrived.
     pub(super) fn on_responsiveness_changed(&mut self, daemon: &Name, silence: Silence, now: Now) {
+        if silence == Silence::Recovered && self.failure_detector.has_timed_out(daemon) {
+            self.plan_group_soon(daemon, "is responding again", now);
+        }
         let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
         self.emit(event);
     }

@@ -91,6 +91,8 @@ impl Status {
         Readiness {
             is_down: aggregator.is_down(),
             is_paused: self.paused.iter().any(|pause| pause.daemons.contains(&aggregator.name)),
+            // The status lists an unresponsive aggregator as down.
+            is_unresponsive: false,
             cannot_store: aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable),
             is_disconnected: group.disconnected.contains(&aggregator.name),
             is_returning: matches!(aggregator.state, DaemonState::Returning { .. }),

@@ -19,7 +19,7 @@ use crate::harness::world::{MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 6;
 /// Seeds that once failed.
-const REGRESSIONS: &[u64] = &[100_034, 100_037, 21_353_569];
+const REGRESSIONS: &[u64] = &[100_034, 100_037, 21_329_410, 21_353_569];
 
 const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 const OUTAGES_S: [u64; 3] = [5, 20, 60];

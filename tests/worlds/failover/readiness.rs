@@ -40,6 +40,19 @@ fn failover_avoids_an_aggregator_without_a_downstream_connection() {
 }
 
 #[test]
+fn failover_avoids_an_aggregator_that_maestro_cannot_reach() {
+    let mut world = converged_world(1, read(TREE));
+    world.cut(&name("agg-1"), false);
+    world.run_for(20 * SECOND_US);
+    let begin_us = world.now_us();
+    world.kill(&name("agg-2"));
+    world.run_for(30 * SECOND_US);
+    let (samples, sets) = world.count_missing(begin_us - SECOND_US);
+    assert!(samples <= 3 * sets, "{samples} samples of {sets} metric sets are lost");
+    world.assert_converges();
+}
+
+#[test]
 fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up() {
     let mut world = slowly_reconnecting();
     let restarted = name("agg-1");
