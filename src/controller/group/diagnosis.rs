@@ -114,9 +114,20 @@ impl<'a> Diagnosis<'a> {
         let since = match view {
             // The sets are ready, but their samples have stopped.
             Some(view) if view.state().is_ready() => view.flow.since,
-            _ => self.unready_since(name, view).max(self.source_available_since(name)),
+            _ => self.unready_since(name, view).max(self.source_available_since(name)).max(self.first_sets_at(name)),
         };
         Some(Problem { why, aggregator: Some(owner), since })
+    }
+
+    /// Returns when the aggregator behind a producer got the metric sets that it offers. Until then, their absence was a
+    /// problem of its own level. Sets that come with jobs advance the time, so it is limited to the aggregator's startup.
+    fn first_sets_at(&self, producer: &Name) -> MonoTime {
+        let first_ready = |aggregator: &Name| {
+            let startup_end = self.works_since(aggregator)? + STARTUP_TIMEOUT;
+            let ready = self.context.views.up(aggregator)?.producers.values().filter(|view| view.ready > 0);
+            Some(ready.map(|view| view.ready_since).min()?.min(startup_end))
+        };
+        self.context.daemon_of(producer).and_then(first_ready).unwrap_or(MonoTime::ORIGIN)
     }
 
     /// A source that has always been available counts from the start of the process.

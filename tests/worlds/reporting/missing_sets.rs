@@ -1,6 +1,8 @@
 //! A metric set that exists on a sampler but is not collected is reported with the cause.
 
+use maestro::ldmsd::Verb;
 use maestro::ldmsd::observation::ProducerState;
+use maestro::report::Severity;
 use maestro::report::catalog::metric_sets::SetsNotPermitted;
 use maestro::report::catalog::plugins::PluginTooSlow;
 use maestro::report::status::Verdict;
@@ -110,4 +112,24 @@ samplers: [ { daemons: 'node-[1-2]', plugins: [ { name: meminfo, interval: 1s } 
     let uncollected: Vec<_> = world.status().groups.into_iter().flat_map(|group| group.uncollected).collect();
     assert!(uncollected.iter().all(|entry| entry.cause.contains("`bridge`")), "{uncollected:?}");
     world.skip_convergence_check();
+}
+
+#[test]
+fn level_is_not_blamed_for_the_time_in_which_the_level_before_it_had_no_sets() {
+    let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+    let nodes = (1..=6).map(|number| name(&format!("node-{number}")));
+    nodes.clone().for_each(|node| world.refuse(&node, Verb::Load));
+    world.slow.insert(name("top"), 900 * MS_US);
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    nodes.for_each(|node| world.accept(&node));
+
+    let mut tones = Vec::new();
+    for _ in 0..300 {
+        world.run_for(100 * MS_US);
+        let conditions = world.joined_status().assessment.matters.into_iter();
+        tones.extend(conditions.filter(|condition| condition.group == Some(name("top"))).map(|each| each.tone));
+    }
+    assert!(!tones.is_empty() && !tones.contains(&Severity::Alarm), "{tones:?}");
+    world.assert_converges();
 }
