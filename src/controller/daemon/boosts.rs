@@ -108,7 +108,7 @@ impl Boosts {
         let mut names = Some(BTreeSet::new());
         for boost in self.active.iter_mut().filter(|boost| boost.first_fetch_at().is_some_and(|time| time <= now)) {
             boost.is_queried = true;
-            names = names.zip(boost.set_names(observed)).map(|(all, own)| &all | &own);
+            names = names.zip(boost.set_names(observed, MAX_SETS_BY_NAME)).map(|(all, own)| &all | &own);
         }
         self.next_poll_at = now + SAMPLE_POLL_INTERVAL;
         Some(match names.filter(|names| names.len() <= MAX_SETS_BY_NAME) {

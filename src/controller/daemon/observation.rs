@@ -13,6 +13,7 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
 use crate::ldmsd::status::CollectedSet;
 use crate::placement::{Load, Weight};
+use crate::util::sorted_lookup::SortedLookup;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, Now, WallTime};
 
@@ -26,7 +27,8 @@ impl Reconciler {
     pub(super) fn record_observation(&mut self, mut observed: Observed, now: Now) -> ObserveOutcome {
         let mut outcome = ObserveOutcome::default();
         let collected_samples = observed.samples.take();
-        let reported_producers = self.reported_producers(&observed);
+        let includes_all_producers = observed.producers.is_some();
+        let named_producers: Vec<Name> = observed.some_producers.keys().cloned().collect();
         let includes_updaters = observed.updaters.is_some();
 
         let was_busy_since = self.busy_since;
@@ -45,8 +47,10 @@ impl Reconciler {
         has_changed |= observed.update(&mut self.observed);
         outcome.is_unchanged = !has_changed;
 
-        for producer in reported_producers {
-            self.update_producer(producer, &mut outcome, now.mono);
+        if includes_all_producers {
+            self.update_all_producers(&mut outcome, now.mono);
+        } else {
+            named_producers.iter().for_each(|producer| self.update_producer(producer, &mut outcome, now.mono));
         }
         if includes_updaters {
             for (name, view) in &mut self.view.producers {
@@ -72,34 +76,45 @@ impl Reconciler {
         }
     }
 
-    /// Returns the producers that an observation covers, including those that it shows to be gone.
-    fn reported_producers(&self, observed: &Observed) -> Vec<Name> {
-        match &observed.producers {
-            Some(all) => {
-                let gone = self.view.producers.keys().filter(|name| !all.contains_key(*name));
-                gone.chain(all.keys()).cloned().collect()
-            }
-            None => observed.some_producers.keys().cloned().collect(),
+    /// Like [`Self::update_producer`] for each producer, but in one pass. An aggregator lists every sampler that
+    /// advertises to its group.
+    fn update_all_producers(&mut self, outcome: &mut ObserveOutcome, now: MonoTime) {
+        let previous = std::mem::take(&mut self.view.producers);
+        let mut before = SortedLookup::new(&previous);
+        let view_of = |(name, producer): (&Name, _)| {
+            Some((name.clone(), self.producer_view(name, producer, before.get(name).copied(), now)?))
+        };
+        let current: BTreeMap<Name, ProducerView> = self.observed.producers.iter().filter_map(view_of).collect();
+
+        let (mut before, mut after) = (SortedLookup::new(&previous), SortedLookup::new(&current));
+        for (name, gone) in previous.iter().filter(|(name, _)| after.get(name).is_none()) {
+            self.record_difference(name, Some(*gone), None, outcome);
         }
+        for (name, view) in &current {
+            self.record_difference(name, before.get(name).copied(), Some(*view), outcome);
+        }
+        outcome.needs_replan |= self.assignment.as_ref().is_some_and(|assignment| !assignment.awaited.is_empty());
+        self.view.producers = current;
     }
 
     /// Updates the view of a producer from the observed state, and adds the differences to `outcome`.
-    fn update_producer(&mut self, name: Name, outcome: &mut ObserveOutcome, now: MonoTime) {
-        let before = self.view.producers.get(&name).copied();
-        let after = match self.observed.producers.get(&name) {
-            Some(producer) if producer.state.is_started() || producer.is_advertised() => {
-                let view = self.producer_view(&name, producer, before, now);
-                self.view.producers.insert(name.clone(), view);
-                Some(view)
-            }
-            _ => {
-                self.view.producers.remove(&name);
-                None
-            }
-        };
-        let is_awaited = self.assignment.as_ref().is_some_and(|assignment| assignment.awaited.contains(&name));
+    fn update_producer(&mut self, name: &Name, outcome: &mut ObserveOutcome, now: MonoTime) {
+        let before = self.view.producers.remove(name);
+        let after = self.observed.producers.get(name).and_then(|found| self.producer_view(name, found, before, now));
+        self.view.producers.extend(after.map(|view| (name.clone(), view)));
+        self.record_difference(name, before, after, outcome);
+        outcome.needs_replan |= self.assignment.as_ref().is_some_and(|assignment| assignment.awaited.contains(name));
+    }
+
+    fn record_difference(
+        &mut self,
+        name: &Name,
+        before: Option<ProducerView>,
+        after: Option<ProducerView>,
+        outcome: &mut ObserveOutcome,
+    ) {
         let planned_state = |view| PlannedState::of(view, self.awaits_sets);
-        outcome.needs_replan |= is_awaited || before.map(planned_state) != after.map(planned_state);
+        outcome.needs_replan |= before.map(planned_state) != after.map(planned_state);
 
         let before = before.unwrap_or_default();
         outcome.sets_deleted += after.map_or(0, |after| before.ready.saturating_sub(after.ready));
@@ -107,21 +122,25 @@ impl Reconciler {
         outcome.set_count_changed |= after.offered != before.offered;
         let has_connected = after.is_connected && !before.is_connected;
         if has_connected || (before.ready > 0 && after.ready == 0) {
-            self.returns.expect_sets(&name);
+            self.returns.expect_sets(name);
         }
         if has_connected {
-            outcome.connected.push(name);
+            outcome.connected.push(name.clone());
         }
     }
 
-    /// Returns the new view of a producer. The times at which its states began carry over from `before`.
+    /// Returns the new view of a producer; `None` for a configured one that is stopped. The times at which its states
+    /// began carry over from `before`.
     fn producer_view(
         &self,
         name: &Name,
         producer: &ObservedProducer,
         before: Option<ProducerView>,
         now: MonoTime,
-    ) -> ProducerView {
+    ) -> Option<ProducerView> {
+        if !producer.state.is_started() && !producer.is_advertised() {
+            return None;
+        }
         let ready = producer.ready_sets().count();
         let is_connected = producer.state == ProducerState::Connected;
         let connection_since = match before {
@@ -164,7 +183,7 @@ impl Reconciler {
         }
         // Updaters add an advertised producer when it appears, so only a newer report of them can show that they have not.
         let may_be_idle = !view.is_advertised || before.is_some_and(|before| before.is_idle);
-        ProducerView { is_idle: may_be_idle && is_idle(&view, name, &self.observed), ..view }
+        Some(ProducerView { is_idle: may_be_idle && is_idle(&view, name, &self.observed), ..view })
     }
 
     /// Weighs a sampler's metric sets by size and sampling interval. The fetch interval stands in for

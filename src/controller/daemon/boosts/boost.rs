@@ -1,6 +1,6 @@
 //! One boost: which metric sets it fetches, how often, and when it has done its job.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -212,10 +212,13 @@ impl Boost {
         STALL_TIMEOUT + 2 * self.interval()
     }
 
-    /// Returns the names of the sets to query; `None` if they are unknown.
-    pub(super) fn set_names(&self, observed: &Observation) -> Option<BTreeSet<String>> {
+    /// Returns the names of the sets to query; `None` if they are unknown, or certainly more than `limit`.
+    pub(super) fn set_names(&self, observed: &Observation, limit: usize) -> Option<BTreeSet<String>> {
         if !self.is_for_all_sets() {
-            return Some(self.sets.clone());
+            return (self.sets.len() <= limit).then(|| self.sets.clone());
+        }
+        if self.config.producers.len() > limit {
+            return None;
         }
         let mut names = BTreeSet::new();
         for producer in &self.config.producers {
@@ -228,9 +231,10 @@ impl Boost {
     /// Takes in the daemon's sets. Returns whether the boost is over.
     pub(super) fn record_samples(&mut self, listed: &[CollectedSet], now: MonoTime) -> bool {
         let mut progress = 0;
-        let mut sampled = BTreeSet::new();
-        let mut is_sampled_by_producer: BTreeMap<&str, bool> = BTreeMap::new();
-        for set in listed.iter().filter(|set| self.fetches(set)) {
+        let mut sampled = HashSet::new();
+        let mut is_sampled_by_producer: HashMap<&str, bool> = HashMap::new();
+        let producers: HashSet<&str> = self.config.producers.iter().map(Name::as_str).collect();
+        for set in listed.iter().filter(|set| producers.contains(set.producer.as_str()) && self.selects(set)) {
             let has_sample = set.state.is_ready() && set.sampled_us() > 0;
             progress += 1 + usize::from(set.state.is_ready()) + usize::from(has_sample);
             *is_sampled_by_producer.entry(&set.producer).or_insert(true) &= has_sample;
@@ -250,12 +254,11 @@ impl Boost {
         (is_complete && self.kind.knows_its_sets()) || now >= idle_since + self.stall_timeout()
     }
 
-    fn fetches(&self, set: &CollectedSet) -> bool {
-        let is_selected = if self.is_for_all_sets() {
+    fn selects(&self, set: &CollectedSet) -> bool {
+        if self.is_for_all_sets() {
             self.updaters.iter().any(|updater| updater.may_fetch(&set.instance, &set.schema))
         } else {
             self.sets.contains(&set.instance)
-        };
-        is_selected && self.config.producers.contains(&Name::from(set.producer.as_str()))
+        }
     }
 }
