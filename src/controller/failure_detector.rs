@@ -21,8 +21,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::daemons::collectors;
-use super::state::ClusterState;
+use super::daemons::{Daemons, collectors};
 use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
@@ -224,8 +223,8 @@ impl FailureDetector {
         self.suspects.remove(aggregator);
     }
 
-    pub(super) fn retain(&mut self, state: &ClusterState) {
-        self.suspects.retain(|daemon, _| state.daemons.manages(daemon));
+    pub(super) fn retain(&mut self, daemons: &Daemons) {
+        self.suspects.retain(|daemon, _| daemons.manages(daemon));
     }
 
     /// Judges each suspect by the latest evidence in `views`.

@@ -160,7 +160,7 @@ impl Controller {
             boosted_for_exit: _,
         } = self;
         scheduler.retain(state);
-        failure_detector.retain(state);
+        failure_detector.retain(&state.daemons);
         replaced.retain(state);
         crash_loops.retain(state);
         store_failover.retain(state);
