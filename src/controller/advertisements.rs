@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use super::group::disconnected_advertisers;
 use super::state::ClusterState;
 use super::view::{DaemonViews, SourceView};
+use crate::config::model::Producer;
 use crate::util::{Name, NameSet, Now};
 
 /// The state that a listening aggregator publishes for the daemons that advertise themselves to it. [`SourceView`]
@@ -27,15 +28,16 @@ impl Reception {
         Reception { disconnected_advertisers, group_endpoints, listens_as_v44 }
     }
 
-    /// Returns the current reception of an aggregator of this maestro instance.
-    pub(super) fn of(state: &ClusterState, aggregator: &Name, now: Now) -> Reception {
+    /// Returns the current reception of an aggregator of this maestro instance. `partly_connected` comes from the planner
+    /// of its group.
+    pub(super) fn of(state: &ClusterState, aggregator: &Name, partly_connected: &[&Producer], now: Now) -> Reception {
         let group = state.site.group_of(aggregator).filter(|group| !group.listeners.is_empty());
         let Some((group, view)) = group.zip(state.daemons.up(aggregator)) else { return Reception::default() };
         let members = group.aggregators.iter().filter_map(|member| state.site.cluster.daemons.get(member));
         let endpoints = members
             .flat_map(|member| member.endpoints.iter().map(|each| format!("{}:{}", member.host_of(each), each.port)));
         Reception {
-            disconnected_advertisers: disconnected_advertisers(&state.site, aggregator, view, now),
+            disconnected_advertisers: disconnected_advertisers(&state.site, partly_connected, aggregator, view, now),
             group_endpoints: endpoints.collect(),
             listens_as_v44: Some(view.is_v44),
         }

@@ -19,6 +19,8 @@ pub struct IndexedCluster {
     pub relations: Relations,
     /// The connections by which each daemon advertises itself, by name.
     pub advertisers: BTreeMap<Name, BTreeMap<Name, AdvertiserWanted>>,
+    /// By group and daemon, the positions in the group of the aggregators to which the daemon advertises itself.
+    advertised_within: BTreeMap<Name, BTreeMap<Name, Arc<BTreeSet<u16>>>>,
     /// Derived on first use, because only the aggregators of a group need its producers.
     groups: BTreeMap<Name, OnceLock<GroupProducers>>,
     /// The producers of each group that are aggregators themselves.
@@ -43,7 +45,17 @@ impl IndexedCluster {
         let per_node = PerNodeOptions::of(&cluster);
         let aggregators_below = aggregators_below(&cluster, &relations);
         let set_patterns = set_patterns(&cluster);
-        IndexedCluster { cluster, relations, advertisers, groups, aggregators_below, per_node, set_patterns }
+        let advertised_within = advertised_within(&cluster, &relations, &advertisers);
+        IndexedCluster {
+            cluster,
+            relations,
+            advertisers,
+            advertised_within,
+            groups,
+            aggregators_below,
+            per_node,
+            set_patterns,
+        }
     }
 
     /// Takes over the plugins of a cluster that differs only in their schedules and options.
@@ -71,6 +83,11 @@ impl IndexedCluster {
     pub(crate) fn advertised_to<'a>(&'a self, daemon: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
         let advertisers = self.advertisers.get(daemon).into_iter().flat_map(BTreeMap::values);
         advertisers.filter_map(|wanted| self.relations.aggregator_at(&wanted.target.host, wanted.target.port))
+    }
+
+    /// Like [`Self::advertised_to`], but as positions in one group; `None` if there is none.
+    pub(crate) fn advertised_within(&self, group: &Name, daemon: &Name) -> Option<&Arc<BTreeSet<u16>>> {
+        self.advertised_within.get(group)?.get(daemon)
     }
 
     /// Returns the group that an aggregator belongs to.
@@ -117,6 +134,25 @@ impl IndexedCluster {
         let group = self.cluster.groups.get(name)?;
         Some(self.groups.get(name)?.get_or_init(|| GroupProducers::of(&self.cluster, group)))
     }
+}
+
+fn advertised_within(
+    cluster: &Cluster,
+    relations: &Relations,
+    advertisers: &BTreeMap<Name, BTreeMap<Name, AdvertiserWanted>>,
+) -> BTreeMap<Name, BTreeMap<Name, Arc<BTreeSet<u16>>>> {
+    let of_group = |(name, group): (&Name, &AggregatorGroup)| {
+        let positions: BTreeMap<&Name, u16> = group.aggregators.iter().zip(0..).collect();
+        let position = |AdvertiserWanted { target, .. }: &AdvertiserWanted| {
+            positions.get(relations.aggregator_at(&target.host, target.port)?).copied()
+        };
+        let of_daemon = |daemon: &Name| {
+            let targets: BTreeSet<u16> = advertisers.get(daemon)?.values().filter_map(position).collect();
+            (!targets.is_empty()).then(|| (daemon.clone(), Arc::new(targets)))
+        };
+        (name.clone(), relations.daemons_advertising_to(name).filter_map(of_daemon).collect())
+    };
+    cluster.groups.iter().map(of_group).collect()
 }
 
 fn aggregators_below(cluster: &Cluster, relations: &Relations) -> BTreeMap<Name, BTreeSet<Name>> {

@@ -102,16 +102,13 @@ fn carry_over(
             let targets: BTreeSet<u16> = targets.iter().filter_map(|target| numbers.get(target).copied()).collect();
             let leaving = gone.iter().filter_map(|name| numbers.get(name).copied());
             let targets: BTreeSet<u16> = targets.into_iter().chain(leaving).collect();
-            advertised.insert(producer.clone(), Reach { connected_to: targets.clone(), targets });
+            advertised.insert(producer.clone(), Reach::new(targets.clone(), targets));
             producer_by_daemon.insert((*daemon).clone(), producer.clone());
         }
         let listed: BTreeSet<&Name> = previous.advertisers.values().collect();
         for (producer, reach) in previous.advertised.iter().filter(|(name, _)| !listed.contains(name)) {
             let renumber = |before: &BTreeSet<u16>| before.iter().filter_map(|index| number(Some(*index))).collect();
-            advertised.insert(
-                producer.clone(),
-                Reach { targets: renumber(&reach.targets), connected_to: renumber(&reach.connected_to) },
-            );
+            advertised.insert(producer.clone(), Reach::new(renumber(&reach.targets), renumber(&reach.connected_to)));
         }
     }
     for name in group.producers.keys().chain(advertised.keys().filter(|name| !group.producers.contains_key(*name))) {

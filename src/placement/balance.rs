@@ -159,7 +159,7 @@ impl<'a> Group<'a> {
         let belongs = |unit: &Unit| Item { weight: group.weight(unit), at: unit.home, preferred: unit.owner };
         let items: Vec<Item> = units.iter().map(belongs).collect();
         let all = aggregators.iter().map(|each| Aggregator { is_usable: true, ..*each }.bin());
-        let targets: Vec<_> = reaches.iter().map(|reach| reach.map(|reach| &reach.targets)).collect();
+        let targets: Vec<_> = reaches.iter().map(|reach| reach.map(|reach| &*reach.targets)).collect();
         group.homes = settle_within(&items, &targets, &all.collect::<Vec<_>>(), band, Purpose::Homes);
         group
     }
@@ -194,7 +194,7 @@ impl<'a> Group<'a> {
             }
         }
         let connected: Vec<_> =
-            guests.iter().map(|guest| self.reaches[*guest].map(|reach| &reach.connected_to)).collect();
+            guests.iter().map(|guest| self.reaches[*guest].map(|reach| &*reach.connected_to)).collect();
         for (guest, host) in guests.into_iter().zip(settle_within(&items, &connected, &left, self.band, purpose)) {
             owners[guest] = host;
         }

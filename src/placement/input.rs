@@ -5,6 +5,7 @@
 //! space.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -250,6 +251,7 @@ impl From<PlacementInput> for SerializedPlacementInput {
         let mut weights = Vec::new();
         for (name, Unit { weight, home, owner, standby }) in situation.producers.into_iter().zip(situation.units) {
             if let Some(Reach { targets, connected_to }) = situation.advertised.remove(&name) {
+                let [targets, connected_to] = [targets, connected_to].map(Arc::unwrap_or_clone);
                 advertised
                     .entry(AdvertisedUnit { owner, connected_to, home, targets, weight })
                     .or_default()
@@ -297,8 +299,7 @@ impl TryFrom<SerializedPlacementInput> for PlacementInput {
         let mut advertised = BTreeMap::new();
         for AdvertisedAlike { each, names } in serialized.advertised {
             let AdvertisedUnit { owner, connected_to, home, targets, weight } = each;
-            let reach =
-                Reach { targets: if targets.is_empty() { connected_to.clone() } else { targets }, connected_to };
+            let reach = Reach::new(if targets.is_empty() { connected_to.clone() } else { targets }, connected_to);
             units.extend(names.iter().map(|name| (name.clone(), Unit { weight, home, owner, standby: None })));
             advertised.extend(names.iter().map(|name| (name.clone(), reach.clone())));
         }
@@ -330,7 +331,7 @@ mod tests {
 
     fn advertised(number: u16) -> (Name, Reach) {
         let connected_to = [0, number % 2 + 1].into();
-        (Name::from(format!("node-{number}:411")), Reach { targets: [0, 1, 2].into(), connected_to })
+        (Name::from(format!("node-{number}:411")), Reach::new([0, 1, 2].into(), connected_to))
     }
 
     /// Returns a group with these numbered producers, and four advertised ones.

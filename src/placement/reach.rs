@@ -4,6 +4,7 @@
 //! connected to it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::Tolerance;
 use super::sticky::{Bin, Item, Purpose, settle};
@@ -15,9 +16,15 @@ const MAX_ROUNDS: usize = 32;
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reach {
     /// The aggregators to which the daemon advertises itself. One of them is the producer's preferred aggregator.
-    pub targets: BTreeSet<u16>,
+    pub targets: Arc<BTreeSet<u16>>,
     /// The aggregators that can collect the producer now.
-    pub connected_to: BTreeSet<u16>,
+    pub connected_to: Arc<BTreeSet<u16>>,
+}
+
+impl Reach {
+    pub fn new(targets: BTreeSet<u16>, connected_to: BTreeSet<u16>) -> Reach {
+        Reach { targets: Arc::new(targets), connected_to: Arc::new(connected_to) }
+    }
 }
 
 /// Like [`settle`], but keeps each item within its `allowed` aggregators, where `None` allows all. An item stays where
@@ -79,7 +86,7 @@ mod tests {
     fn producer_returns_to_its_preferred_aggregator_once_it_is_connected_there() {
         let units = [0, 1].map(|home| Unit { weight: Weight::unit(), home: Some(home), owner: Some(1), standby: None });
         let owners = |connected_to: &[u16]| {
-            let reach = Reach { targets: [0, 1].into(), connected_to: connected_to.iter().copied().collect() };
+            let reach = Reach::new([0, 1].into(), connected_to.iter().copied().collect());
             let placement =
                 place_within(&units, &[Some(&reach); 2], &[Aggregator::of(100, true); 2], Tolerance::default());
             assert_eq!(placement.homes, [Some(0), Some(1)]);
@@ -95,7 +102,7 @@ mod tests {
             producers in proptest::collection::vec((proptest::collection::btree_set(0u16..4, 1..5), 1u64..4), 0..30),
         ) {
             let reaches: Vec<Reach> =
-                producers.iter().map(|(targets, _)| Reach { targets: targets.clone(), connected_to: targets.clone() }).collect();
+                producers.iter().map(|(targets, _)| Reach::new(targets.clone(), targets.clone())).collect();
             let reaches: Vec<Option<&Reach>> = reaches.iter().map(Some).collect();
             let mut units: Vec<Unit> =
                 producers.iter().map(|(_, bytes)| Unit { weight: Weight::of(*bytes, 1), ..Unit::default() }).collect();
@@ -112,7 +119,7 @@ mod tests {
 
     #[test]
     fn producers_with_a_choice_make_room_for_those_without() {
-        let only_first = Reach { targets: [0].into(), connected_to: [0].into() };
+        let only_first = Reach::new([0].into(), [0].into());
         let reaches = [Some(&only_first), Some(&only_first), None, None];
         let units = reaches.map(|_| Unit { weight: Weight::unit(), ..Unit::default() });
         let placement = place_within(&units, &reaches, &[Aggregator::of(100, true); 2], Tolerance::default());

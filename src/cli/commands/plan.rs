@@ -300,7 +300,7 @@ mod tests {
             let situation = &mut group.situation;
             situation.producers.push(name.into());
             situation.units.push(Unit { weight: Weight::unit(), home: Some(1), owner: Some(1), standby: None });
-            situation.advertised.insert(name.into(), Reach { connected_to: targets.clone(), targets });
+            situation.advertised.insert(name.into(), Reach::new(targets.clone(), targets));
         }
         group.drain(&Name::from("a-2"));
         golden::compare("ctrl/plan-advertised.txt", &text(&[("a-[1-2]", &group)]));

@@ -114,7 +114,12 @@ impl Reconciler {
         outcome: &mut ObserveOutcome,
     ) {
         let planned_state = |view| PlannedState::of(view, self.awaits_sets);
-        outcome.needs_replan |= before.map(planned_state) != after.map(planned_state);
+        if before.map(planned_state) != after.map(planned_state) {
+            outcome.needs_replan = true;
+            if before.iter().chain(&after).any(|view| view.is_advertised) {
+                outcome.changed_advertised.push(name.clone());
+            }
+        }
 
         let before = before.unwrap_or_default();
         outcome.sets_deleted += after.map_or(0, |after| before.ready.saturating_sub(after.ready));

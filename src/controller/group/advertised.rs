@@ -14,9 +14,10 @@ use std::time::Duration;
 
 use super::GroupPlanner;
 use super::identification::{Sighting, identify};
+use super::presence::{Presence, Presences};
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon, Producer};
 use crate::controller::plan::PlanContext;
-use crate::controller::view::{DaemonView, ProducerView};
+use crate::controller::view::DaemonView;
 use crate::desired::IndexedCluster;
 use crate::util::sorted_lookup::SortedLookup;
 use crate::util::{MonoTime, Name, NameSet, Now};
@@ -33,6 +34,7 @@ const RECEPTION_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) struct Roster {
     /// Includes the retired producers.
     pub(super) daemons: AdvertisedDaemons,
+    pub(super) presences: Presences,
     /// The producers that are not in `daemons` yet, and when each was first seen.
     newcomers: BTreeMap<Name, MonoTime>,
 }
@@ -83,8 +85,11 @@ impl GroupPlanner {
         if !listens && self.roster.daemons.is_empty() {
             return false;
         }
+        self.roster.presences.refresh(context);
         let known = &self.roster.daemons;
-        let mut sightings = sightings(context);
+        let presences = self.roster.presences.by_producer().iter();
+        let mut sightings: BTreeMap<&Name, Sighting<'_>> =
+            presences.map(|(producer, presence)| (producer, sighting(context, producer, presence))).collect();
         let are_all_up = context.up().count() == context.group.aggregators.len();
         let mut seen = SortedLookup::new(&sightings);
         let unseen: BTreeSet<&Name> = known.keys().filter(|producer| seen.get(producer).is_none()).collect();
@@ -113,6 +118,20 @@ impl GroupPlanner {
         self.roster.daemons = daemons;
         self.homes_changed = true;
         true
+    }
+
+    /// Records that an aggregator of the group reports something new about these advertised producers.
+    pub(in crate::controller) fn on_advertised_changed(&mut self, producers: &[Name]) {
+        self.roster.presences.invalidate(producers);
+    }
+
+    /// Returns the advertised producers to which some aggregator that is up has no connection.
+    pub(in crate::controller) fn partly_connected<'a>(&self, context: PlanContext<'a>) -> Vec<&'a Producer> {
+        let up = context.up().count();
+        let mut presences = SortedLookup::new(self.roster.presences.by_producer());
+        let lacks_connection =
+            |producer: &&Producer| presences.get(&producer.name).is_none_or(|found| found.connected_to.len() < up);
+        context.group.advertised().filter(lacks_connection).collect()
     }
 
     /// Keeps the producers of daemons to which a new configuration only gives another name.
@@ -161,28 +180,13 @@ impl GroupPlanner {
     }
 }
 
-/// Returns the advertised producers that the aggregators report.
-fn sightings<'a>(context: PlanContext<'a>) -> BTreeMap<&'a Name, Sighting<'a>> {
-    let mut reports = Vec::new();
-    for (aggregator, daemon) in context.up() {
-        let advertised = daemon.producers.iter().filter(|(_, view)| view.is_advertised);
-        reports.extend(advertised.map(|(producer, view)| (producer, aggregator, view)));
+fn sighting<'a>(context: PlanContext<'a>, producer: &Name, presence: &Presence) -> Sighting<'a> {
+    let first_set = |aggregator| context.views.observed(aggregator)?.producers.get(producer)?.sets.first();
+    Sighting {
+        connections: presence.connected_to.len(),
+        is_started: presence.is_started,
+        set: presence.offered_on.as_ref().and_then(first_set).map(|set| set.instance.as_str()),
     }
-    // The reports of each aggregator are sorted already, so this only merges them.
-    reports.sort_by_key(|(producer, ..)| *producer);
-    let combine = |reports: &[(&'a Name, &'a Name, &'a ProducerView)]| {
-        let (producer, ..) = reports[0];
-        let offering = reports.iter().rfind(|(.., view)| view.offered > 0);
-        let observed =
-            offering.and_then(|(_, aggregator, _)| context.views.observed(aggregator)?.producers.get(producer));
-        let sighting = Sighting {
-            connections: reports.iter().filter(|(.., view)| view.is_advertising()).count(),
-            is_started: reports.iter().any(|(.., view)| view.is_started),
-            set: observed.and_then(|observed| observed.sets.first()).map(|set| set.instance.as_str()),
-        };
-        (producer, sighting)
-    };
-    reports.chunk_by(|(one, ..), (next, ..)| one == next).map(combine).collect()
 }
 
 /// Returns the daemons that should advertise themselves to a group, and that have no producer in it.
@@ -197,18 +201,17 @@ pub(super) fn absent_daemons(context: PlanContext<'_>) -> impl Iterator<Item = &
 /// connection now. An aggregator that was busy when a daemon advertised itself does not even list that producer.
 pub(in crate::controller) fn disconnected_advertisers(
     site: &IndexedCluster,
+    partly_connected: &[&Producer],
     aggregator: &Name,
     view: &DaemonView,
     now: Now,
 ) -> NameSet {
     let is_overdue = reception_deadline(view, now).is_none() && view.source.is_configured;
-    let mut reported = SortedLookup::new(&view.producers);
-    let is_disconnected = |producer: &&Producer| match reported.get(&producer.name) {
+    let is_disconnected = |producer: &&Producer| match view.producers.get(&producer.name) {
         Some(found) => !found.is_advertising(),
         None => is_overdue && site.advertised_to(&producer.daemon).any(|target| target == aggregator),
     };
-    let advertised = site.group_of(aggregator).into_iter().flat_map(|group| group.advertised());
-    let daemons = advertised.filter(is_disconnected).map(|producer| &producer.daemon);
+    let daemons = partly_connected.iter().copied().filter(is_disconnected).map(|producer| &producer.daemon);
     daemons.filter(|daemon| site.cluster.is_managed(daemon)).cloned().collect()
 }
 

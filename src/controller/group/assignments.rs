@@ -1,7 +1,8 @@
 //! Turns the state of a group into one [`Assignment`] per aggregator: the producers to start, keep and stop.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::advertised::{Roster, absent_daemons};
@@ -26,11 +27,12 @@ pub(super) type Assignments = BTreeMap<Name, Assignment>;
 pub(super) fn build(
     state: &GroupState,
     roster: &Roster,
+    previous: &BTreeMap<Name, Arc<Assignment>>,
     context: PlanContext<'_>,
     placed_at: MonoTime,
     outcome: &mut PlanOutcome,
 ) -> Assignments {
-    let mut assignments = common_assignments(state, context);
+    let mut assignments = common_assignments(state, advertised_producers(previous, context), context);
     add_owned(&mut assignments, state, context, placed_at, outcome);
     add_handovers(&mut assignments, state, context);
     if standbys::are_enabled(context) {
@@ -41,8 +43,16 @@ pub(super) fn build(
     assignments
 }
 
+/// Returns the advertised producers of the group. An unchanged list is shared with the `previous` assignments, so that
+/// comparing them costs nothing.
+fn advertised_producers(previous: &BTreeMap<Name, Arc<Assignment>>, context: PlanContext<'_>) -> Arc<BTreeSet<Name>> {
+    let names = || context.group.advertised().map(|producer| &producer.name);
+    let unchanged = previous.values().next().filter(|assignment| assignment.advertised.iter().eq(names()));
+    unchanged.map_or_else(|| Arc::new(names().cloned().collect()), |assignment| Arc::clone(&assignment.advertised))
+}
+
 /// Returns assignments that contain only what is the same for the whole group.
-fn common_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignments {
+fn common_assignments(state: &GroupState, advertised: Arc<BTreeSet<Name>>, context: PlanContext<'_>) -> Assignments {
     let has_shares = context.group.producers.values().any(|producer| producer.share.is_some());
     // Standbys that are no longer wanted must be gone before the updaters may match all producers again.
     let has_leftover_standbys = || {
@@ -55,7 +65,7 @@ fn common_assignments(state: &GroupState, context: PlanContext<'_>) -> Assignmen
     let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
     let common = Assignment {
         started: context.group.bridges().map(|bridge| bridge.name.clone()).collect(),
-        advertised: context.group.advertised().map(|producer| producer.name.clone()).collect(),
+        advertised,
         has_all: context.group.aggregators.len() <= MAX_AGGREGATORS_WITH_ALL_PRODUCERS,
         names_producers,
         ..Assignment::default()
@@ -162,7 +172,7 @@ fn stop_retired(assignments: &mut Assignments, roster: &Roster, context: PlanCon
                     && !context.site.is_shared(aggregator, observed)
             };
             if (roster.daemons.contains_key(name) && !*may_be_renamed) || is_abandoned() || is_peer() {
-                assignment.advertised.insert(name.clone());
+                Arc::make_mut(&mut assignment.advertised).insert(name.clone());
                 assignment.stopped.insert(name.clone());
             }
         }

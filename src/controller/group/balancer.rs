@@ -41,7 +41,7 @@ impl GroupPlanner {
             producers: producers.into_iter().cloned().collect(),
             is_weighed: context.is_weighed && context.group.producers.values().any(is_weight_known),
             band: if may_balance { context.settings.band } else { Tolerance::NO_BALANCING },
-            advertised: reach::of_advertised(&self.state, context, &candidates),
+            advertised: reach::of_advertised(&self.state, &self.roster.presences, context, &candidates),
             advertisers: advertisers(context).into_iter().filter(|(daemon, producer)| daemon != producer).collect(),
             is_placed: self.is_placed(),
             pace: None,

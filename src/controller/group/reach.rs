@@ -4,9 +4,11 @@
 //! advertises, under the same name on all of them. To take it over, an aggregator only has to start it. When it is
 //! stopped, the daemon reconnects and waits ([`crate::ldmsd::operations::advertising`]).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::presence::Presences;
 use super::state::GroupState;
 use crate::config::model::Producer;
 use crate::controller::plan::PlanContext;
@@ -28,38 +30,40 @@ pub(super) fn can_connect(context: PlanContext<'_>, aggregator: &Name, producer:
 /// Returns the reach of each advertised producer.
 pub(super) fn of_advertised(
     state: &GroupState,
+    presences: &Presences,
     context: PlanContext<'_>,
     candidates: &[Candidate],
 ) -> BTreeMap<Name, Reach> {
     let indices: BTreeMap<&Name, u16> = candidates.iter().map(|candidate| &candidate.name).zip(0..).collect();
     let index_of = |aggregator: &Name| indices.get(aggregator).copied();
-    let mut up: Vec<_> =
-        context.up().filter_map(|(name, view)| Some((index_of(name)?, SortedLookup::new(&view.producers)))).collect();
-    let is_available = |index: &u16| candidates[usize::from(*index)].readiness().is_available();
+    let is_available =
+        |index: &u16| candidates.get(usize::from(*index)).is_some_and(|each| each.readiness().is_available());
+    let removed: Vec<u16> = context.drains.removed().filter_map(index_of).collect();
+    let mut presences = SortedLookup::new(presences.by_producer());
 
     let reach = |Producer { name, daemon, .. }: &Producer| {
-        let listed: Vec<(u16, &ProducerView)> =
-            up.iter_mut().filter_map(|(index, producers)| Some((*index, producers.get(name)?))).collect();
-        let mut connected_to: BTreeSet<u16> =
-            listed.iter().filter(|(_, view)| view.is_advertising()).map(|(index, _)| *index).collect();
-        let mut targets: BTreeSet<u16> = context.site.advertised_to(daemon).filter_map(index_of).collect();
-        if targets.is_empty() {
+        let presence = presences.get(name);
+        let mut connected_to = presence.map(|presence| Arc::clone(&presence.connected_to)).unwrap_or_default();
+        let mut targets = context.site.advertised_within(context.name, daemon).cloned().unwrap_or_else(|| {
             // Only the aggregators know where an unlisted sampler advertises itself, and they forget it at a restart.
-            targets.extend(listed.iter().map(|(index, _)| *index).chain(state.homes.get(name).and_then(index_of)));
+            let listed_by = presence.into_iter().flat_map(|presence| &presence.listed_by).copied();
+            Arc::new(listed_by.chain(state.homes.get(name).and_then(index_of)).collect())
+        });
+        if !removed.is_empty() {
+            // A removed aggregator remains the preferred one until it has handed over everything.
+            Arc::make_mut(&mut targets).extend(&removed);
         }
-        // A removed aggregator remains the preferred one until it has handed over everything.
-        targets.extend(context.drains.removed().filter_map(index_of));
 
         if connected_to.iter().any(is_available) {
             if let Some((owner, index)) = state.owners.get(name).and_then(|owner| Some((owner, index_of(owner)?)))
                 && !connected_to.contains(&index)
                 && reconnect_deadline(context, owner, name).is_some()
             {
-                connected_to.insert(index);
+                Arc::make_mut(&mut connected_to).insert(index);
             }
         } else {
             // The daemon is down, so the producer waits for it like a configured one.
-            connected_to.clone_from(&targets);
+            connected_to = Arc::clone(&targets);
         }
         (name.clone(), Reach { targets, connected_to })
     };

@@ -23,8 +23,14 @@ impl GroupPlanner {
     ) -> Assignments {
         let mut state = GroupState { owners: self.state.owners.clone(), ..GroupState::default() };
         state.owners.extend(new_owners);
-        let mut assignments =
-            assignments::build(&state, &self.roster, context, self.known_since, &mut PlanOutcome::default());
+        let mut assignments = assignments::build(
+            &state,
+            &self.roster,
+            &self.assignments,
+            context,
+            self.known_since,
+            &mut PlanOutcome::default(),
+        );
         for (aggregator, assignment) in &mut assignments {
             let of_others = state.owners.iter().filter(|(_, owner)| *owner != aggregator).map(|(producer, _)| producer);
             assignment

@@ -31,7 +31,11 @@ impl Controller {
         if outcome.order_interrupted {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);
         }
-        let has_splits = self.state.site.relations.group_of(daemon).is_some_and(|group| self.splits.has_any(group));
+        let group = self.state.site.relations.group_of(daemon);
+        if let Some(planner) = group.and_then(|group| self.state.planners.get_mut(group)) {
+            planner.on_advertised_changed(&outcome.changed_advertised);
+        }
+        let has_splits = group.is_some_and(|group| self.splits.has_any(group));
         if outcome.needs_replan || (outcome.set_count_changed && has_splits) {
             self.plan_group_soon(daemon, "has changed", now);
         }

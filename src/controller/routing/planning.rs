@@ -109,8 +109,12 @@ impl Controller {
 
     /// Tells the aggregators of a group whether the plan waits for metric sets, and what to tell their advertisers.
     fn update_member_reconcilers(&mut self, group: &Name, awaits_sets: bool, now: Now) {
-        for aggregator in self.state.members(group).to_vec() {
-            let reception = Reception::of(&self.state, &aggregator, now);
+        let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
+        let partly_connected =
+            self.state.planners.get(group).map(|planner| planner.partly_connected(context)).unwrap_or_default();
+        let reception_of = |name: &Name| (name.clone(), Reception::of(&self.state, name, &partly_connected, now));
+        let receptions: Vec<(Name, Reception)> = self.state.members(group).iter().map(reception_of).collect();
+        for (aggregator, reception) in receptions {
             let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
             if reconciler.set_awaits_sets(awaits_sets) {
                 self.scheduler.reconcile_by(&aggregator, now.mono, (group, "is waiting for metric sets"));

@@ -150,5 +150,5 @@ fn boost_of_a_few_sets_queries_only_those() {
     let mut boosts = Boosts::default();
     let request = request(["s-1".into()].into(), &[("s-1/a", "mem")], Some(5_000));
     boosts.add(&[updater(".*", 10 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(0));
-    assert_eq!(boosts.active[0].set_names(&Observation::default()), Some(["s-1/a".to_owned()].into()));
+    assert_eq!(boosts.active[0].set_names(&Observation::default(), 1), Some(["s-1/a".to_owned()].into()));
 }
