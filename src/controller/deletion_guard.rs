@@ -20,7 +20,7 @@ use super::daemon::{ObserveOutcome, ReconcileOutcome};
 use super::daemons::collectors;
 use super::finding::Finding;
 use super::group::GroupPlanner;
-use super::plan::Disconnection;
+use super::plan::{Deletion, Disconnection};
 use super::state::ClusterState;
 use super::view::{CollectionState, DaemonViews, Health};
 use crate::ldmsd::observation::ProducerState;
@@ -125,10 +125,10 @@ impl DeletionGuard {
             for holder in &holders {
                 self.record_deletion(state, holder, deleted, now.mono);
             }
-            // A deletion that has not waited for a disconnection is not the one for which it was started.
-            for disconnection in self.disconnections.values_mut().filter(|each| each.is_complete) {
-                if let Some(is_sent) = disconnection.waiting.get_mut(daemon) {
-                    *is_sent = true;
+            for Disconnection { waiting, is_complete, .. } in self.disconnections.values_mut() {
+                if let Some(deletion) = waiting.get_mut(daemon).filter(|it| *is_complete || **it == Deletion::Withheld)
+                {
+                    *deletion = Deletion::Sent;
                 }
             }
             return Vec::new();
@@ -140,20 +140,28 @@ impl DeletionGuard {
             outcome.requeue_by(now.mono + RENEWAL_DELAY);
             return Vec::new();
         }
-        endangered.into_iter().map(|holder| self.disconnect(holder, Some(daemon), now.mono)).collect()
+        endangered
+            .into_iter()
+            .map(|holder| self.disconnect(holder, Some((daemon, Deletion::Withheld)), now.mono))
+            .collect()
     }
 
     /// Keeps all aggregators disconnected from `daemon` until the `waiting` daemon has applied its changes.
     #[must_use]
-    pub(super) fn disconnect(&mut self, daemon: &Name, waiting: Option<&Name>, now: MonoTime) -> Transition {
+    pub(super) fn disconnect(
+        &mut self,
+        daemon: &Name,
+        waiting: Option<(&Name, Deletion)>,
+        now: MonoTime,
+    ) -> Transition {
         let disconnection = self.disconnections.entry(daemon.clone()).or_insert_with(|| Disconnection {
             since: now,
             until: now + DISCONNECT_TIMEOUT,
             is_complete: false,
             waiting: BTreeMap::new(),
         });
-        if let Some(waiting) = waiting {
-            disconnection.waiting.insert(waiting.clone(), false);
+        if let Some((waiting, deletion)) = waiting {
+            disconnection.waiting.insert(waiting.clone(), deletion);
         }
         Transition::Started(daemon.clone())
     }
@@ -162,7 +170,7 @@ impl DeletionGuard {
     pub(super) fn on_observed(&mut self, state: &ClusterState, daemon: &Name, outcome: &ObserveOutcome, now: MonoTime) {
         if outcome.order_completed {
             for disconnection in self.disconnections.values_mut() {
-                disconnection.waiting.retain(|waiting, is_sent| waiting != daemon || !*is_sent);
+                disconnection.waiting.retain(|waiting, deletion| waiting != daemon || *deletion != Deletion::Sent);
             }
         }
         if outcome.sets_deleted > 0 {

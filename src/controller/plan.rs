@@ -257,8 +257,18 @@ pub(super) struct Disconnection {
     pub(super) until: MonoTime,
     /// Whether all connections have closed.
     pub(super) is_complete: bool,
-    /// The daemons that are waiting to delete sets, and whether their commands have been sent.
-    pub(super) waiting: BTreeMap<Name, bool>,
+    /// The daemons that are waiting to delete sets.
+    pub(super) waiting: BTreeMap<Name, Deletion>,
+}
+
+/// How far the deletion is for which a daemon waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Deletion {
+    /// A handover will ask for it once the disconnection is complete. Any earlier deletion is another one.
+    Deferred,
+    /// The daemon's reconciler has asked for it.
+    Withheld,
+    Sent,
 }
 
 impl Disconnection {

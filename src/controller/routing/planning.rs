@@ -4,7 +4,7 @@ use super::plan_inputs;
 use crate::agent::{DownReason, FailureKind};
 use crate::controller::advertisements::Reception;
 use crate::controller::failure_detector::{AgentError, Failure};
-use crate::controller::plan::{MovePhase, PlanOutcome};
+use crate::controller::plan::{Deletion, MovePhase, PlanOutcome};
 use crate::controller::{Controller, boosting, effective, plan_context, served_ticks};
 use crate::util::{Name, Now};
 
@@ -158,7 +158,7 @@ impl Controller {
             }
         }
         for (daemon, waiting) in &outcome.to_disconnect {
-            let transition = self.deletion_guard.disconnect(daemon, Some(waiting), now.mono);
+            let transition = self.deletion_guard.disconnect(daemon, Some((waiting, Deletion::Deferred)), now.mono);
             self.apply_disconnection(transition, now);
         }
     }
