@@ -34,15 +34,16 @@ pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
         let home = state.homes.get(producer);
         let best = locations.iter().min_by_key(|location| (location.is_idle, home != Some(location.aggregator)));
         let Some(owner) = best.map(|location| location.aggregator) else { continue };
-        state.owners.insert(producer.clone(), owner.clone());
+        state.adopt(producer, owner);
         if has_standbys
             && let Some(standby) = locations.iter().find(|location| location.is_idle && location.aggregator != owner)
         {
             state.standbys.insert(producer.clone(), standby.aggregator.clone());
         }
     }
-    if state.homes.is_empty() && !state.owners.is_empty() && !context.is_weighed && context.group.listeners.is_empty() {
-        state.homes = infer_homes(&state.owners, context);
+    if state.homes.is_empty() && !state.owners().is_empty() && !context.is_weighed && context.group.listeners.is_empty()
+    {
+        state.homes = infer_homes(state.owners(), context);
     }
 }
 
@@ -50,11 +51,11 @@ pub(super) fn adopt(state: &mut GroupState, context: PlanContext<'_>) {
 /// have started it.
 pub(super) fn adopt_advertised(state: &mut GroupState, context: PlanContext<'_>) {
     for producer in context.group.advertised().map(|producer| &producer.name) {
-        if !state.owners.contains_key(producer)
+        if !state.owners().contains_key(producer)
             && let Some((owner, _)) =
                 context.up().find(|(aggregator, _)| context.views.running(aggregator, producer).is_some())
         {
-            state.owners.insert(producer.clone(), owner.clone());
+            state.adopt(producer, owner);
         }
     }
 }

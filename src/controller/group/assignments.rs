@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::advertised::{Roster, absent_daemons};
 use super::standbys;
-use super::state::{GroupState, HandoverKey};
+use super::state::{GroupState, HandoverKey, Phase};
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, Health, ProducerView};
 use crate::desired::Assignment;
@@ -57,9 +57,12 @@ fn common_assignments(state: &GroupState, advertised: Arc<BTreeSet<Name>>, conte
     // Standbys that are no longer wanted must be gone before the updaters may match all producers again.
     let has_leftover_standbys = || {
         // After a restart without `--standby`, they are known only as misplaced producers.
-        (!state.standbys.is_empty() || state.handovers.values().any(|handover| !handover.is_planned))
+        (!state.standbys.is_empty() || state.handovers().values().any(|handover| !handover.is_planned()))
             && context.up().any(|(name, daemon)| {
-                daemon.producers.iter().any(|(producer, view)| view.is_idle && state.owners.get(producer) != Some(name))
+                daemon
+                    .producers
+                    .iter()
+                    .any(|(producer, view)| view.is_idle && state.owners().get(producer) != Some(name))
             })
     };
     let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
@@ -86,7 +89,7 @@ fn add_owned(
     if waits_for_services {
         outcome.requeue_by(services_deadline);
     }
-    for (producer, owner) in &state.owners {
+    for (producer, owner) in state.owners() {
         let Some(assignment) = assignments.get_mut(owner) else { continue };
         if is_stopped_until_back(context, producer, owner) {
             assignment.stopped.insert(producer.clone());
@@ -104,9 +107,9 @@ fn add_owned(
 /// Keeps or stops each moving producer on its previous owner, and has both owners queried about it.
 fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: PlanContext<'_>) {
     let hands_over_at_ticks = context.exact_timing().hands_over_at_ticks(context.group);
-    for (HandoverKey { producer, from }, handover) in &state.handovers {
+    for (HandoverKey { producer, from }, handover) in state.handovers() {
         if let Some(assignment) = assignments.get_mut(from) {
-            if handover.is_stopping || is_stopped_until_back(context, producer, from) {
+            if handover.phase == Phase::Stopping || is_stopped_until_back(context, producer, from) {
                 assignment.stopped.insert(producer.clone());
             } else {
                 assignment.kept.insert(producer.clone());
@@ -116,7 +119,7 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
         for (successor, owner) in state.successors(context.group, producer) {
             if let Some(assignment) = assignments.get_mut(owner) {
                 assignment.awaited.insert(successor.clone());
-                if handover.is_planned && hands_over_at_ticks {
+                if handover.is_planned() && hands_over_at_ticks {
                     assignment.awaiting_tick.insert(successor.clone());
                 }
             }
@@ -127,7 +130,7 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
 fn add_standbys(assignments: &mut Assignments, state: &GroupState) {
     for (producer, standby) in &state.standbys {
         // An aggregator that has been collecting the producer must stop it first.
-        if !state.handovers.contains_key(&HandoverKey::new(producer, standby))
+        if !state.handovers().contains_key(&HandoverKey::new(producer, standby))
             && let Some(assignment) = assignments.get_mut(standby)
         {
             assignment.standbys.insert(producer.clone());
@@ -200,10 +203,10 @@ pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, c
 /// Returns whether a share (one part of a split producer) must wait because the unsplit producer still runs on the same
 /// aggregator. A daemon has each set only once.
 fn is_blocked_by_whole_producer(state: &GroupState, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
-    !state.handovers.is_empty()
+    !state.handovers().is_empty()
         && context
             .share(producer)
-            .is_some_and(|share| state.handovers.contains_key(&HandoverKey::new(&share.of, owner)))
+            .is_some_and(|share| state.handovers().contains_key(&HandoverKey::new(&share.of, owner)))
 }
 
 /// Returns whether a group with subscriptions may start a producer. A subscription takes effect when the connection is

@@ -127,7 +127,7 @@ fn units(state: &GroupState, context: PlanContext<'_>, producers: &[&Name]) -> V
         producers.iter().map(move |producer| indices.get(&aggregators.get(*producer)?).copied())
     };
     let mut homes = indices_in(&state.homes);
-    let mut owners = indices_in(&state.owners);
+    let mut owners = indices_in(state.owners());
     let mut standbys = indices_in(&state.standbys);
     let unit = |weight| Unit {
         weight,

@@ -80,7 +80,7 @@ impl<'a> Diagnosis<'a> {
         if let Some(since) = self.planner.restarts.since(name) {
             return Some(Problem {
                 why: UncollectedReason::Stale,
-                aggregator: self.planner.state.owners.get(name),
+                aggregator: self.planner.state.owners().get(name),
                 since,
             });
         }
@@ -93,7 +93,7 @@ impl<'a> Diagnosis<'a> {
             let since = last_failure.unwrap_or(self.group_since());
             return Some(Problem { why: UncollectedReason::NoAggregator, aggregator: None, since });
         }
-        let Some(owner) = self.planner.state.owners.get(name).filter(|owner| context.views.is_up(owner)) else {
+        let Some(owner) = self.planner.state.owners().get(name).filter(|owner| context.views.is_up(owner)) else {
             let since = self.planner.takeovers.failed_at(name).unwrap_or(self.expected_since(context.daemon_of(name)));
             return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
@@ -184,7 +184,7 @@ impl<'a> Diagnosis<'a> {
     pub(super) fn awaits_first_sample(&self, name: &Name) -> bool {
         let context = self.context;
         let timeout = STARTUP_TIMEOUT.max(2 * fetch_interval(context.group).unwrap_or_default());
-        let view_on_owner = || context.views.running(self.planner.state.owners.get(name)?, name);
+        let view_on_owner = || context.views.running(self.planner.state.owners().get(name)?, name);
         // The group counts as started without the producers that have no sets yet.
         let awaits_sets = || {
             !self.planner.state.was_collecting

@@ -33,8 +33,8 @@ fn group_down_event(state: &GroupState, context: PlanContext<'_>, failure: &Fail
         group: context.name.clone(),
         aggregator: failure.aggregator.clone(),
         reason: failure.reason.to_string(),
-        producers: state.owners.keys().cloned().collect(),
-        sources: state.owners.keys().filter_map(source_of).collect(),
+        producers: state.owners().keys().cloned().collect(),
+        sources: state.owners().keys().filter_map(source_of).collect(),
         is_only_aggregator: context.group.aggregators.len() == 1,
     }
     .into()

@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
+use super::holds::Wait;
+use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
 use super::{reach, standbys};
 use crate::controller::daemons::collectors;
 use crate::controller::drains::DrainCause;
@@ -25,13 +26,12 @@ use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};
 use crate::controller::view::ProducerView;
 use crate::report::catalog::events::balancing::{HandoverCause, HandoverStarted};
+use crate::report::status::Hold;
 use crate::report::{ClusterEvent, Moving};
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name};
 
 /// How long a producer that has been started may take to have ready sets.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often the group is planned while a handover waits for a paused downstream aggregator.
-pub(super) const PAUSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts a handover for each misplaced producer: one that runs on an aggregator other than its owner, because a hung
 /// aggregator has recovered or the producer was started manually. A producer that is collecting there is stopped only
@@ -41,13 +41,12 @@ pub(super) fn find_misplaced(state: &mut GroupState, context: PlanContext<'_>) {
     for (aggregator, daemon) in context.up() {
         for (producer, view) in daemon.producers.iter().filter(|(_, view)| view.is_started) {
             let is_standby = has_standbys && view.is_idle && state.standbys.get(producer) == Some(aggregator);
-            let belongs_elsewhere = match state.owners.get(producer) {
+            let belongs_elsewhere = match state.owners().get(producer) {
                 Some(owner) => owner != aggregator,
                 None => is_split(context.group, producer),
             };
             if belongs_elsewhere && !is_standby {
-                let key = HandoverKey::new(producer, aggregator);
-                state.handovers.entry(key).or_insert_with(|| Handover::unplanned(context.now));
+                state.find_leftover(HandoverKey::new(producer, aggregator), context.now.mono);
             }
         }
     }
@@ -56,13 +55,12 @@ pub(super) fn find_misplaced(state: &mut GroupState, context: PlanContext<'_>) {
 /// Cancels each handover whose new owner is down while the previous owner still collects the producer.
 pub(super) fn revert_if_owner_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let should_revert = |key: &&HandoverKey| {
-        state.owners.get(&key.producer).is_some_and(|owner| !context.views.is_up(owner))
+        state.owners().get(&key.producer).is_some_and(|owner| !context.views.is_up(owner))
             && context.views.running(&key.from, &key.producer).is_some_and(|view| !view.is_idle)
     };
-    let reverted: Vec<HandoverKey> = state.handovers.keys().filter(should_revert).cloned().collect();
+    let reverted: Vec<HandoverKey> = state.handovers().keys().filter(should_revert).cloned().collect();
     for key in reverted {
-        state.handovers.remove(&key);
-        state.owners.insert(key.producer, key.from);
+        state.give_back(&key);
     }
 }
 
@@ -86,40 +84,37 @@ pub(super) fn change_owners(
     let mut failovers = Moves::default();
     let mut handovers = Moves::default();
     let mut first_starts = Moves::default();
+    let now = context.now.mono;
     for (producer, to) in new_owners {
-        match state.owners.get(&producer).cloned() {
-            None => {
-                state.newly_placed.insert(producer.clone(), context.now.mono + READY_TIMEOUT);
+        let Some(from) = state.owners().get(&producer).cloned() else {
+            state.newly_placed.insert(producer.clone(), now + READY_TIMEOUT);
+            state.adopt(&producer, &to);
+            first_starts.add(&to, &to, &producer);
+            continue;
+        };
+        if from == to {
+            continue;
+        }
+        if !context.views.is_up(&from) {
+            state.reassign(&producer, &to, now);
+            failovers.add(&from, &to, &producer);
+        } else if let Some(until) = avoided_until(state, context, &producer, &from, &to) {
+            state.holds.record(&from, Wait::until(Hold::Avoided, until), context, outcome);
+        } else if let Some(wait) = wait_to_begin(state, context, &producer, &from) {
+            state.holds.record(&from, wait, context, outcome);
+            if !state.is_pinned(&producer, now) && !context.drains.is_paused(&from) {
+                queued.add(&from, &to, &producer);
+            }
+        } else {
+            state.reassign(&producer, &to, now);
+            if context.views.running(&from, &producer).is_some() {
+                let cause = Cause::Planned(cause_of(state, context, &from, &to));
+                state.begin_handover(HandoverKey::new(&producer, &from), &to, cause, now);
+                handovers.add(&from, &to, &producer);
+            } else {
                 first_starts.add(&to, &to, &producer);
             }
-            Some(from) if from == to => continue,
-            Some(from) if !context.views.is_up(&from) => {
-                redirect_handovers(state, &producer, &to, context.now);
-                failovers.add(&from, &to, &producer);
-            }
-            Some(from) => {
-                if let Some(until) = avoided_until(state, context, &producer, &from, &to) {
-                    outcome.requeue_by(until);
-                    continue;
-                }
-                if postpone_if_needed(state, context, &producer, &from, outcome) {
-                    let is_pinned = state.pinned.get(&producer).is_some_and(|until| context.now.mono < *until);
-                    if !is_pinned && !context.drains.is_paused(&from) {
-                        queued.add(&from, &to, &producer);
-                    }
-                    continue;
-                }
-                redirect_handovers(state, &producer, &to, context.now);
-                if context.views.running(&from, &producer).is_some() {
-                    let handover = Handover { is_planned: true, ..Handover::unplanned(context.now) };
-                    state.handovers.insert(HandoverKey::new(&producer, &from), handover);
-                    handovers.add(&from, &to, &producer);
-                } else {
-                    first_starts.add(&to, &to, &producer);
-                }
-            }
         }
-        state.owners.insert(producer, to);
     }
     fail_over_interrupted_handovers(state, context, &mut failovers);
 
@@ -130,7 +125,7 @@ pub(super) fn change_owners(
     }
     let handovers: Vec<Moving> = handovers.into_grouped().collect();
     for moving in &handovers {
-        outcome.events.push(started_event(state, context, moving));
+        outcome.events.extend(started_event(state, context, moving));
         if needs_boost(context) && !context.exact_timing().hands_over_at_ticks(context.group) {
             outcome.moved.push((MovePhase::Starting, moving.clone()));
         }
@@ -161,44 +156,42 @@ fn avoided_until(
     (state.homes.get(producer) != Some(to) && !context.drains.is_drained(from)).then_some(until)
 }
 
-/// Returns whether a producer must stay on `from` for now. If the wait has a known end, requests a plan for that time.
-fn postpone_if_needed(
-    state: &mut GroupState,
-    context: PlanContext<'_>,
-    producer: &Name,
-    from: &Name,
-    outcome: &mut PlanOutcome,
-) -> bool {
+/// Returns why a producer must stay on `from` for now; `None` if its move may begin.
+fn wait_to_begin(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<Wait> {
+    let now = context.now;
+    let view = context.views.running(from, producer);
     if context.drains.is_paused(from) {
-        return true;
+        return Some(Wait::open_ended(Hold::Paused));
     }
-    if context.views.running(from, producer).is_some() && awaits_paused_downstream(state, context, from, outcome) {
-        return true;
+    if view.is_some() && !context.paused_downstream(from).is_empty() {
+        return Some(Wait::for_paused_downstream(now.mono));
     }
     if must_finish_handover(state, context, producer, from) {
-        return true;
+        return Some(Wait::open_ended(Hold::EarlierHandover));
     }
-    if let Some(until) = held_until(state, context, producer, from).or(context.handovers_blocked_until) {
-        outcome.requeue_by(until);
-        return true;
+    if let Some(until) = held_until(state, context, producer, from) {
+        return Some(Wait::until(
+            if state.is_pinned(producer, now.mono) { Hold::Pinned } else { Hold::JustStarted },
+            until,
+        ));
     }
-    if context.views.running(from, producer).is_some_and(|view| view.state().has_sets()) {
+    if let Some(until) = context.handovers_blocked_until {
+        return Some(Wait::until(Hold::NeighborMoves, until));
+    }
+    if view.is_some_and(|view| view.state().has_sets()) {
         // Downstream, both owners' copies would be looked up at the same tick ([`crate::ldmsd::operations::moving`]).
-        let awaits_first_fetch = context.first_fetch_start(from, producer).is_some();
+        if context.first_fetch_start(from, producer).is_some() {
+            return Some(Wait::open_ended(Hold::FirstFetch));
+        }
         let timing = context.exact_timing();
-        let delay = if timing.hands_over_at_ticks(context.group) {
-            timing.until_start(context.now.wall)
-        } else {
-            Duration::ZERO
-        };
-        if awaits_first_fetch || !delay.is_zero() {
-            outcome.requeue_by((!awaits_first_fetch).then_some(context.now.mono + delay));
-            state.awaits_tick = true;
-            return true;
+        let delay =
+            if timing.hands_over_at_ticks(context.group) { timing.until_start(now.wall) } else { Duration::ZERO };
+        if !delay.is_zero() {
+            return Some(Wait::until(Hold::Tick, now.mono + delay));
         }
     }
     // More handovers start when some of the current ones have finished.
-    state.handovers.len() >= context.settings.max_handovers
+    (state.handovers().len() >= context.settings.max_handovers).then(|| Wait::open_ended(Hold::BatchFull))
 }
 
 /// Returns whether a producer's handover to `owner` must finish before the producer moves again. A downstream
@@ -207,26 +200,10 @@ fn postpone_if_needed(
 fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
     let is_v44 = |(downstream, _)| context.views.up(downstream).is_some_and(|view| view.is_v44);
     let is_pending =
-        |from: &Name| state.handovers.get(&HandoverKey::new(producer, from)).is_some_and(|each| each.is_planned);
+        |from: &Name| state.handovers().get(&HandoverKey::new(producer, from)).is_some_and(Handover::is_planned);
     collectors(context.site, owner).any(is_v44)
         && context.views.running(owner, producer).is_some_and(|view| view.ready > 0)
         && context.group.aggregators.iter().any(is_pending)
-}
-
-/// Returns whether handovers from an aggregator must wait because an aggregator downstream is paused, and records that.
-pub(super) fn awaits_paused_downstream(
-    state: &mut GroupState,
-    context: PlanContext<'_>,
-    from: &Name,
-    outcome: &mut PlanOutcome,
-) -> bool {
-    let paused = context.paused_downstream(from);
-    if paused.is_empty() {
-        return false;
-    }
-    state.awaited_pauses.extend(paused.iter().cloned());
-    outcome.requeue_by(context.now.mono + PAUSE_POLL_INTERVAL);
-    true
 }
 
 /// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
@@ -244,16 +221,6 @@ fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, fro
     pinned_until.max(ready_deadline).max(lookup_deadline).filter(|until| context.now.mono < *until)
 }
 
-/// Adapts a producer's handovers to its new owner: a handover from that aggregator is cancelled, and the rest start
-/// over.
-fn redirect_handovers(state: &mut GroupState, producer: &Name, new_owner: &Name, now: Now) {
-    state.handovers.remove(&HandoverKey::new(producer, new_owner));
-    let first_key = HandoverKey { producer: producer.clone(), from: Name::from("") };
-    for (_, handover) in state.handovers.range_mut(first_key..).take_while(|(key, _)| key.producer == *producer) {
-        *handover = Handover::unplanned(now);
-    }
-}
-
 /// Ends the handovers from aggregators that are down. Those whose new owner was not ready yet become failovers.
 fn fail_over_interrupted_handovers(state: &mut GroupState, context: PlanContext<'_>, failovers: &mut Moves) {
     for from in context.group.aggregators.iter().filter(|aggregator| !context.views.is_up(aggregator)) {
@@ -261,23 +228,27 @@ fn fail_over_interrupted_handovers(state: &mut GroupState, context: PlanContext<
             failovers.add(from, to, producer);
         }
     }
-    state.handovers.retain(|key, _| context.views.is_up(&key.from));
+    let interrupted = state.handovers().keys().filter(|key| !context.views.is_up(&key.from));
+    for key in interrupted.cloned().collect::<Vec<_>>() {
+        state.finish(&key);
+    }
 }
 
-fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> ClusterEvent {
-    HandoverStarted {
+fn started_event(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> Option<ClusterEvent> {
+    let event = HandoverStarted {
         group: context.name.clone(),
         moving: moving.clone(),
-        cause: cause_of(state, context, moving),
+        cause: state.cause_of(moving)?,
         load: load_of(context, &moving.producers),
-    }
-    .into()
+    };
+    Some(event.into())
 }
 
-pub(super) fn cause_of(state: &GroupState, context: PlanContext<'_>, moving: &Moving) -> HandoverCause {
-    if context.drains.of(&moving.from).is_some_and(|drain| drain.cause != DrainCause::Removal) {
+/// Returns the cause of a move that begins now.
+pub(super) fn cause_of(state: &GroupState, context: PlanContext<'_>, from: &Name, to: &Name) -> HandoverCause {
+    if context.drains.of(from).is_some_and(|drain| drain.cause != DrainCause::Removal) {
         HandoverCause::Drain
-    } else if state.returned.contains(&moving.to) {
+    } else if state.returned.contains(to) {
         HandoverCause::Return
     } else {
         HandoverCause::Balance

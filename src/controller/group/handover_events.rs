@@ -26,7 +26,7 @@ impl Departures {
     pub(super) fn moves(&self, state: &GroupState) -> Vec<Moving> {
         let mut moves = Moves::default();
         for (producer, from) in &self.origins {
-            if let Some(to) = state.owners.get(producer).filter(|owner| *owner != from) {
+            if let Some(to) = state.owners().get(producer).filter(|owner| *owner != from) {
                 moves.add(from, to, producer);
             }
         }
@@ -53,7 +53,7 @@ impl HandoverEvents {
         context: PlanContext<'_>,
         outcome: &mut PlanOutcome,
     ) {
-        let is_reported = |moving: &&Moving| cause_of(state, context, moving) != HandoverCause::Drain;
+        let is_reported = |moving: &&Moving| cause_of(state, context, &moving.from, &moving.to) != HandoverCause::Drain;
         self.has_queued = queued.iter().any(|moving| is_reported(&moving));
         for moving in started.iter().filter(is_reported) {
             let current = self.current.get_or_insert_with(|| {
@@ -79,7 +79,7 @@ impl HandoverEvents {
     pub(super) fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
         let has_queued = self.has_queued;
         let has_ended = |current: &mut Departures| {
-            !has_queued && !state.handovers.keys().any(|key| current.origins.contains_key(&key.producer))
+            !has_queued && !state.handovers().keys().any(|key| current.origins.contains_key(&key.producer))
         };
         if let Some(ended) = self.current.take_if(has_ended) {
             let duration = context.now.mono - ended.since;

@@ -6,9 +6,10 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::handover::{PAUSE_POLL_INTERVAL, awaits_paused_downstream, needs_boost};
+use super::handover::needs_boost;
+use super::holds::Wait;
 use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
-use super::state::{GroupState, Handover, HandoverKey, Moves, is_split};
+use super::state::{GroupState, Handover, HandoverKey, Moves, Phase, is_split};
 use crate::config::model::Coverage;
 use crate::controller::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{
@@ -18,6 +19,7 @@ use crate::controller::view::{CollectionState, ProducerView, offered_sets};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};
+use crate::report::status::Hold;
 use crate::util::{MonoTime, Name};
 
 /// How long a temporary updater takes to update a set that has just become ready: the rest of its own interval, the
@@ -35,8 +37,7 @@ const PIN_DURATION: Duration = Duration::from_secs(300);
 
 /// The next step of a handover.
 enum Step {
-    /// Check again at this time, at the latest.
-    WaitUntil(MonoTime),
+    Wait(Wait),
     /// Ask each of these downstream aggregators for the sets of one of its producers.
     Ask(Vec<(Name, Name)>),
     /// Disconnect all aggregators from these daemons, so that the previous owner can stop the producer safely.
@@ -45,56 +46,67 @@ enum Step {
     Stop,
     /// Stop a producer that only stands by there. No set moves.
     StopStandby,
-    /// Wait for the previous owner to carry out the stop.
-    AwaitStop,
     /// Forget the handover: the previous owner no longer runs the producer.
     Finish,
     /// Leave the producer with the previous owner, because the new one cannot collect it.
     Abandon,
 }
 
+impl Step {
+    fn wait(hold: Hold, until: MonoTime) -> Step {
+        Step::Wait(Wait::until(hold, until))
+    }
+
+    /// Replaces a step towards the end of a handover by a wait, if a daemon that it needs is paused.
+    fn unless_paused(self, context: PlanContext<'_>, from: &Name, handover: &Handover) -> Step {
+        let is_ending = matches!(self, Step::Ask(_) | Step::Disconnect(_) | Step::Stop | Step::StopStandby);
+        if is_ending && context.drains.is_paused(from) {
+            // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
+            Step::Wait(Wait::open_ended(Hold::Paused))
+        } else if is_ending && handover.is_planned() && !context.paused_downstream(from).is_empty() {
+            Step::Wait(Wait::for_paused_downstream(context.now.mono))
+        } else {
+            self
+        }
+    }
+}
+
 /// Takes the next step of each handover. A producer whose new owner is ready is marked to be stopped on the previous
 /// one.
 pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
-    if state.handovers.is_empty() {
+    if state.handovers().is_empty() {
         return;
     }
     let sets = sets_per_tick(context);
     let updaters: Vec<_> = context.group.updaters.iter().map(Coverage::of).collect();
     // All steps are decided first, because abandoning one handover changes an owner on which another may depend.
-    let steps: Vec<(HandoverKey, Step)> = state
-        .handovers
-        .iter()
-        .map(|(key, handover)| (key.clone(), next_step(state, context, key, handover, sets, &updaters)))
-        .collect();
+    let decide = |(key, handover): (&HandoverKey, &Handover)| {
+        let step = next_step(state, context, key, handover, sets, &updaters);
+        (key.clone(), handover.is_planned(), step.unless_paused(context, &key.from, handover))
+    };
+    let steps: Vec<(HandoverKey, bool, Step)> = state.handovers().iter().map(decide).collect();
     let mut taken_over = Moves::default();
     let mut released = Moves::default();
     let mut to_report = Moves::default();
-    for (key, step) in steps {
-        let is_planned = state.handovers.get(&key).is_some_and(|handover| handover.is_planned);
-        let is_ending = matches!(step, Step::Ask(_) | Step::Disconnect(_) | Step::Stop | Step::StopStandby);
-        // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
-        if is_ending && context.drains.is_paused(&key.from) {
-            continue;
-        }
-        if is_planned && is_ending && awaits_paused_downstream(state, context, &key.from, outcome) {
-            continue;
-        }
+    for (key, is_planned, step) in steps {
         match step {
-            Step::WaitUntil(deadline) => outcome.requeue_by(deadline),
+            Step::Wait(wait) => state.holds.record(&key.from, wait, context, outcome),
             Step::Ask(links) => {
-                if let Some(handover) = state.handovers.get_mut(&key) {
-                    handover.asked_downstream_at = Some(context.now.mono);
-                }
+                state.ask_downstream(&key, context.now.mono);
                 outcome.to_poll.extend(links);
-                outcome.requeue_by(context.now.mono + REPORT_LEAD);
+                state.holds.record(
+                    &key.from,
+                    Wait::until(Hold::Report, context.now.mono + REPORT_LEAD),
+                    context,
+                    outcome,
+                );
             }
             Step::Disconnect(daemons) => {
                 outcome.to_disconnect.extend(daemons.into_iter().map(|daemon| (daemon, key.from.clone())));
+                state.holds.record(&key.from, Wait::open_ended(Hold::Disconnection), context, outcome);
             }
             Step::Stop => {
-                let Some(handover) = state.handovers.get_mut(&key) else { continue };
-                handover.is_stopping = true;
+                state.stop_previous(&key);
                 let moves = if has_delivered(context, &key, is_planned) { &mut taken_over } else { &mut released };
                 for (successor, owner) in state.successors(context.group, &key.producer) {
                     moves.add(&key.from, owner, successor);
@@ -103,15 +115,8 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                     }
                 }
             }
-            Step::StopStandby => {
-                if let Some(handover) = state.handovers.get_mut(&key) {
-                    handover.is_stopping = true;
-                }
-            }
-            Step::AwaitStop => {}
-            Step::Finish => {
-                state.handovers.remove(&key);
-            }
+            Step::StopStandby => state.stop_previous(&key),
+            Step::Finish => state.finish(&key),
             Step::Abandon => abandon(state, context, &key, outcome),
         }
     }
@@ -125,8 +130,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
 /// Gives a producer back to its previous owner, and keeps it there for [`PIN_DURATION`].
 fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, outcome: &mut PlanOutcome) {
     let HandoverKey { producer, from } = key;
-    state.handovers.remove(key);
-    if let Some(to) = state.owners.insert(producer.clone(), from.clone()) {
+    if let Some(to) = state.give_back(key) {
         let event = HandoverFailed {
             group: context.name.clone(),
             producer: producer.clone(),
@@ -184,18 +188,19 @@ fn next_step(
     updaters: &[Option<Coverage>],
 ) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
-    if handover.is_stopping {
-        return Step::AwaitStop;
-    }
-    if previous.is_idle && !handover.is_planned {
+    let Phase::Overlapping { asked_downstream_at } = handover.phase else {
+        return Step::Wait(Wait::open_ended(Hold::Stop));
+    };
+    if previous.is_idle && !handover.is_planned() {
         // The producer was only a standby. If it were fetched until it stops, its sets would briefly appear downstream.
         return Step::StopStandby;
     }
-    let pending = PendingHandover { state, context, key, handover, previous, sets_per_tick, updaters };
+    let pending =
+        PendingHandover { state, context, key, handover, asked_downstream_at, previous, sets_per_tick, updaters };
     // Cheap queries do not show that sets have become ready, so a view from before the handover may be out of date. The
     // aggregator is being queried.
     if previous.seen_at < Some(handover.since) {
-        return Step::WaitUntil(pending.deadline());
+        return Step::wait(Hold::Report, pending.deadline());
     }
     if previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
         return Step::Stop;
@@ -209,7 +214,7 @@ fn next_step(
         return if delay.is_zero() || context.is_down(&key.producer) {
             Step::Stop
         } else {
-            Step::WaitUntil(context.now.mono + delay)
+            Step::wait(Hold::Tick, context.now.mono + delay)
         };
     }
     match pending.successors_ready_since() {
@@ -224,6 +229,7 @@ struct PendingHandover<'a> {
     context: PlanContext<'a>,
     key: &'a HandoverKey,
     handover: &'a Handover,
+    asked_downstream_at: Option<MonoTime>,
     /// The view of the producer on the previous owner.
     previous: &'a ProducerView,
     /// The number of sets for which the stop must leave a tick time.
@@ -309,7 +315,7 @@ impl PendingHandover<'_> {
         if now >= self.deadline() && !is_split(self.context.group, &self.key.producer) {
             Step::Abandon
         } else {
-            Step::WaitUntil(self.deadline().max(now + Duration::from_micros(1)))
+            Step::wait(Hold::NewOwner, self.deadline().max(now + Duration::from_micros(1)))
         }
     }
 
@@ -323,18 +329,18 @@ impl PendingHandover<'_> {
         let disconnection = Disconnection::downstream_of(context.disconnections, &self.key.from);
         if disconnection.is_none() {
             if is_boosted {
-                return Step::WaitUntil(self.deadline().max(now.mono + MAX_OBSERVATION_DELAY));
+                return Step::wait(Hold::FirstFetch, self.deadline().max(now.mono + MAX_OBSERVATION_DELAY));
             }
             let successors = self.state.successors(context.group, &self.key.producer);
             if successors.iter().any(|(_, owner)| context.disconnections.contains_key(*owner)) {
-                return Step::WaitUntil(now.mono + MAX_OBSERVATION_DELAY);
+                return Step::wait(Hold::NewOwner, now.mono + MAX_OBSERVATION_DELAY);
             }
         }
         let earliest = self.earliest_stop(ready_since).max(now.mono);
         let links = self.contested_links();
         if let Some(disconnection) = disconnection {
             if !disconnection.is_complete {
-                return Step::WaitUntil(disconnection.until);
+                return Step::wait(Hold::Disconnection, disconnection.until);
             }
             // No samples of the previous owner get through, so the ticks of the updaters do not matter.
             if earliest <= now.mono {
@@ -346,7 +352,7 @@ impl PendingHandover<'_> {
         if let Some(step) = self.step_to_report(&links, stop_at) {
             step
         } else if stop_at > now.mono {
-            Step::WaitUntil(stop_at)
+            Step::wait(Hold::Tick, stop_at)
         } else {
             self.last_step(&links)
         }
@@ -357,7 +363,7 @@ impl PendingHandover<'_> {
         let PendingHandover { context, handover, .. } = *self;
         // Sets that the new owner has kept through an outage of its own are trusted no more than those of a new
         // connection.
-        let start = if handover.is_planned { ready_since.max(handover.since) } else { ready_since };
+        let start = if handover.is_planned() { ready_since.max(handover.since) } else { ready_since };
         let now = context.now;
         let by_regular_updaters = match context.exact_timing().last_tick_to_serve(now.wall_at(start)) {
             Some(tick) => now.mono + (tick - now.wall),
@@ -365,7 +371,7 @@ impl PendingHandover<'_> {
         };
         if self.all_successors(|view| view.boosted_until > Some(start)) {
             now.mono
-        } else if !handover.is_planned && self.all_successors(|view| view.flow.age.is_some()) {
+        } else if !handover.is_planned() && self.all_successors(|view| view.flow.age.is_some()) {
             by_regular_updaters.min(ready_since + BOOSTED_UPDATE_DELAY)
         } else {
             by_regular_updaters
@@ -395,11 +401,11 @@ impl PendingHandover<'_> {
             return None;
         }
         if now + REPORT_LEAD < stop_at {
-            return Some(Step::WaitUntil(stop_at - REPORT_LEAD));
+            return Some(Step::wait(Hold::Tick, stop_at - REPORT_LEAD));
         }
         // A report that came too late for one safe moment serves the next.
         let lifetime = REPORT_LIFETIME + self.context.schedule.longest_interval(self.context.name);
-        let Some(asked_at) = self.handover.asked_downstream_at.filter(|time| now <= *time + lifetime) else {
+        let Some(asked_at) = self.asked_downstream_at.filter(|time| now <= *time + lifetime) else {
             return Some(Step::Ask(
                 links.iter().map(|link| (link.aggregator.clone(), link.producer.clone())).collect(),
             ));
@@ -407,7 +413,7 @@ impl PendingHandover<'_> {
         let is_awaited = |link: &Link<'_>| {
             link.view.seen_at < Some(asked_at) && !self.context.failure_detector.has_timed_out(link.aggregator)
         };
-        links.iter().any(is_awaited).then(|| Step::WaitUntil(now + REPORT_LEAD))
+        links.iter().any(is_awaited).then(|| Step::wait(Hold::Report, now + REPORT_LEAD))
     }
 
     /// Stops the producer, unless one of `links` must be closed first.
@@ -415,7 +421,7 @@ impl PendingHandover<'_> {
         let moving = self.sets_on(&self.key.from, &self.key.producer).map(|set| &*set.instance).collect();
         let endangered: Vec<_> = links.iter().filter(|link| link.may_have_lost(self.context, &moving)).collect();
         if endangered.iter().any(|link| self.context.drains.is_paused(link.aggregator)) {
-            return Step::WaitUntil(self.context.now.mono + PAUSE_POLL_INTERVAL);
+            return Step::Wait(Wait::for_paused_downstream(self.context.now.mono));
         }
         // A link that has outlasted its disconnection cannot be closed.
         let is_over = |daemon: &Name| self.context.disconnections.get(daemon).is_some_and(|each| each.is_complete);

@@ -21,7 +21,10 @@ impl GroupPlanner {
         let mut settled = Moves::default();
         for (aggregator, producers) in interrupted_producers(&self.state, context) {
             for producer in &producers {
-                let owner = self.state.owners.entry(producer.clone()).or_insert_with(|| aggregator.clone());
+                if !self.state.owners().contains_key(producer) {
+                    self.state.adopt(producer, aggregator);
+                }
+                let owner = &self.state.owners()[producer];
                 if context.views.is_up(owner) {
                     settled.add(aggregator, owner, producer);
                 }
@@ -47,7 +50,7 @@ fn interrupted_producers<'a>(state: &GroupState, context: PlanContext<'a>) -> BT
         let is_drained = context.drains.is_drained(home);
         let previous = match failed.iter().find(|failed| **failed == home) {
             Some(home) if !is_drained => Some(home),
-            _ if state.owners.contains_key(producer) => None,
+            _ if state.owners().contains_key(producer) => None,
             // The checkpoint does not record which aggregator stood in for the preferred one.
             _ if is_drained || !context.views.is_up(home) => failed.first(),
             _ => None,

@@ -55,7 +55,7 @@ pub(super) fn of_advertised(
         }
 
         if connected_to.iter().any(is_available) {
-            if let Some((owner, index)) = state.owners.get(name).and_then(|owner| Some((owner, index_of(owner)?)))
+            if let Some((owner, index)) = state.owners().get(name).and_then(|owner| Some((owner, index_of(owner)?)))
                 && !connected_to.contains(&index)
                 && reconnect_deadline(context, owner, name).is_some()
             {
@@ -73,7 +73,7 @@ pub(super) fn of_advertised(
 /// Returns when the next owner stops waiting for a daemon to connect again.
 pub(super) fn next_deadline(state: &GroupState, context: PlanContext<'_>) -> Option<MonoTime> {
     let advertised = context.group.advertised().map(|producer| &producer.name);
-    advertised.filter_map(|name| reconnect_deadline(context, state.owners.get(name)?, name)).min()
+    advertised.filter_map(|name| reconnect_deadline(context, state.owners().get(name)?, name)).min()
 }
 
 /// Returns until when an owner keeps a producer to which it has no connection. A daemon that has just been configured

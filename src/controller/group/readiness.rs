@@ -96,11 +96,11 @@ fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContex
         context.awaits_missed_tick(owner, producer)
             && context.views.running(owner, producer).is_none_or(|view| view.ready == 0)
     };
-    state.handovers.is_empty()
-        && state.awaited_pauses.is_empty()
-        && !state.awaits_tick
-        && !state.owners.iter().any(awaits_tick)
-        && !state.owners.is_empty()
+    state.handovers().is_empty()
+        && state.holds.awaited_pauses().is_empty()
+        && !state.holds.awaits_tick()
+        && !state.owners().iter().any(awaits_tick)
+        && !state.owners().is_empty()
         && balancer::are_weights_known(context)
         && context.up().next().is_some()
         && !state.returned.iter().any(awaits_connection)
@@ -124,7 +124,7 @@ impl Delivery {
     fn of(state: &GroupState, context: PlanContext<'_>) -> Delivery {
         // Metric sets for which an upstream group is still waiting cannot arrive here.
         let mut delivery = Delivery { pending: usize::from(!context.is_upstream_ready), ..Delivery::default() };
-        for (producer, owner) in &state.owners {
+        for (producer, owner) in state.owners() {
             let view = context.views.running(owner, producer);
             let collection = view.map_or(CollectionState::Stopped, ProducerView::state);
             if let Some(view) = view

@@ -21,8 +21,10 @@ impl GroupPlanner {
         new_owners: BTreeMap<Name, Name>,
         context: PlanContext<'_>,
     ) -> Assignments {
-        let mut state = GroupState { owners: self.state.owners.clone(), ..GroupState::default() };
-        state.owners.extend(new_owners);
+        let mut state = GroupState::default();
+        for (producer, owner) in self.state.owners().iter().chain(&new_owners) {
+            state.adopt(producer, owner);
+        }
         let mut assignments = assignments::build(
             &state,
             &self.roster,
@@ -32,7 +34,8 @@ impl GroupPlanner {
             &mut PlanOutcome::default(),
         );
         for (aggregator, assignment) in &mut assignments {
-            let of_others = state.owners.iter().filter(|(_, owner)| *owner != aggregator).map(|(producer, _)| producer);
+            let of_others =
+                state.owners().iter().filter(|(_, owner)| *owner != aggregator).map(|(producer, _)| producer);
             assignment
                 .stopped
                 .extend(of_others.filter(|producer| context.views.running(aggregator, producer).is_some()).cloned());

@@ -22,7 +22,7 @@ impl GroupPlanner {
             return;
         }
         let roles = standby_roles(&self.eligibility.candidates(&self.state, context, self.placed_at));
-        let inputs = StandbyInputs { owners: self.state.owners.clone(), roles };
+        let inputs = StandbyInputs { owners: self.state.owners().clone(), roles };
         if self.standby_inputs.as_ref() != Some(&inputs) {
             self.state.standbys = place(&PlacementInput { band: context.settings.band, ..self.situation(context) });
             self.standby_inputs = Some(inputs);

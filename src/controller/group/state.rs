@@ -1,20 +1,34 @@
 //! The state that a group's planner keeps from one plan to the next.
+//!
+//! Owners and handovers change only through the transitions of [`GroupState`]:
+//!
+//! ```text
+//!                 adopt, reassign
+//!                       │
+//!                       ▼      begin_handover, find_leftover
+//!                   one owner ───────────────────────────────▶ Overlapping
+//!                     ▲   ▲                                      │    │
+//!                     │   └────────────── give_back ─────────────┘    │ stop_previous
+//!                     └───────── finish ───────── Stopping ◀──────────┘
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::holds::Holds;
 use crate::config::model::{AggregatorGroup, Producer, share_name};
 use crate::report::Moving;
-use crate::util::{MonoTime, Name, NameSet, Now};
+use crate::report::catalog::events::balancing::HandoverCause;
+use crate::util::{MonoTime, Name, NameSet};
 
 /// Which aggregator of a group collects which producer, and which handovers are in progress.
 #[derive(Debug, Default)]
 pub(super) struct GroupState {
     /// The aggregator that should collect each producer from now on.
-    pub(super) owners: BTreeMap<Name, Name>,
+    owners: BTreeMap<Name, Name>,
     /// The preferred aggregator of each producer.
     pub(super) homes: BTreeMap<Name, Name>,
     /// The producers that still run on an aggregator other than their owner.
-    pub(super) handovers: BTreeMap<HandoverKey, Handover>,
+    handovers: BTreeMap<HandoverKey, Handover>,
     /// The aggregator on which each producer stands by.
     pub(super) standbys: BTreeMap<Name, Name>,
     /// The producers whose handover has failed, and until when they stay where they are.
@@ -25,10 +39,8 @@ pub(super) struct GroupState {
     pub(super) newly_placed: BTreeMap<Name, MonoTime>,
     /// The aggregators that are back from an outage or a drain, and may not have all their producers yet.
     pub(super) returned: BTreeSet<Name>,
-    /// Whether the latest plan has left a producer where it is until a tick.
-    pub(super) awaits_tick: bool,
-    /// The paused downstream aggregators for which the latest plan has delayed a handover.
-    pub(super) awaited_pauses: NameSet,
+    /// Why the latest plan has left moves waiting.
+    pub(super) holds: Holds,
     /// Whether the aggregators already had ready metric sets when this maestro instance began to manage the group.
     pub(super) was_collecting: bool,
     /// Whether the group has finished starting: every producer has delivered a sample since the group was placed. One
@@ -54,25 +66,102 @@ impl HandoverKey {
 /// The state of a producer that still runs on an aggregator other than its owner.
 #[derive(Debug)]
 pub(super) struct Handover {
+    pub(super) cause: Cause,
     /// When the current owner was asked to take over.
     pub(super) since: MonoTime,
-    /// The planner chose this move, so it is reported to operators. `false` for a producer that was found running on
-    /// the wrong aggregator.
-    pub(super) is_planned: bool,
+    pub(super) phase: Phase,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The planner chose this move, so it is reported to operators.
+    Planned(HandoverCause),
+    /// The producer was found running on the wrong aggregator, or its owner has changed again.
+    Leftover,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// Both aggregators run the producer.
+    Overlapping {
+        /// When the downstream aggregators were last asked over which path they have the sets.
+        asked_downstream_at: Option<MonoTime>,
+    },
     /// The owner has taken over, and the previous aggregator is stopping the producer. The handover is kept until the
     /// stop succeeds. Otherwise a producer whose stop fails would be mistaken for a misplaced one.
-    pub(super) is_stopping: bool,
-    /// When the downstream aggregators were last asked over which path they have the sets.
-    pub(super) asked_downstream_at: Option<MonoTime>,
+    Stopping,
 }
 
 impl Handover {
-    pub(super) fn unplanned(now: Now) -> Handover {
-        Handover { since: now.mono, is_planned: false, is_stopping: false, asked_downstream_at: None }
+    fn new(cause: Cause, now: MonoTime) -> Handover {
+        Handover { cause, since: now, phase: Phase::Overlapping { asked_downstream_at: None } }
+    }
+
+    pub(super) fn is_planned(&self) -> bool {
+        self.cause != Cause::Leftover
     }
 }
 
+/// The transitions.
 impl GroupState {
+    /// Gives a producer an owner on which it already runs, or is assumed to have run.
+    pub(super) fn adopt(&mut self, producer: &Name, owner: &Name) {
+        self.owners.insert(producer.clone(), owner.clone());
+    }
+
+    /// Changes the owner of a producer at once, because the previous one is down or does not run it. A handover from
+    /// the new owner is cancelled, and those from other aggregators start over.
+    pub(super) fn reassign(&mut self, producer: &Name, to: &Name, now: MonoTime) {
+        let first_key = HandoverKey { producer: producer.clone(), from: Name::from("") };
+        for (_, handover) in self.handovers.range_mut(first_key..).take_while(|(key, _)| key.producer == *producer) {
+            *handover = Handover::new(Cause::Leftover, now);
+        }
+        self.handovers.remove(&HandoverKey::new(producer, to));
+        self.owners.insert(producer.clone(), to.clone());
+    }
+
+    /// Changes the owner of a producer that keeps running on `key.from` until `to` is ready.
+    pub(super) fn begin_handover(&mut self, key: HandoverKey, to: &Name, cause: Cause, now: MonoTime) {
+        self.handovers.remove(&HandoverKey::new(&key.producer, to));
+        self.owners.insert(key.producer.clone(), to.clone());
+        self.handovers.insert(key, Handover::new(cause, now));
+    }
+
+    /// Notes that a producer runs on an aggregator other than its owner, unless that is known.
+    pub(super) fn find_leftover(&mut self, key: HandoverKey, now: MonoTime) {
+        self.handovers.entry(key).or_insert_with(|| Handover::new(Cause::Leftover, now));
+    }
+
+    pub(super) fn ask_downstream(&mut self, key: &HandoverKey, now: MonoTime) {
+        self.set_phase(key, Phase::Overlapping { asked_downstream_at: Some(now) });
+    }
+
+    pub(super) fn stop_previous(&mut self, key: &HandoverKey) {
+        self.set_phase(key, Phase::Stopping);
+    }
+
+    /// Ends a handover, because the previous owner has stopped the producer or is down.
+    pub(super) fn finish(&mut self, key: &HandoverKey) {
+        self.handovers.remove(key);
+    }
+
+    /// Cancels a handover, and makes the previous owner the owner again. Returns the aggregator that was to take over.
+    pub(super) fn give_back(&mut self, key: &HandoverKey) -> Option<Name> {
+        self.handovers.remove(key);
+        self.owners.insert(key.producer.clone(), key.from.clone())
+    }
+
+    /// Discards everything except the preferred aggregators.
+    pub(super) fn reset(&mut self) {
+        *self = GroupState { homes: std::mem::take(&mut self.homes), ..GroupState::default() };
+    }
+
+    fn set_phase(&mut self, key: &HandoverKey, phase: Phase) {
+        if let Some(handover) = self.handovers.get_mut(key) {
+            handover.phase = phase;
+        }
+    }
+
     /// Forgets the producers that have been removed or split, and the aggregators that have left the group.
     pub(super) fn retain_configured(&mut self, group: &AggregatorGroup) {
         let GroupState { owners, homes, handovers, standbys, pinned, returned, .. } = self;
@@ -85,6 +174,28 @@ impl GroupState {
         }
         handovers.retain(|key, _| exists(&key.producer) && is_member(&key.from));
         pinned.retain(|producer, _| exists(producer));
+    }
+}
+
+impl GroupState {
+    pub(super) fn owners(&self) -> &BTreeMap<Name, Name> {
+        &self.owners
+    }
+
+    pub(super) fn handovers(&self) -> &BTreeMap<HandoverKey, Handover> {
+        &self.handovers
+    }
+
+    /// Returns the cause of a move that has just begun.
+    pub(super) fn cause_of(&self, moving: &Moving) -> Option<HandoverCause> {
+        match self.handovers.get(&HandoverKey::new(moving.producers.first()?, &moving.from))?.cause {
+            Cause::Planned(cause) => Some(cause),
+            Cause::Leftover => None,
+        }
+    }
+
+    pub(super) fn is_pinned(&self, producer: &Name, now: MonoTime) -> bool {
+        self.pinned.get(producer).is_some_and(|until| now < *until)
     }
 
     /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.
@@ -124,7 +235,8 @@ impl GroupState {
         group: &'a AggregatorGroup,
         from: &Name,
     ) -> impl Iterator<Item = (&'a Name, &'a Name)> {
-        let pending = self.handovers.iter().filter(move |(key, handover)| key.from == *from && !handover.is_stopping);
+        let pending =
+            self.handovers.iter().filter(move |(key, handover)| key.from == *from && handover.phase != Phase::Stopping);
         pending.flat_map(move |(key, _)| self.successors(group, &key.producer))
     }
 

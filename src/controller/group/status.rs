@@ -26,7 +26,7 @@ impl GroupPlanner {
         context: PlanContext<'_>,
         planners: &BTreeMap<Name, GroupPlanner>,
     ) -> Group {
-        let pinned = self.state.pinned.iter().filter(|(_, until)| context.now.mono < **until);
+        let pinned = self.state.pinned.keys().filter(|producer| self.state.is_pinned(producer, context.now.mono));
         let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners));
         self.explain_pause(context, &mut summary.uncollected);
         let hides_stored_sets =
@@ -44,9 +44,9 @@ impl GroupPlanner {
             aggregators: aggregators.map(|name| self.aggregator_status(context, name)).collect(),
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
-            pinned: pinned.map(|(producer, _)| producer.clone()).collect(),
+            pinned: pinned.cloned().collect(),
             disconnected: candidates.filter(|each| each.is_disconnected).map(|each| each.name).collect(),
-            awaited_pauses: self.state.awaited_pauses.clone(),
+            awaited_pauses: self.state.holds.awaited_pauses().clone(),
             collected_twice: self.collected_twice(context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
@@ -130,7 +130,7 @@ impl GroupPlanner {
     /// age at the last poll.
     fn producers_by_age(&self, context: PlanContext<'_>) -> Vec<AgeBucket> {
         let mut by_age: BTreeMap<u64, NameSet> = BTreeMap::new();
-        for (producer, owner) in &self.state.owners {
+        for (producer, owner) in self.state.owners() {
             let Some(view) = context.views.of(owner).and_then(|daemon| daemon.producers.get(producer)) else {
                 continue;
             };
@@ -147,7 +147,7 @@ impl GroupPlanner {
         let collects = |aggregator: &Name, producer: &Name| {
             context.views.running(aggregator, producer).is_some_and(|view| view.state() == CollectionState::Fresh)
         };
-        let handovers = self.state.handovers.keys();
+        let handovers = self.state.handovers().keys();
         let on_paused =
             handovers.filter(|key| context.drains.is_paused(&key.from) && collects(&key.from, &key.producer));
         let successors = on_paused.flat_map(|key| self.state.successors(context.group, &key.producer));
@@ -156,7 +156,7 @@ impl GroupPlanner {
 
     fn moves_in_progress(&self, context: PlanContext<'_>) -> Vec<Moving> {
         let mut moves = Moves::default();
-        for key in self.state.handovers.keys() {
+        for key in self.state.handovers().keys() {
             for (successor, owner) in self.state.successors(context.group, &key.producer) {
                 moves.add(&key.from, owner, successor);
             }

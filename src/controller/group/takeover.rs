@@ -108,7 +108,7 @@ impl Takeovers {
         let is_awaited =
             |takeover: &&Takeover| context.now.mono < takeover.awaited_until || takeover.attempts.may_retry(context);
         for producer in self.0.iter().filter(is_awaited).flat_map(|takeover| &takeover.producers) {
-            if let Some(assignment) = state.owners.get(producer).and_then(|owner| assignments.get_mut(owner)) {
+            if let Some(assignment) = state.owners().get(producer).and_then(|owner| assignments.get_mut(owner)) {
                 assignment.awaited.insert(producer.clone());
             }
         }
@@ -138,11 +138,11 @@ impl Takeover {
         let mut missing = NameSet::default();
         let updaters: Vec<_> = context.group.updaters.iter().map(Coverage::of).collect();
         for producer in &self.producers {
-            let view = state.owners.get(producer).and_then(|owner| context.views.running(owner, producer));
+            let view = state.owners().get(producer).and_then(|owner| context.views.running(owner, producer));
             if let Some(view) = view.filter(|view| view.state().is_ready()) {
                 let is_boosted = view.boosted_until > Some(self.failed_at)
                     || state
-                        .owners
+                        .owners()
                         .get(producer)
                         .is_some_and(|owner| context.first_fetch_start(owner, producer).is_some());
                 let wait = if is_boosted {
@@ -156,7 +156,7 @@ impl Takeover {
             }
         }
         let elapsed = context.now.mono - self.failed_at;
-        let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
+        let owners = missing.iter().filter_map(|producer| state.owners().get(producer));
         if let Some(returned_at) = owners.filter_map(|owner| context.views.up(owner)?.since).max() {
             self.awaited_until = self.awaited_until.max(returned_at + timeout(context));
         }
@@ -188,7 +188,7 @@ impl Takeover {
     /// Stops waiting for the producers that have been removed, or whose daemon cannot deliver.
     fn retain_expected(&mut self, state: &GroupState, context: PlanContext<'_>) {
         self.producers.retain(|producer| {
-            state.owners.contains_key(producer) && !context.is_down(producer) && should_deliver(context, producer)
+            state.owners().contains_key(producer) && !context.is_down(producer) && should_deliver(context, producer)
         });
     }
 
@@ -199,7 +199,7 @@ impl Takeover {
         missing: NameSet,
         elapsed: Duration,
     ) -> ClusterEvent {
-        let owners = missing.iter().filter_map(|producer| state.owners.get(producer));
+        let owners = missing.iter().filter_map(|producer| state.owners().get(producer));
         let owners: NameSet = owners.filter(|owner| context.views.is_up(owner)).cloned().collect();
         let paused = if owners.is_empty() {
             context.paused_among(context.up().map(|(name, _)| name))
@@ -226,7 +226,7 @@ fn has_nothing_to_deliver(
     updaters: &[Option<Coverage>],
     producer: &Name,
 ) -> bool {
-    let Some(owner) = state.owners.get(producer) else { return false };
+    let Some(owner) = state.owners().get(producer) else { return false };
     let Some(view) = context.views.running(owner, producer).filter(|view| view.is_connected) else { return false };
     if view.offered > 0 {
         return !context.is_matched_by_updater(updaters, owner, producer);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::reach::can_connect;
-use super::state::{GroupState, Handover, HandoverKey, Moves};
+use super::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::config::model::Coverage;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::slowest_interval;
@@ -102,7 +102,7 @@ impl Attempts {
     fn record_progress(&mut self, expected: &BTreeSet<Name>, state: &GroupState, context: PlanContext<'_>) {
         let updaters = LazyCell::new(|| context.group.updaters.iter().map(Coverage::of).collect::<Vec<_>>());
         self.pending.retain(|producer, attempt| {
-            let Some(owner) = state.owners.get(producer) else { return false };
+            let Some(owner) = state.owners().get(producer) else { return false };
             // A new configuration may have left the producer without a set to fetch.
             let is_ready = context.views.running(owner, producer).is_some_and(|view| {
                 view.state().is_ready()
@@ -125,7 +125,7 @@ impl Attempts {
     ) -> BTreeMap<Stall, Moves> {
         let deadline = self.deadline();
         let mut loads: BTreeMap<Name, usize> = BTreeMap::new();
-        for owner in state.owners.values() {
+        for owner in state.owners().values() {
             *loads.entry(owner.clone()).or_default() += 1;
         }
         let mut moves: BTreeMap<Stall, Moves> = BTreeMap::new();
@@ -139,9 +139,7 @@ impl Attempts {
             };
             *loads.entry(to.clone()).or_default() += 1;
             state.avoided.insert(from.clone(), context.now.mono + AVOID_DURATION);
-            state.handovers.remove(&HandoverKey::new(producer, to));
-            state.handovers.insert(HandoverKey::new(producer, &from), Handover::unplanned(context.now));
-            state.owners.insert(producer.clone(), to.clone());
+            state.begin_handover(HandoverKey::new(producer, &from), to, Cause::Leftover, context.now.mono);
             attempt.owner.clone_from(to);
             moves.entry(stall).or_default().add(&from, to, producer);
             true

@@ -9,6 +9,7 @@ pub(crate) mod daemon_detail;
 pub(crate) mod exempted;
 mod findings;
 mod group;
+mod hold;
 mod join;
 pub(crate) mod nodes;
 pub mod notifications;
@@ -20,6 +21,7 @@ use std::fmt;
 
 pub use exempted::Exempted;
 pub use group::{AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason};
+pub use hold::Hold;
 pub use join::PeerStatus;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
