@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::boost_request::{BoostKind, BoostRequest, SchemasBySet};
-use super::daemons::collectors;
+use super::downstream::{self, Edges, Hop, Owners, collectors};
 use super::plan::MovePhase;
-use super::state::{ClusterState, Connection};
+use super::state::ClusterState;
 use super::update_schedule::{ASSUMED_SETS_PER_PRODUCER, MAX_FAST_INTERVAL, fetch_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::config::model::AggregatorGroup;
@@ -41,7 +41,7 @@ pub(super) fn for_move(
 pub(super) fn for_reconnect(state: &ClusterState, daemon: &Name, served_until: Option<WallTime>) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     for (group, producer) in state.site.relations.collected_by(daemon) {
-        if let Some(owner) = owner_of(state, group, producer) {
+        if let Some(owner) = state.owner_of(group, producer) {
             let producers = [producer.clone()].into_iter().collect();
             requests.extend(for_move(
                 state,
@@ -62,23 +62,6 @@ pub(super) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRe
     let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default(), None));
     let is_in_placed = |request: &BoostRequest| state.members(placed).contains(&request.aggregator);
     paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
-}
-
-/// Returns the connections over which a daemon should be collected, whether they are established or not.
-pub(super) fn planned_connections(state: &ClusterState, daemon: &Name) -> Vec<Connection> {
-    let producers = state.site.relations.collected_by(daemon).iter();
-    producers
-        .filter_map(|(group, producer)| Some(Connection::new(owner_of(state, group, producer)?, producer)))
-        .collect()
-}
-
-/// Returns the planned connections to an aggregator from higher levels. Following them never leads in a circle.
-pub(super) fn downstream_connections(state: &ClusterState, aggregator: &Name) -> Vec<Connection> {
-    let relations = &state.site.relations;
-    let level = |daemon: &Name| relations.group_of(daemon).map(|group| relations.level_of(group));
-    let mut connections = planned_connections(state, aggregator);
-    connections.retain(|connection| level(&connection.aggregator) > level(aggregator));
-    connections
 }
 
 /// Returns the boosts (temporary fast updaters) that test the connections to an unresponsive aggregator.
@@ -175,28 +158,18 @@ fn for_downstream(
     sets: &Arc<SchemasBySet>,
     served_until: Option<WallTime>,
 ) -> Vec<BoostRequest> {
-    let mut requests = Vec::new();
-    let mut to_visit = vec![aggregator];
-    let mut visited = BTreeSet::from([aggregator]);
-    while let Some(daemon) = to_visit.pop() {
-        for (group, producer) in state.site.relations.collected_by(daemon) {
-            let Some(owner) = owner_of(state, group, producer) else { continue };
-            if let Some(observed) = state.daemons.observed(owner) {
-                requests.push(BoostRequest {
-                    aggregator: owner.clone(),
-                    producers: [producer.clone()].into(),
-                    sets: Arc::clone(sets),
-                    offered: Some(observed.producers.get(producer).map_or(0, |producer| producer.sets.len())),
-                    kind: if sets.is_empty() { BoostKind::UnknownSets } else { BoostKind::Move },
-                    served_until,
-                });
-            }
-            if visited.insert(owner) {
-                to_visit.push(owner);
-            }
-        }
-    }
-    requests
+    let request = |Hop { aggregator, producer, .. }| {
+        let offered = state.daemons.observed(aggregator)?.producers.get(producer).map_or(0, |found| found.sets.len());
+        Some(BoostRequest {
+            aggregator: aggregator.clone(),
+            producers: [producer.clone()].into(),
+            sets: Arc::clone(sets),
+            offered: Some(offered),
+            kind: if sets.is_empty() { BoostKind::UnknownSets } else { BoostKind::Move },
+            served_until,
+        })
+    };
+    downstream::walk(&state.site, aggregator, Edges::Planned(state), |_| true).into_iter().filter_map(request).collect()
 }
 
 /// Returns the metric sets that move: those that the previous owner has reported, and those of the moving shares of
@@ -227,10 +200,6 @@ fn observed_sets<'a>(
 /// Returns the sets of a producer that is a share of a split sampler; `None` for a whole producer.
 fn sets_of_share<'a>(group: &'a AggregatorGroup, producer: &Name) -> Option<&'a Arc<SchemasBySet>> {
     Some(&group.producers.get(producer)?.share.as_ref()?.sets)
-}
-
-fn owner_of<'a>(state: &'a ClusterState, group: &Name, producer: &Name) -> Option<&'a Name> {
-    state.planners.get(group)?.owners().get(producer)
 }
 
 #[cfg(test)]

@@ -152,17 +152,6 @@ impl DaemonViews for Daemons {
     }
 }
 
-/// Returns the aggregators that may collect from a daemon, each with the daemon's producer name on that aggregator.
-pub(super) fn collectors<'a>(
-    site: &'a IndexedCluster,
-    daemon: &Name,
-) -> impl Iterator<Item = (&'a Name, &'a Name)> + use<'a> {
-    site.relations.collected_by(daemon).iter().flat_map(|(group, producer)| {
-        let group = site.cluster.groups.get(group).into_iter();
-        group.flat_map(|group| &group.aggregators).map(move |aggregator| (aggregator, producer))
-    })
-}
-
 /// The daemons that this maestro instance connects to and configures, and whether it may send commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Shard {

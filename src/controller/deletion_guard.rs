@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use super::daemon::deletes_sets;
 use super::daemon::{ObserveOutcome, ReconcileOutcome};
-use super::daemons::collectors;
+use super::downstream::{self, Edges, Hop, collectors, hops_from};
 use super::finding::Finding;
 use super::group::GroupPlanner;
 use super::plan::{Deletion, Disconnection};
 use super::state::ClusterState;
-use super::view::{CollectionState, DaemonViews, Health};
+use super::view::{CollectionState, DaemonViews, Health, ProducerView};
 use crate::ldmsd::observation::ProducerState;
 use crate::report::catalog::daemon_settings::SetDeletionDeferred;
 use crate::util::{MonoTime, Name, Now};
@@ -297,26 +297,21 @@ fn deletions_withheld() -> Finding {
 }
 
 /// Returns the aggregators that fetch from a daemon, each with the number of ready sets that it has reported.
-///
-/// An aggregator that was still connecting counts too, because it may have looked up sets since its last report.
-fn fetching_aggregators<'a>(state: &'a ClusterState, daemon: &Name) -> Vec<(&'a Name, usize)> {
-    collectors(&state.site, daemon)
-        .filter_map(|(aggregator, producer)| Some((aggregator, state.daemons.running(aggregator, producer)?)))
-        .filter(|(_, producer)| producer.state() != CollectionState::StandsBy)
-        .map(|(aggregator, producer)| (aggregator, producer.ready))
-        .collect()
+fn fetching_aggregators<'a>(state: &'a ClusterState, daemon: &'a Name) -> Vec<(&'a Name, usize)> {
+    let hops = hops_from(&state.site, daemon, Edges::Running(&state.daemons));
+    hops.filter_map(|hop| Some((hop.aggregator, fetching_view(state, &hop)?.ready))).collect()
+}
+
+/// An aggregator that was still connecting counts as fetching, because it may have looked up sets since its last report.
+fn fetching_view<'a>(state: &'a ClusterState, hop: &Hop<'_>) -> Option<&'a ProducerView> {
+    state.daemons.running(hop.aggregator, hop.producer).filter(|view| view.state() != CollectionState::StandsBy)
 }
 
 /// Returns a daemon, and all downstream aggregators that have copies of its sets.
 fn holders_of_sets(state: &ClusterState, daemon: &Name) -> BTreeSet<Name> {
-    let mut holders = BTreeSet::new();
-    let mut to_visit = vec![daemon];
-    while let Some(holder) = to_visit.pop() {
-        if holders.insert(holder.clone()) {
-            to_visit.extend(fetching_aggregators(state, holder).into_iter().map(|(aggregator, _)| aggregator));
-        }
-    }
-    holders
+    let edges = Edges::Running(&state.daemons);
+    let hops = downstream::walk(&state.site, daemon, edges, |hop| fetching_view(state, hop).is_some());
+    hops.iter().map(|hop| hop.aggregator).chain([daemon]).cloned().collect()
 }
 
 /// Counts the sets that an aggregator still lists for daemons that are down. It may have deleted them already.

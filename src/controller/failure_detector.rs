@@ -21,7 +21,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::daemons::{Daemons, collectors};
+use super::daemons::Daemons;
+use super::downstream::collectors;
 use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval};
 use super::view::{CollectionState, DaemonViews};
 use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};

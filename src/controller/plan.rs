@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
-use super::daemons::collectors;
+use super::downstream::{self, Edges, Hop, collectors};
 use super::drains::Drains;
 use super::failure_detector::FailureDetector;
 use super::settings::Settings;
@@ -85,20 +85,12 @@ impl<'a> PlanContext<'a> {
     /// samples in a handover, because maestro cannot give them a temporary updater.
     pub(super) fn paused_downstream(self, aggregator: &Name) -> NameSet {
         // This instance does not know the producers of another maestro instance's aggregator.
-        let may_collect = |downstream: &Name, producer: &Name| match self.views.observed(downstream) {
-            Some(_) => self.views.running(downstream, producer).is_some_and(|view| !view.is_idle),
-            None => self.views.is_up(downstream),
+        let may_collect = |hop: &Hop<'_>| match self.views.observed(hop.aggregator) {
+            Some(_) => self.views.running(hop.aggregator, hop.producer).is_some_and(|view| !view.is_idle),
+            None => self.views.is_up(hop.aggregator),
         };
-        let mut reached = BTreeSet::new();
-        let mut pending = vec![aggregator];
-        while let Some(upstream) = pending.pop() {
-            for (downstream, producer) in collectors(self.site, upstream) {
-                if may_collect(downstream, producer) && reached.insert(downstream) {
-                    pending.push(downstream);
-                }
-            }
-        }
-        self.paused_among(reached)
+        let hops = downstream::walk(self.site, aggregator, Edges::Configured, may_collect);
+        self.paused_among(hops.iter().map(|hop| hop.aggregator))
     }
 
     /// Returns when the earliest boost starts, or has started, that awaits the first samples of a producer on
@@ -106,19 +98,9 @@ impl<'a> PlanContext<'a> {
     pub(super) fn first_fetch_start(self, aggregator: &Name, producer: &Name) -> Option<MonoTime> {
         let observed = self.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
         let sets: Vec<&str> = observed.into_iter().flat_map(|found| &found.sets).map(|set| &*set.instance).collect();
-        let mut start = self.views.boosts(aggregator).and_then(|boosts| boosts.start_for(producer));
-        let mut reached = BTreeSet::new();
-        let mut pending = vec![aggregator];
-        while let Some(upstream) = pending.pop() {
-            for (downstream, producer) in collectors(self.site, upstream) {
-                start =
-                    earlier(start, self.views.boosts(downstream).and_then(|all| all.start_for_sets(producer, &sets)));
-                if reached.insert(downstream) {
-                    pending.push(downstream);
-                }
-            }
-        }
-        start
+        let own = self.views.boosts(aggregator).and_then(|boosts| boosts.start_for(producer));
+        let hops = downstream::walk(self.site, aggregator, Edges::Configured, |_| true).into_iter();
+        hops.filter_map(|hop| self.views.boosts(hop.aggregator)?.start_for_sets(hop.producer, &sets)).chain(own).min()
     }
 
     /// Returns whether the sets of a producer are deliberately left unready on an aggregator until their missed tick,

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::boosting::downstream_connections;
 use super::data_health::SetCopy;
+use super::downstream::{self, Edges};
 use super::plan::{Disconnection, MovePhase};
 use super::state::{ClusterState, Connection};
 use super::update_schedule::{tick_duration, until_deletion_is_safe};
@@ -51,25 +51,20 @@ fn at_stop(state: &ClusterState, aggregator: &Name, stopped_at: MonoTime, now: N
 
 /// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.
 pub(super) fn at_disconnection(state: &ClusterState, aggregator: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
-    let downstream = downstream_connections(state, aggregator);
+    let downstream = state.downstream_connections(aggregator);
     let is_settled = downstream.iter().all(|connection| settled_path(state, &connection.aggregator, now).is_some());
     is_settled.then(|| at_stop(state, aggregator, since, now))
 }
 
 /// Returns an aggregator and all aggregators downstream of it; `None` if one of them is down, or still owes a store
 /// the sample of an earlier move.
-fn settled_path(state: &ClusterState, aggregator: &Name, now: Now) -> Option<Vec<Name>> {
-    let mut path = Vec::new();
-    let mut to_visit = vec![aggregator.clone()];
-    while let Some(name) = to_visit.pop() {
-        let daemon = state.aggregator(&name).filter(|daemon| daemon.is_up())?;
-        if daemon.boosts().has_overdue_copies(now.mono) {
-            return None;
-        }
-        to_visit.extend(downstream_connections(state, &name).into_iter().map(|connection| connection.aggregator));
-        path.push(name);
-    }
-    Some(path)
+fn settled_path<'a>(state: &'a ClusterState, aggregator: &'a Name, now: Now) -> Option<Vec<&'a Name>> {
+    let hops = downstream::walk(&state.site, aggregator, Edges::Planned(state), |hop| hop.ascends(&state.site));
+    let path: Vec<&Name> = hops.iter().map(|hop| hop.aggregator).chain([aggregator]).collect();
+    let is_settled = |name: &&Name| {
+        state.aggregator(name).is_some_and(|daemon| daemon.is_up() && !daemon.boosts().has_overdue_copies(now.mono))
+    };
+    path.iter().all(is_settled).then_some(path)
 }
 
 /// Returns the time just before the first tick that a hung aggregator may have left unserved. The stale copies

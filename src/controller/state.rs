@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::daemon::Reconciler;
-use super::daemons::{Daemons, Shard, collectors};
+use super::daemons::{Daemons, Shard};
+use super::downstream::{Edges, Hop, Owners, collectors, hops_from};
 use super::drains::Drains;
 use super::group::GroupPlanner;
 use super::report_table::PUBLISH_INTERVAL;
@@ -50,6 +51,18 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn new(aggregator: &Name, producer: &Name) -> Connection {
         Connection { aggregator: aggregator.clone(), producer: producer.clone() }
+    }
+}
+
+impl From<Hop<'_>> for Connection {
+    fn from(hop: Hop<'_>) -> Connection {
+        Connection::new(hop.aggregator, hop.producer)
+    }
+}
+
+impl Owners for ClusterState {
+    fn owner_of(&self, group: &Name, producer: &Name) -> Option<&Name> {
+        self.planners.get(group)?.owners().get(producer)
     }
 }
 
@@ -119,6 +132,17 @@ impl ClusterState {
     /// Returns the producer of a connection; `None` if the aggregator's group does not have it.
     pub(super) fn producer_of(&self, connection: &Connection) -> Option<&Producer> {
         self.site.group_of(&connection.aggregator)?.producers.get(&connection.producer)
+    }
+
+    /// Returns the connections over which a daemon should be collected, whether they are established or not.
+    pub(super) fn planned_connections(&self, daemon: &Name) -> Vec<Connection> {
+        hops_from(&self.site, daemon, Edges::Planned(self)).map(Connection::from).collect()
+    }
+
+    /// Returns the planned connections to an aggregator from higher levels. Following them never leads in a circle.
+    pub(super) fn downstream_connections(&self, aggregator: &Name) -> Vec<Connection> {
+        let hops = hops_from(&self.site, aggregator, Edges::Planned(self));
+        hops.filter(|hop| hop.ascends(&self.site)).map(Connection::from).collect()
     }
 
     /// Returns the established connections from aggregators to `daemon`.

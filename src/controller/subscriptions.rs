@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use super::daemons::collectors;
+use super::downstream::collectors;
 use super::state::{ClusterState, Connection};
 use crate::config::model::AggregatorGroup;
 use crate::util::Name;

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::boosting::downstream_connections;
 use super::data_health::{SetCopies, SetCopy};
+use super::downstream::{self, Edges, Hop};
 use super::gap_tracker::{FIRST_FETCH_DELAY, Outage};
 use super::plan::CompletedTakeover;
 use super::state::{ClusterState, Connection};
@@ -214,24 +214,18 @@ impl PendingTakeover {
         if !has_set || !state.daemons.is_up(owner) {
             return Vec::new();
         }
-        let mut destinations = Vec::new();
-        let mut to_visit = vec![owner.clone()];
-        while let Some(aggregator) = to_visit.pop() {
-            let mut next = downstream_connections(state, &aggregator);
-            next.retain(|next| state.daemons.is_up(&next.aggregator) && self.carries(state, next, tracer));
-            if next.is_empty() {
-                destinations.push(aggregator);
-            }
-            to_visit.extend(next.into_iter().map(|next| next.aggregator));
-        }
-        destinations
+        let follow = |hop: &Hop<'_>| {
+            hop.ascends(&state.site) && state.daemons.is_up(hop.aggregator) && self.carries(state, hop, tracer)
+        };
+        let hops = downstream::walk(&state.site, owner, Edges::Planned(state), follow);
+        let reached = hops.iter().map(|hop| hop.aggregator).chain([owner]);
+        reached.filter(|aggregator| hops.iter().all(|hop| hop.upstream != *aggregator)).cloned().collect()
     }
 
-    /// Returns whether an updater fetches a [`Tracer`] set over a connection.
-    fn carries(&self, state: &ClusterState, connection: &Connection, tracer: &Tracer) -> bool {
-        let coverages =
-            state.site.relations.group_of(&connection.aggregator).and_then(|group| self.coverages.get(group));
-        let fetches = |each: &Coverage| each.has(&connection.producer) && each.may_fetch(&tracer.set, &tracer.schema);
+    /// Returns whether an updater fetches a [`Tracer`] set over a hop.
+    fn carries(&self, state: &ClusterState, hop: &Hop<'_>, tracer: &Tracer) -> bool {
+        let coverages = state.site.relations.group_of(hop.aggregator).and_then(|group| self.coverages.get(group));
+        let fetches = |each: &Coverage| each.has(hop.producer) && each.may_fetch(&tracer.set, &tracer.schema);
         coverages.is_some_and(|coverages| coverages.iter().any(fetches))
     }
 }

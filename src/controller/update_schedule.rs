@@ -45,8 +45,9 @@ impl UpdateSchedule {
     pub(super) fn of(site: &IndexedCluster) -> UpdateSchedule {
         let in_step = site.cluster.updaters_in_step(&site.relations);
         let mut schedule = UpdateSchedule::default();
-        for name in site.cluster.groups.keys() {
-            let downstream = all_downstream_groups(site, name);
+        for (name, group) in &site.cluster.groups {
+            let mut downstream = site.groups_downstream_of(&group.aggregators);
+            downstream.remove(name);
             let groups = downstream.iter().copied().chain([name]).filter_map(|group| site.cluster.groups.get(group));
             let updaters = groups.flat_map(|group| &group.updaters);
             let ticks = updaters.flat_map(|updater| [ticks_of(updater), in_step.get(&updater.name).copied()]);
@@ -84,17 +85,6 @@ impl UpdateSchedule {
     pub(super) fn is_fetched_slowly(&self, relations: &Relations, daemon: &Name) -> bool {
         self.ticks_affecting(relations, daemon).iter().any(|ticks| ticks.interval() > MAX_FAST_INTERVAL)
     }
-}
-
-/// Returns the other groups that the sets of a group reach, directly or indirectly.
-fn all_downstream_groups<'a>(site: &'a IndexedCluster, first: &'a Name) -> BTreeSet<&'a Name> {
-    let mut reached = BTreeSet::new();
-    let mut to_visit = vec![first];
-    while let Some(group) = to_visit.pop().and_then(|name| site.cluster.groups.get(name)) {
-        let next = group.aggregators.iter().flat_map(|aggregator| site.relations.groups_above(aggregator));
-        to_visit.extend(next.filter(|downstream| *downstream != first && reached.insert(*downstream)));
-    }
-    reached
 }
 
 /// Returns how long after its time a tick may still be fetching and storing this number of metric sets.

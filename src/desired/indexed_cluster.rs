@@ -95,6 +95,20 @@ impl IndexedCluster {
         self.cluster.groups.get(self.relations.group_of(aggregator)?)
     }
 
+    /// Returns the groups that the metric sets of some daemons may reach, directly or through any member of a group.
+    pub(crate) fn groups_downstream_of<'a>(
+        &'a self,
+        daemons: impl IntoIterator<Item = &'a Name>,
+    ) -> BTreeSet<&'a Name> {
+        let mut reached = BTreeSet::new();
+        let mut pending: Vec<&Name> = daemons.into_iter().collect();
+        while let Some(daemon) = pending.pop() {
+            let new = self.relations.groups_above(daemon).filter(|group| reached.insert(*group));
+            pending.extend(new.filter_map(|group| self.cluster.groups.get(group)).flat_map(|group| &group.aggregators));
+        }
+        reached
+    }
+
     pub(crate) fn aggregators_below(&self, group: &Name) -> Option<&BTreeSet<Name>> {
         self.aggregators_below.get(group)
     }

@@ -38,7 +38,7 @@ impl UndeliveredSets {
         for (&group, arrived) in arrived {
             let Some(planner) = state.planners.get(group) else { continue };
             for (aggregator, copies) in surveyed_copies(state, group) {
-                if !is_connected_downstream(state, aggregator) {
+                if !is_surveyed_downstream(state, aggregator) {
                     continue;
                 }
                 for (set, copy) in
@@ -97,7 +97,7 @@ fn delivered_sets<'a>(state: &'a ClusterState, routes: &Routes<'_>) -> HashSet<&
 
 /// Returns whether all levels downstream of an aggregator are up, surveyed and connected. If they are not, their
 /// producers are reported as uncollected.
-fn is_connected_downstream(state: &ClusterState, aggregator: &Name) -> bool {
+fn is_surveyed_downstream(state: &ClusterState, aggregator: &Name) -> bool {
     let relations = &state.site.relations;
     let level_of = |daemon: &Name| relations.group_of(daemon).map(|group| relations.level_of(group));
     let connections = state.connections_to(aggregator);
@@ -105,7 +105,7 @@ fn is_connected_downstream(state: &ClusterState, aggregator: &Name) -> bool {
         let collectors = connections.iter().map(|connection| &connection.aggregator);
         collectors.filter(|collector| relations.group_of(collector) == Some(group)).any(|collector| {
             state.daemons.get(collector).is_some_and(|daemon| daemon.copies().polled_at.is_some())
-                && (level_of(collector) <= level_of(aggregator) || is_connected_downstream(state, collector))
+                && (level_of(collector) <= level_of(aggregator) || is_surveyed_downstream(state, collector))
         })
     })
 }

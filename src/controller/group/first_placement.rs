@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{GroupPlanner, adoption, balancer};
 use crate::config::model::Producer;
-use crate::controller::daemons::collectors;
+use crate::controller::downstream::collectors;
 use crate::controller::plan::{PlanContext, PlanOutcome};
 use crate::controller::view::{CollectionState, Health};
 use crate::util::{MonoTime, Name};

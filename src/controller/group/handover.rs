@@ -20,7 +20,7 @@ use super::balancer::load_of;
 use super::holds::Wait;
 use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
 use super::{reach, standbys};
-use crate::controller::daemons::collectors;
+use crate::controller::downstream::collectors;
 use crate::controller::drains::DrainCause;
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};

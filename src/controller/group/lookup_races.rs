@@ -5,11 +5,11 @@
 //! The old connection must then be closed before its sets are deleted ([`crate::ldmsd::operations::moving`]).
 
 use std::cell::LazyCell;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use crate::config::model::{Coverage, Updater};
-use crate::controller::daemons::collectors;
+use crate::controller::downstream::{self, Edges, Hop};
 use crate::controller::plan::PlanContext;
 use crate::controller::update_schedule::slowest_interval;
 use crate::controller::view::ProducerView;
@@ -55,26 +55,24 @@ pub(super) fn contested_links<'a>(
 
 /// Returns the links of all levels downstream of an owner.
 fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
+    let carrying_view = |hop: &Hop<'_>| {
+        let view = context.views.running(hop.aggregator, hop.producer);
+        view.filter(|view| !view.is_idle && (view.is_connected || context.views.is_up(hop.upstream)))
+    };
+    // An aggregator that maestro cannot reach may still be passing the sets on.
+    let may_carry_sets = |hop: &Hop<'_>| !context.views.is_up(hop.aggregator) || carrying_view(hop).is_some();
+    let mut has_sets_by = BTreeMap::from([(owner.name, owner.ready_since)]);
     let mut links = Vec::new();
-    let mut reached = BTreeSet::new();
-    let mut pending = vec![owner];
-    while let Some(Owner { name: upstream, ready_since }) = pending.pop() {
-        for (aggregator, producer) in collectors(context.site, upstream) {
-            // An aggregator that maestro cannot reach may still be passing the sets on.
-            if !context.views.is_up(aggregator) && reached.insert(aggregator) {
-                pending.push(Owner { name: aggregator, ready_since });
-            }
-            let can_carry_sets =
-                |view: &&ProducerView| !view.is_idle && (view.is_connected || context.views.is_up(upstream));
-            let Some(view) = context.views.running(aggregator, producer).filter(can_carry_sets) else { continue };
+    for hop in downstream::walk(context.site, owner.name, Edges::Configured, may_carry_sets) {
+        let Hop { upstream, aggregator, producer } = hop;
+        let mut looked_up_by = has_sets_by[upstream];
+        if let Some(view) = carrying_view(&hop) {
             let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
             let connected_at = view.connection_since.filter(|_| view.is_connected).unwrap_or(context.now.mono);
-            let looked_up_by = ready_since.max(connected_at) + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
+            looked_up_by = looked_up_by.max(connected_at) + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
             links.push(Link { upstream, aggregator, producer, view, updaters, looked_up_by });
-            if reached.insert(aggregator) {
-                pending.push(Owner { name: aggregator, ready_since: looked_up_by });
-            }
         }
+        has_sets_by.entry(aggregator).or_insert(looked_up_by);
     }
     links
 }

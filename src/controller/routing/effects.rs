@@ -7,8 +7,8 @@ use crate::agent::Message;
 use crate::controller::advertisements::Reception;
 use crate::controller::boost_request::{BoostKind, BoostRequest, ReturnedSets};
 use crate::controller::connection_repair::Repair;
-use crate::controller::daemons::collectors;
 use crate::controller::deletion_guard::Transition;
+use crate::controller::downstream::collectors;
 use crate::controller::state::Connection;
 use crate::controller::view::DaemonViews;
 use crate::controller::{
@@ -134,7 +134,7 @@ impl Controller {
     /// Informs the aggregators that collect from a daemon that it is up again.
     pub(super) fn on_source_returned(&mut self, daemon: &Name, now: Now) {
         let served_until = self.state.daemons.of(daemon).and_then(|view| view.served_until);
-        for Connection { aggregator, producer } in boosting::planned_connections(&self.state, daemon) {
+        for Connection { aggregator, producer } in self.state.planned_connections(daemon) {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator)
                 && reconciler.on_source_returned(&producer, served_until, now)
             {
@@ -146,7 +146,7 @@ impl Controller {
 
     /// Passes the metric sets that have come back to an aggregator on to the next level.
     pub(super) fn on_sets_returned(&mut self, upstream: &Name, sets: &ReturnedSets) {
-        for Connection { aggregator, producer } in boosting::downstream_connections(&self.state, upstream) {
+        for Connection { aggregator, producer } in self.state.downstream_connections(upstream) {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
                 reconciler.on_upstream_sets_returned(&producer, sets);
                 self.scheduler.reconcile_first(&aggregator, (upstream, "has metric sets again"));

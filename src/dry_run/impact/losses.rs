@@ -5,12 +5,11 @@
 //! ([`crate::ldmsd::operations::ticks`]). The first samples of the set are therefore not fetched: two at an interval of
 //! 1 s, one at 10 s, six at 200 ms.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
 
-use crate::config::model::{AggregatorGroup, Pace, Plugin, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Pace, Plugin, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
 use crate::dry_run::MoveLosses;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
@@ -97,20 +96,10 @@ pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Los
 
 /// Returns the largest loss at any level downstream of a daemon. `lost` maps an updater's interval to lost samples.
 fn worst_downstream_loss(site: &IndexedCluster, daemon: &Name, lost: impl Fn(Option<u64>) -> usize) -> Loss {
-    let mut below = vec![daemon];
-    let mut seen = BTreeSet::new();
-    let mut worst = None;
-    while let Some(daemon) = below.pop() {
-        for name in site.relations.groups_above(daemon).filter(|name| seen.insert(*name)) {
-            let AggregatorGroup { updaters, aggregators, .. } = &site.cluster.groups[name];
-            let ticks_us = updaters
-                .iter()
-                .map(|updater| if updater.mode == UpdaterMode::Auto { None } else { positive_us(&updater.interval) });
-            worst = worst.max(ticks_us.map(&lost).max());
-            below.extend(aggregators.first());
-        }
-    }
-    worst.map_or(Loss::Nothing, Loss::Samples)
+    let groups = site.groups_downstream_of([daemon]).into_iter().map(|name| &site.cluster.groups[name]);
+    let tick_us =
+        |updater: &Updater| if updater.mode == UpdaterMode::Auto { None } else { positive_us(&updater.interval) };
+    groups.flat_map(|group| &group.updaters).map(tick_us).map(lost).max().map_or(Loss::Nothing, Loss::Samples)
 }
 
 /// Returns how many samples are missed if a set must be looked up after a delay of `after_us`. An updater without an
