@@ -49,3 +49,27 @@ fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
         world.assert_converges();
     }
 }
+
+#[test]
+fn aggregator_that_fails_twice_has_both_losses_counted() {
+    // The second failure comes before, during and after the return of its producers.
+    for up_s in [1, 7, 15] {
+        let mut world = converged_world(1, fixture("basic-current"));
+        let begin_us = world.now_us();
+        let aggregator = world.busiest("l1-agg-[1-3]");
+        let sets = world.sets_on(&aggregator).len() as u64;
+        world.kill(&aggregator);
+        world.run_for(SECOND_US);
+        world.restart(&aggregator);
+        world.run_for(up_s * SECOND_US);
+        world.hang(&aggregator);
+        world.run_for(30 * SECOND_US);
+
+        let events = world.history.events.iter().filter(|(at_us, _)| *at_us > begin_us);
+        let counted: u64 = events.filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
+        let (lost, _) = world.count_missing(begin_us - SECOND_US);
+        assert!(lost > 0 && counted.abs_diff(lost) <= 2 * sets, "up for {up_s} s: {counted} counted, {lost} lost");
+        assert!(world.entries.daemons.values().all(|entry| !entry.failover_open), "up for {up_s} s");
+        world.assert_converges();
+    }
+}
