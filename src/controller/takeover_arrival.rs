@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::data_health::{SetCopies, SetCopy};
 use super::downstream::{self, Edges, Hop};
-use super::gap_tracker::{FIRST_FETCH_DELAY, Outage};
+use super::last_delivery::{FIRST_FETCH_DELAY, LastDelivery};
 use super::plan::CompletedTakeover;
 use super::state::{ClusterState, Connection};
 use super::update_schedule::longest_arrival_interval;
@@ -23,24 +23,17 @@ const USUAL_DOWNSTREAM_DELAY: Duration = Duration::from_secs(1);
 /// How long a takeover waits for its samples, in addition to the sampling and fetch intervals along their path.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The takeovers whose producers are being collected, but whose samples have not been seen on the last level.
-#[derive(Debug, Default)]
-pub(super) struct TakeoverArrivals {
-    pending: Vec<PendingTakeover>,
-}
-
+/// A takeover whose producers are being collected, but whose samples have not been seen on the last level.
 #[derive(Debug)]
-struct PendingTakeover {
+pub(super) struct Arrival {
     group: Name,
     takeover: CompletedTakeover,
-    /// `None` if it is unknown what the failed aggregator was collecting.
-    outage: Option<Outage>,
     /// When the last producer was ready on its new owner.
     collected_at: MonoTime,
     /// When the downstream level was last seen connected to the failed aggregator. Until then, a copy downstream may be
     /// the frozen one that came through that aggregator.
     connected_until: MonoTime,
-    /// Without an `outage`, only a survey of the new owners can show which sets are being sampled.
+    /// Without a [`LastDelivery`], only a survey of the new owners can show which sets are being sampled.
     awaits_survey: bool,
     /// The representative sets ([`Tracer`]) that have not arrived on the last level yet.
     tracers: Vec<Tracer>,
@@ -60,44 +53,38 @@ struct Tracer {
     schema: String,
 }
 
-impl TakeoverArrivals {
-    pub(super) fn add(
-        &mut self,
+impl Arrival {
+    pub(super) fn new(
         state: &ClusterState,
         group: &Name,
         takeover: CompletedTakeover,
-        outage: Option<Outage>,
+        before: Option<&LastDelivery>,
         now: MonoTime,
-    ) {
-        let tracers = outage.as_ref().map(|outage| choose_tracers(state, group, &takeover, outage.copies().all()));
+    ) -> Arrival {
+        let tracers = before.map(|before| choose_tracers(state, group, &takeover, before.copies().all()));
         let groups = state.site.cluster.groups.iter();
         let coverages =
             groups.map(|(name, group)| (name.clone(), group.updaters.iter().filter_map(Coverage::of).collect()));
-        self.pending.push(PendingTakeover {
+        Arrival {
             group: group.clone(),
             takeover,
-            awaits_survey: outage.is_none(),
-            outage,
+            awaits_survey: before.is_none(),
             collected_at: now,
             connected_until: MonoTime::ORIGIN,
             tracers: tracers.unwrap_or_default(),
             missing_at: BTreeMap::new(),
             coverages: coverages.collect(),
-        });
-    }
-
-    /// Returns the metric sets that the next probe of an aggregator must query.
-    pub(super) fn sets_to_probe(&self, state: &ClusterState, aggregator: &Name) -> Vec<String> {
-        if self.pending.is_empty() || !state.is_aggregator(aggregator) {
-            return Vec::new();
         }
-        let tracers = self.pending.iter().flat_map(|pending| pending.tracers_missing_on(state, aggregator));
-        tracers.map(|tracer| tracer.set.clone()).collect()
     }
 
-    /// Returns the metric sets whose arrival on the last level a takeover is waiting for.
+    /// Returns the metric sets that have yet to arrive on the last level.
     pub(super) fn awaited_sets(&self) -> impl Iterator<Item = &str> {
-        self.pending.iter().flat_map(|pending| &pending.tracers).map(|tracer| tracer.set.as_str())
+        self.tracers.iter().map(|tracer| tracer.set.as_str())
+    }
+
+    /// Returns the awaited metric sets that an aggregator of the last level has not shown yet.
+    pub(super) fn sets_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &String> {
+        self.tracers_missing_on(state, aggregator).map(|tracer| &tracer.set)
     }
 
     /// Records that an aggregator has listed the `queried` sets or, if that is `None`, all its sets.
@@ -108,50 +95,31 @@ impl TakeoverArrivals {
         queried: Option<&[String]>,
         now: MonoTime,
     ) {
-        for pending in &mut self.pending {
-            let missing = pending.tracers_missing_on(state, aggregator);
-            let confirmed = missing.filter(|tracer| queried.is_none_or(|sets| sets.contains(&tracer.set)));
-            let owners: Vec<Name> = confirmed.map(|tracer| tracer.source.aggregator.clone()).collect();
-            pending.missing_at.extend(owners.into_iter().map(|owner| (owner, now)));
+        let missing = self.tracers_missing_on(state, aggregator);
+        let confirmed = missing.filter(|tracer| queried.is_none_or(|sets| sets.contains(&tracer.set)));
+        let owners: Vec<Name> = confirmed.map(|tracer| tracer.source.aggregator.clone()).collect();
+        self.missing_at.extend(owners.into_iter().map(|owner| (owner, now)));
+    }
+
+    /// Catches up with the last level. Returns whether the samples have arrived or are overdue.
+    pub(super) fn poll(&mut self, state: &ClusterState, now: MonoTime) -> bool {
+        let failed = &self.takeover.aggregator;
+        if !state.daemons.is_up(failed) && !state.connections_to(failed).is_empty() {
+            self.connected_until = now;
         }
+        self.choose_tracers_from_survey(state);
+        let mut tracers = std::mem::take(&mut self.tracers);
+        tracers.retain(|tracer| self.lacking(state, tracer).next().is_some());
+        self.tracers = tracers;
+        let deadline = self.collected_at + ARRIVAL_TIMEOUT + longest_arrival_interval(&state.site);
+        (self.tracers.is_empty() && !self.awaits_survey) || now >= deadline
     }
 
-    /// Ends the takeovers whose samples have arrived or are overdue, and returns their events.
-    #[must_use]
-    pub(super) fn poll(&mut self, state: &ClusterState, now: Now) -> Vec<ClusterEvent> {
-        for pending in &mut self.pending {
-            let failed = &pending.takeover.aggregator;
-            if !state.daemons.is_up(failed) && !state.connections_to(failed).is_empty() {
-                pending.connected_until = now.mono;
-            }
-            pending.choose_tracers_from_survey(state);
-            let mut tracers = std::mem::take(&mut pending.tracers);
-            tracers.retain(|tracer| pending.lacking(state, tracer).next().is_some());
-            pending.tracers = tracers;
-        }
-        let has_ended = |pending: &mut PendingTakeover| {
-            let deadline = pending.collected_at + ARRIVAL_TIMEOUT + longest_arrival_interval(&state.site);
-            (pending.tracers.is_empty() && !pending.awaits_survey) || now.mono >= deadline
-        };
-        self.pending.extract_if(.., has_ended).map(|pending| pending.into_event(state, now)).collect()
+    /// Returns whether this maestro instance still plans for the new owners.
+    pub(super) fn is_followed_here(&self, state: &ClusterState) -> bool {
+        self.tracers.iter().all(|tracer| state.planner_of(&tracer.source.aggregator).is_some())
     }
 
-    pub(super) fn is_pending(&self, aggregator: &Name) -> bool {
-        self.pending.iter().any(|pending| pending.takeover.aggregator == *aggregator)
-    }
-
-    pub(super) fn retain(&mut self, state: &ClusterState) {
-        self.pending.retain(|pending| {
-            pending.tracers.iter().all(|tracer| state.planner_of(&tracer.source.aggregator).is_some())
-        });
-    }
-
-    pub(super) fn reset(&mut self) {
-        self.pending.clear();
-    }
-}
-
-impl PendingTakeover {
     fn choose_tracers_from_survey(&mut self, state: &ClusterState) {
         if !self.awaits_survey {
             return;
@@ -165,7 +133,7 @@ impl PendingTakeover {
         }
     }
 
-    fn into_event(mut self, state: &ClusterState, now: Now) -> ClusterEvent {
+    pub(super) fn into_event(mut self, state: &ClusterState, before: Option<&LastDelivery>, now: Now) -> ClusterEvent {
         self.missing_at.retain(|_, time| *time > self.collected_at + FIRST_FETCH_DELAY + USUAL_DOWNSTREAM_DELAY);
         let owners = state.planners.get(&self.group).map(|planner| planner.owners());
         for (producer, ready_at) in &mut self.takeover.ready_at {
@@ -173,7 +141,7 @@ impl PendingTakeover {
                 *ready_at = *missing_at - FIRST_FETCH_DELAY;
             }
         }
-        let gap = self.outage.as_ref().and_then(|outage| outage.gap(state, &self.group, &self.takeover.ready_at, now));
+        let gap = before.and_then(|before| before.gap(state, &self.group, &self.takeover.ready_at, now));
         let lacking: NameSet = self.tracers.iter().flat_map(|tracer| self.lacking(state, tracer)).collect();
         let elapsed = self.missing_at.into_values().max().unwrap_or(self.collected_at) - self.takeover.failed_at;
         let (group, aggregator) = (self.group, self.takeover.aggregator);
@@ -184,7 +152,7 @@ impl PendingTakeover {
         } else {
             FailoverUndelivered { group, aggregator, lacking, elapsed: now.mono - self.takeover.failed_at }.into()
         };
-        event.with(gap).with_unknown_loss(self.outage.is_none())
+        event.with(gap).with_unknown_loss(before.is_none())
     }
 
     fn tracers_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &Tracer> {

@@ -145,8 +145,7 @@ impl Controller {
             open_listeners,
             deletion_guard,
             arrival_monitor,
-            gap_tracker,
-            takeover_arrivals,
+            failovers,
             group_audit: _,
             conditions,
             source_publisher,
@@ -168,8 +167,7 @@ impl Controller {
         open_listeners.retain(state);
         deletion_guard.retain(state);
         arrival_monitor.retain(state);
-        gap_tracker.retain(state);
-        takeover_arrivals.retain(state);
+        failovers.retain(state);
         conditions.retain(state);
         actions.extend(source_publisher.retain(state));
     }

@@ -24,8 +24,8 @@ impl Controller {
         if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
             self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
         }
-        self.poll_takeover_arrivals(now);
-        self.takeover_arrivals.on_sets_listed(&self.state, aggregator, queried.as_deref(), now.mono);
+        self.poll_failovers(now);
+        self.failovers.on_sets_listed(&self.state, aggregator, queried.as_deref(), now.mono);
         self.schedule_routine_probe(aggregator);
         if queried.is_none()
             && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now)
@@ -109,8 +109,7 @@ impl Controller {
 
     /// Discards the results of all surveys of metric sets, which a suspended maestro instance cannot keep up to date.
     pub(in crate::controller) fn reset_data_health(&mut self) {
-        self.gap_tracker.reset();
-        self.takeover_arrivals.reset();
+        self.failovers.reset();
         if self.arrival_monitor.reset() {
             self.conditions.invalidate();
         }

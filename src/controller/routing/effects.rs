@@ -47,7 +47,7 @@ impl Controller {
     pub(super) fn probe_samples(&mut self, aggregator: &Name, producers: &[Name], urgency: Urgency) {
         let Some(reconciler) = self.state.daemons.get(aggregator) else { return };
         let mut sets: Vec<String> = producers.iter().flat_map(|producer| reconciler.watched_sets(producer)).collect();
-        for tracer in self.takeover_arrivals.sets_to_probe(&self.state, aggregator) {
+        for tracer in self.failovers.sets_to_probe(&self.state, aggregator) {
             if !sets.contains(&tracer) {
                 sets.push(tracer);
             }
@@ -65,11 +65,11 @@ impl Controller {
     }
 
     /// Reports the failovers whose samples have arrived on the last level of aggregators.
-    pub(super) fn poll_takeover_arrivals(&mut self, now: Now) {
-        for set in self.takeover_arrivals.awaited_sets() {
+    pub(super) fn poll_failovers(&mut self, now: Now) {
+        for set in self.failovers.awaited_sets() {
             self.arrival_monitor.skip_loss_count(set, now.mono);
         }
-        let events = self.takeover_arrivals.poll(&self.state, now);
+        let events = self.failovers.poll(&self.state, now);
         self.emit(events);
     }
 

@@ -21,6 +21,7 @@ use crate::agent::{DownReason, FailureKind, Message, Silence};
 use crate::controller::conditions::Location;
 use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
+use crate::controller::last_delivery::LastDelivery;
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller, boosting, sample_flow, served_ticks};
 use crate::util::{MonoTime, Name, Now};
@@ -93,7 +94,9 @@ impl Controller {
             outcome.health_change = None;
         }
         let copies = reconciler.take_copies();
-        self.gap_tracker.on_down(&self.state, daemon, copies, failure.since, now);
+        if let Some(before) = LastDelivery::at_failure(&self.state, daemon, copies, failure.since, now) {
+            self.failovers.begin(daemon, before);
+        }
         self.crash_loops.on_down(daemon, now.mono);
         self.conditions.on_daemon_down(daemon);
         if !outcome.explanations.is_empty() {
@@ -115,10 +118,8 @@ impl Controller {
 
     /// Records in the checkpoint which failovers need no further action from any maestro instance.
     pub(in crate::controller) fn close_failovers(&mut self) {
-        self.checkpoint.close_failovers(|aggregator| {
-            self.state.planner_of(aggregator).is_some_and(|planner| planner.has_handled_failure_of(aggregator))
-                && !self.takeover_arrivals.is_pending(aggregator)
-        });
+        self.failovers.end_without_takeover(&self.state);
+        self.checkpoint.close_failovers(|aggregator| self.failovers.is_over(&self.state, aggregator));
     }
 
     /// Drains the aggregators that cannot store, and ends the drains of those that have recovered.

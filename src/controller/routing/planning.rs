@@ -129,9 +129,8 @@ impl Controller {
     fn apply_plan(&mut self, group: &Name, outcome: PlanOutcome, now: Now) {
         self.emit(outcome.events);
         for takeover in outcome.taken_over {
-            let outage = self.gap_tracker.outage_of(&takeover);
-            self.takeover_arrivals.add(&self.state, group, takeover, outage, now.mono);
-            self.poll_takeover_arrivals(now);
+            self.failovers.on_taken_over(&self.state, group, takeover, now.mono);
+            self.poll_failovers(now);
             let aggregators = self.state.planners.keys().flat_map(|group| self.state.members(group));
             for aggregator in aggregators.cloned().collect::<Vec<_>>() {
                 self.schedule_routine_probe(&aggregator);

@@ -6,7 +6,6 @@ use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::plan::CompletedTakeover;
 use super::state::ClusterState;
 use super::update_schedule::slowest_ticks;
 use super::view::DaemonViews;
@@ -24,62 +23,35 @@ pub(super) const FIRST_FETCH_DELAY: Duration = SETTLING_TIME.saturating_sub(Dura
 /// The maximum spread between the timestamps of samplers that sample on the same tick.
 const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 
-/// Remembers what each failed aggregator was collecting until its producers have been taken over.
-#[derive(Debug, Default)]
-pub(super) struct GapTracker {
-    outages: BTreeMap<Name, Outage>,
-}
-
 /// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
 #[derive(Debug, Clone)]
-pub(super) struct Outage {
+pub(super) struct LastDelivery {
     /// The samples taken up to this time were delivered.
     delivered_until: WallTime,
     /// The metric sets that the aggregator held when it failed.
     copies: Arc<SetCopies>,
 }
 
-impl GapTracker {
-    /// Records that an aggregator, which held `copies`, has fetched nothing since `since`.
-    pub(super) fn on_down(
-        &mut self,
+impl LastDelivery {
+    /// Describes an aggregator that held `copies`, and has fetched nothing since `since`; `None` if maestro has not
+    /// listed its sets.
+    pub(super) fn at_failure(
         state: &ClusterState,
         aggregator: &Name,
         copies: SetCopies,
         since: MonoTime,
         now: Now,
-    ) {
-        if copies.polled_at.is_none() {
-            return;
-        }
+    ) -> Option<LastDelivery> {
+        copies.polled_at?;
         let schedules = fetch_schedules(state, aggregator);
         // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was
         // delivered.
         let was_unresponsive = since < now.mono;
         let observed = if was_unresponsive { observed_delivery(state, aggregator, &schedules, now) } else { None };
         let delivered_until = observed.unwrap_or_else(|| newest_arrived(&schedules, now.wall_at(since)));
-        self.outages.insert(aggregator.clone(), Outage { delivered_until, copies: Arc::new(copies) });
+        Some(LastDelivery { delivered_until, copies: Arc::new(copies) })
     }
 
-    /// Returns `None` if it is unknown what the failed aggregator was collecting. A complete takeover ends the outage.
-    pub(super) fn outage_of(&mut self, takeover: &CompletedTakeover) -> Option<Outage> {
-        if takeover.is_complete {
-            self.outages.remove(&takeover.aggregator)
-        } else {
-            self.outages.get(&takeover.aggregator).cloned()
-        }
-    }
-
-    pub(super) fn retain(&mut self, state: &ClusterState) {
-        self.outages.retain(|aggregator, _| state.planner_of(aggregator).is_some());
-    }
-
-    pub(super) fn reset(&mut self) {
-        self.outages.clear();
-    }
-}
-
-impl Outage {
     /// Returns the metric sets that the aggregator held when it failed.
     pub(super) fn copies(&self) -> &SetCopies {
         &self.copies
@@ -210,25 +182,18 @@ mod tests {
     }
 
     #[test]
-    fn samples_between_the_failure_and_the_takeover_are_counted_once() {
+    fn samples_between_the_failure_and_the_takeover_are_counted() {
         let mut state = collecting();
         // The configuration gives the interval of a sampler that another instance manages.
         state.daemons.release(&name("s-1"), &state.site);
         let mut copies = SetCopies::default();
         copies.record(listing(&[("s-1/meminfo", "s-1-ep")], 100), at(100).mono);
-        let mut tracker = GapTracker::default();
-        tracker.on_down(&state, &name("a-1"), copies, at(100).mono, at(100));
+        let before = LastDelivery::at_failure(&state, &name("a-1"), copies, at(100).mono, at(100)).unwrap();
 
         let ready_at = [(name("s-1-ep"), at(105).mono)].into();
-        let mut takeover =
-            CompletedTakeover { aggregator: name("a-1"), failed_at: at(100).mono, ready_at, is_complete: false };
-        assert!(tracker.outage_of(&takeover).is_some());
-        takeover.is_complete = true;
-        let outage = tracker.outage_of(&takeover).unwrap();
-        let gap = outage.gap(&state, &name("a-[1-2]"), &takeover.ready_at, at(106)).unwrap();
+        let gap = before.gap(&state, &name("a-[1-2]"), &ready_at, at(106)).unwrap();
         // The sample of second 99 was the last to reach `top`, and that of second 105 is fetched late.
         assert_eq!(gap.samples, 5);
         assert_eq!(gap.samplers, [name("s-1")].into_iter().collect());
-        assert!(tracker.outage_of(&takeover).is_none());
     }
 }
