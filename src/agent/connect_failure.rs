@@ -2,12 +2,13 @@
 
 use std::io;
 
-use super::{DownReason, FailureKind, Report};
+use super::{FailureKind, Report};
 use crate::ldmsd::auth::{AuthConfigError, AuthError, MungeError, SecretFileError};
 use crate::ldmsd::client::ConnectPhase;
 use crate::ldmsd::session::SessionError;
 use crate::ldmsd::{ClientError, CloseReason};
-use crate::report::compatibility::DownCause;
+use crate::report::DownReason;
+use crate::report::{DownCause, Rejection};
 
 /// Why an attempt to connect to a daemon has failed.
 #[derive(Debug, thiserror::Error)]
@@ -53,39 +54,37 @@ impl ConnectFailure {
             Self::Client(error @ ClientError::Connect { source, .. })
                 if source.kind() == io::ErrorKind::ConnectionRefused =>
             {
-                DownReason::Refused(published_cause(error))
+                DownReason::Refused(down_cause(error))
             }
-            Self::Client(error) => DownReason::Unreachable(published_cause(error)),
-            Self::AuthConfig(error) => DownReason::Unreachable(error.to_string()),
+            Self::Client(error) => DownReason::Unreachable(down_cause(error)),
+            Self::AuthConfig(error) => DownReason::Unreachable(DownCause::Other(error.to_string())),
         }
     }
 }
 
-/// Returns the text of a [`DownReason`] for a client error.
-pub(super) fn published_cause(error: &ClientError) -> String {
+pub(super) fn down_cause(error: &ClientError) -> DownCause {
     match error {
-        ClientError::Connect { source, .. } => DownCause::ConnectFailed { error: &source.to_string() }.publish(),
-        ClientError::Resolve { source, .. } => DownCause::ResolveFailed { error: &source.to_string() }.publish(),
-        ClientError::ConnectTimeout { phase, within } => {
-            let within = &humantime::format_duration(*within).to_string();
-            match phase {
-                ConnectPhase::Resolving => DownCause::ResolveTimeout { within }.publish(),
-                ConnectPhase::Connecting => DownCause::ConnectTimeout { within }.publish(),
-                ConnectPhase::Authenticating => DownCause::HandshakeTimeout.publish(),
-            }
-        }
-        ClientError::Closed(CloseReason::Network(kind)) => DownCause::Broken { error: &kind.to_string() }.publish(),
-        ClientError::Handshake(error) | ClientError::Closed(CloseReason::Session(error)) => match error {
-            SessionError::Closed => DownCause::Closed.publish(),
-            SessionError::Auth { domain, source: AuthError::WrongSecret } => {
-                DownCause::WrongSecret { domain }.publish()
-            }
-            SessionError::Rejected { reason, domain, plugin } => {
-                DownCause::Rejected { reason, domain, plugin }.publish()
-            }
-            other => other.to_string(),
+        ClientError::Connect { source, .. } => DownCause::ConnectFailed { error: source.to_string() },
+        ClientError::Resolve { source, .. } => DownCause::ResolveFailed { error: source.to_string() },
+        &ClientError::ConnectTimeout { phase, within } => match phase {
+            ConnectPhase::Resolving => DownCause::ResolveTimeout { within },
+            ConnectPhase::Connecting => DownCause::ConnectTimeout { within },
+            ConnectPhase::Authenticating => DownCause::HandshakeTimeout,
         },
-        other => other.to_string(),
+        ClientError::Closed(CloseReason::Network(kind)) => DownCause::Broken { error: kind.to_string() },
+        ClientError::Handshake(error) | ClientError::Closed(CloseReason::Session(error)) => match error {
+            SessionError::Closed => DownCause::Closed,
+            SessionError::Auth { domain, source: AuthError::WrongSecret } => {
+                DownCause::WrongSecret { domain: domain.to_string() }
+            }
+            SessionError::Rejected { reason, domain, plugin } => DownCause::Rejected(Box::new(Rejection {
+                reason: reason.to_string(),
+                domain: domain.to_string(),
+                plugin: plugin.to_string(),
+            })),
+            other => DownCause::Other(other.to_string()),
+        },
+        other => DownCause::Other(other.to_string()),
     }
 }
 
@@ -193,8 +192,11 @@ mod tests {
     fn reason_distinguishes_a_closed_port_a_silent_host_and_a_hung_daemon() {
         assert!(matches!(connect_error(libc::ECONNREFUSED).reason(), DownReason::Refused(_)));
         let no_route = connect_error(libc::EHOSTUNREACH).reason();
-        assert!(matches!(&no_route, DownReason::Unreachable(text) if !text.contains("127.0.0.1")), "{no_route}");
-        let hangs = DownReason::Unreachable(DownCause::HandshakeTimeout.publish());
+        assert!(
+            matches!(&no_route, DownReason::Unreachable(text) if !text.to_string().contains("127.0.0.1")),
+            "{no_route}"
+        );
+        let hangs = DownReason::Unreachable(DownCause::HandshakeTimeout);
         assert_eq!(timeout_while(ConnectPhase::Authenticating).reason(), hangs);
         assert_ne!(timeout_while(ConnectPhase::Connecting).reason(), hangs);
     }

@@ -3,18 +3,15 @@
 //! A `session` field holds the ID of a connection, as announced in [`Report::Up`]. An agent ignores messages for any
 //! connection other than its current one.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
 
 use super::{Collected, Observed, Scope, Sections};
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::codec::MetricList;
-use crate::report::compatibility::DownCause;
+use crate::report::DownReason;
 use crate::util::Name;
 
 /// A request from the controller to an agent.
@@ -136,41 +133,6 @@ pub enum Outcome {
         step: usize,
         reason: String,
     },
-}
-
-/// Why a daemon is down, with a published `DownCause`. The reason is stored in etcd, so its form must not change.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum DownReason {
-    /// No connection could be established, and the daemon may or may not be running.
-    Unreachable(String),
-    /// Nothing listens at the daemon's address.
-    Refused(String),
-    ConnectionLost(String),
-    /// The daemon is connected but does not respond.
-    Silent(String),
-}
-
-impl DownReason {
-    pub(crate) fn no_answer_within(timeout: Duration) -> DownReason {
-        let within = &humantime::format_duration(timeout).to_string();
-        DownReason::Silent(DownCause::NoAnswer { command: None, within }.publish())
-    }
-
-    /// Returns whether the daemon merely fails to respond, so that it may still be running out of maestro's reach.
-    pub(crate) fn may_be_alive(&self) -> bool {
-        matches!(self, DownReason::Unreachable(_) | DownReason::Silent(_))
-    }
-}
-
-impl fmt::Display for DownReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DownReason::Unreachable(text) | DownReason::Refused(text) => write!(f, "{}{text}", DownCause::UNREACHABLE),
-            DownReason::ConnectionLost(text) => write!(f, "{}{text}", DownCause::CONNECTION_LOST),
-            DownReason::Silent(text) => write!(f, "{}{text}", DownCause::SILENT),
-        }
-    }
 }
 
 /// The class of error behind a [`DownReason`]. Unlike the reason, the kind is not published in etcd.

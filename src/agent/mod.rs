@@ -40,7 +40,7 @@ mod throttle;
 pub use connection_limiter::ConnectionLimiter;
 pub use driver::Agent;
 pub use lease::LeaseCheck;
-pub use messages::{ApplyRequest, DownReason, FailureKind, Message, Outcome, Report, Silence};
+pub use messages::{ApplyRequest, FailureKind, Message, Outcome, Report, Silence};
 pub use observed::{Collected, Observed, Scope};
 pub use reconnect_backoff::ReconnectBackoff;
 pub use report_queue::{ReportReceiver, ReportSender, report_queue};

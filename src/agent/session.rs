@@ -27,9 +27,10 @@ pub(crate) use self::silence::LATE_REPLY_AGE;
 use self::silence::ReportedDelay;
 use super::execution::Execution;
 use super::query::{Fingerprint, StatusQuery, full_scope};
-use super::{AgentSettings, ApplyRequest, DownReason, FailureKind, LeaseCheck, Message, Report, Scope, Sections};
+use super::{AgentSettings, ApplyRequest, FailureKind, LeaseCheck, Message, Report, Scope, Sections};
 use crate::ldmsd::Numbering;
 use crate::ldmsd::hazards::HazardContext;
+use crate::report::{DownCause, DownReason};
 use crate::util::{MonoTime, Name};
 
 mod exchange;
@@ -166,10 +167,10 @@ impl Session {
 
     /// Returns the [`Report::Down`] for a connection that has failed. If the daemon has not completed its first probe,
     /// this counts as a failed attempt to connect, of the given `kind`.
-    pub fn on_connection_error(&self, text: String, kind: FailureKind) -> Report {
+    pub fn on_connection_error(&self, cause: DownCause, kind: FailureKind) -> Report {
         match self.stage {
-            Stage::FirstProbe => Report::Down { reason: DownReason::Unreachable(text), kind },
-            Stage::FirstQuery | Stage::Up => Report::down(DownReason::ConnectionLost(text)),
+            Stage::FirstProbe => Report::Down { reason: DownReason::Unreachable(cause), kind },
+            Stage::FirstQuery | Stage::Up => Report::down(DownReason::ConnectionLost(cause)),
         }
     }
 

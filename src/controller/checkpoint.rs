@@ -393,9 +393,9 @@ fn add_parts(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::DownReason;
     use crate::controller::fakes::{bring_down, bring_up, collecting, name, two_levels};
     use crate::controller::state::ClusterState;
+    use crate::report::DownReason;
 
     /// Records the outage of `s-1`, and returns the entries that are written.
     fn record(checkpoint: &mut Checkpoint, state: &ClusterState) -> Vec<DaemonEntry> {
@@ -408,7 +408,7 @@ mod tests {
     }
 
     fn refused() -> DownReason {
-        DownReason::Refused("refused".into())
+        DownReason::Refused(String::from("refused").into())
     }
 
     #[test]
@@ -419,7 +419,7 @@ mod tests {
         bring_down(&mut state, "s-1", refused(), 10);
         let down = Some(Outage { since_ms: 10_000, is_older: false });
         assert_eq!(record(&mut checkpoint, &state), [DaemonEntry { down, ..DaemonEntry::default() }]);
-        bring_down(&mut state, "s-1", DownReason::Silent("timeout".into()), 20);
+        bring_down(&mut state, "s-1", DownReason::Silent(String::from("timeout").into()), 20);
         assert_eq!(record(&mut checkpoint, &state), []);
         bring_up(&mut state, "s-1", &[], 30);
         assert_eq!(record(&mut checkpoint, &state), [DaemonEntry::default()]);

@@ -25,11 +25,13 @@ use super::daemons::Daemons;
 use super::downstream::collectors;
 use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval};
 use super::view::{CollectionState, DaemonViews};
-use crate::agent::{DownReason, FailureKind, LATE_REPLY_AGE, Silence};
+use crate::agent::{FailureKind, LATE_REPLY_AGE, Silence};
 use crate::desired::IndexedCluster;
 use crate::report::ClusterEvent;
+use crate::report::DownCause;
+use crate::report::DownReason;
+use crate::report::StatusReason;
 use crate::report::catalog::events::failover::{AggregatorResponding, AggregatorUnresponsive, explain_unresponsive};
-use crate::report::compatibility::DownCause;
 use crate::util::{MonoTime, Name};
 
 /// The time between two probes of the downstream aggregator. A healthy fetch takes at most 45 ms.
@@ -270,10 +272,10 @@ impl FailureDetector {
 
     /// For the status: describes an unresponsive aggregator that keeps its producers, and returns since when it has
     /// been unresponsive. Returns `None` until the warning has been reported.
-    pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(String, MonoTime)> {
+    pub(super) fn reported_outage(&self, aggregator: &Name) -> Option<(StatusReason, MonoTime)> {
         let suspect = self.suspects.get(aggregator)?;
         let Phase::TimedOut { error, warned_group: Some(_), .. } = &suspect.phase else { return None };
-        Some((explain_unresponsive(&error.reason.to_string(), suspect.proof.is_some()), suspect.since))
+        Some((StatusReason::Explained(explain_unresponsive(&error.reason, suspect.proof.is_some())), suspect.since))
     }
 
     /// Returns whether a request to an aggregator has timed out, and the aggregator has not been declared failed.
@@ -340,7 +342,7 @@ impl Suspect {
         let error = match std::mem::replace(&mut self.phase, Phase::Failed { at: now }) {
             Phase::TimedOut { error, .. } => error,
             Phase::Late | Phase::Failed { .. } => AgentError {
-                reason: DownReason::Silent(DownCause::NoAnswerOrSamples.publish()),
+                reason: DownReason::Silent(DownCause::NoAnswerOrSamples),
                 kind: FailureKind::Other,
                 is_connected: true,
             },
@@ -356,7 +358,7 @@ impl Suspect {
         let warning = AggregatorUnresponsive {
             group: group.clone(),
             aggregator: aggregator.clone(),
-            reason: error.reason.to_string(),
+            reason: error.reason.clone(),
             is_delivering: self.proof.is_some(),
             grace: PARTITION_GRACE,
         };
@@ -449,8 +451,11 @@ mod tests {
     use crate::controller::view::Flow;
 
     fn time_out(detector: &mut FailureDetector, state: &ClusterState, aggregator: &str, second: u64) {
-        let error =
-            AgentError { reason: DownReason::Silent("timeout".into()), kind: FailureKind::Other, is_connected: true };
+        let error = AgentError {
+            reason: DownReason::Silent(String::from("timeout").into()),
+            kind: FailureKind::Other,
+            is_connected: true,
+        };
         detector.on_timeout(&state.site, &state.daemons, &name(aggregator), error, at(second).mono);
     }
 
@@ -463,9 +468,9 @@ mod tests {
                 .on_disconnected(&state.site, &state.daemons, &name(daemon), report, at(10).mono)
                 .is_some()
         };
-        assert!(is_down_immediately("a-1", DownReason::ConnectionLost("closed".into())));
-        assert!(is_down_immediately("s-1", DownReason::Silent("timeout".into())));
-        assert!(!is_down_immediately("a-1", DownReason::Silent("timeout".into())));
+        assert!(is_down_immediately("a-1", DownReason::ConnectionLost(String::from("closed").into())));
+        assert!(is_down_immediately("s-1", DownReason::Silent(String::from("timeout").into())));
+        assert!(!is_down_immediately("a-1", DownReason::Silent(String::from("timeout").into())));
     }
 
     fn failures(detector: &mut FailureDetector, state: &ClusterState, second: u64) -> Vec<Name> {

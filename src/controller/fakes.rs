@@ -13,13 +13,14 @@ use super::state::ClusterState;
 use super::targets;
 use super::update_schedule::UpdateSchedule;
 use super::view::Flow;
-use crate::agent::{Collected, DownReason, FailureKind, Observed};
+use crate::agent::{Collected, FailureKind, Observed};
 use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ProducerState, SetState};
 use crate::ldmsd::status::{self, CollectedSet};
+use crate::report::DownReason;
 use crate::util::{MonoTime, Name, Now};
 
 pub(super) fn name(text: &str) -> Name {

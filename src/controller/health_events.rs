@@ -3,8 +3,9 @@
 use super::daemon::HealthChange;
 use super::group::GroupPlanner;
 use super::state::ClusterState;
-use crate::agent::{DownReason, FailureKind};
+use crate::agent::FailureKind;
 use crate::report::ClusterEvent;
+use crate::report::DownReason;
 use crate::report::catalog::events::daemons::{
     AggregatorReachable, AggregatorRestarted, AggregatorUnreachable, PausedAggregatorRestarted, Reconfiguration,
     SamplerRestarted, SamplerReturned, SamplerWentDown,
@@ -63,7 +64,7 @@ fn sampler_event(state: &ClusterState, sampler: Name, change: HealthChange) -> C
     match change {
         HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
             let is_drained = state.is_drained_sampler(&sampler);
-            SamplerWentDown { sampler, reason: reason.to_string(), is_local_fault: kind.is_local_fault(), is_drained }
+            SamplerWentDown { sampler, reason: reason.clone(), is_local_fault: kind.is_local_fault(), is_drained }
                 .into()
         }
         HealthChange::Returned => SamplerReturned { sampler }.into(),
@@ -82,8 +83,7 @@ fn aggregator_event(state: &ClusterState, aggregator: Name, change: HealthChange
         }
         HealthChange::Down(..) | HealthChange::Returned | HealthChange::Restarted if is_planned => return None,
         HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
-            AggregatorUnreachable { aggregator, reason: reason.to_string(), is_local_fault: kind.is_local_fault() }
-                .into()
+            AggregatorUnreachable { aggregator, reason: reason.clone(), is_local_fault: kind.is_local_fault() }.into()
         }
         HealthChange::Returned => AggregatorReachable { aggregator }.into(),
         HealthChange::Restarted => {
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn local_fault_is_reported_once_until_a_connection_succeeds() {
-        let reason = DownReason::Unreachable("libmunge is missing".into());
+        let reason = DownReason::Unreachable(String::from("libmunge is missing").into());
         let mut events = HealthEvents::default();
         assert!(events.on_down(&reason, FailureKind::LocalFault));
         assert!(!events.on_down(&reason, FailureKind::LocalFault));
@@ -127,7 +127,7 @@ mod tests {
     }
 
     fn down() -> HealthChange {
-        HealthChange::Down(DownReason::Refused("refused".into()), FailureKind::Other)
+        HealthChange::Down(DownReason::Refused(String::from("refused").into()), FailureKind::Other)
     }
 
     fn reported(state: &ClusterState, daemon: &str, change: HealthChange) -> Option<ClusterEvent> {
@@ -140,7 +140,8 @@ mod tests {
         for change in [down(), HealthChange::Returned, HealthChange::Restarted] {
             assert_eq!(reported(&state, "a-1", change), None);
         }
-        let rejecting = HealthChange::Rejecting(DownReason::Refused("wrong secret".into()), FailureKind::Rejected);
+        let rejecting =
+            HealthChange::Rejecting(DownReason::Refused(String::from("wrong secret").into()), FailureKind::Rejected);
         assert_eq!(reported(&state, "a-1", rejecting).unwrap().code, AggregatorUnreachable::CODE);
     }
 

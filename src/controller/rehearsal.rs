@@ -7,10 +7,11 @@ use std::time::Duration;
 use super::daemon::{Intent, Reconciler};
 use super::finding::{Finding, FindingTotals};
 use super::{Controller, Settings, advertisements, plan_context};
-use crate::agent::{DownReason, Report, Target};
+use crate::agent::{Report, Target};
 use crate::config::model::Cluster;
 use crate::desired::IndexedCluster;
 use crate::placement::PlacementInput;
+use crate::report::DownReason;
 use crate::report::{Condition, ConditionId};
 use crate::util::{Name, Now, Shared};
 

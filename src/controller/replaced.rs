@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use super::group::GroupPlanner;
 use super::state::ClusterState;
 use super::view::Health;
-use crate::agent::DownReason;
+use crate::report::DownReason;
 use crate::util::Name;
 
 #[derive(Debug, Default)]
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn hung_aggregator_is_replaced_but_a_crashed_one_is_not() {
-        assert_eq!(replaced_after(DownReason::Silent("timeout".into())), [name("a-1")]);
-        assert!(replaced_after(DownReason::ConnectionLost("closed".into())).is_empty());
+        assert_eq!(replaced_after(DownReason::Silent(String::from("timeout").into())), [name("a-1")]);
+        assert!(replaced_after(DownReason::ConnectionLost(String::from("closed").into())).is_empty());
     }
 }

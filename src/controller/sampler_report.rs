@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::agent::DownReason;
 use crate::ldmsd::status::SetAccess;
+use crate::report::DownReason;
 use crate::util::Name;
 
 /// The part of a report that thousands of samplers have in common.

@@ -9,7 +9,7 @@ use super::event::Action;
 use super::set_weights::is_weighed;
 use super::state::ClusterState;
 use super::view::SourceView;
-use crate::agent::DownReason;
+use crate::report::DownReason;
 use crate::util::Name;
 
 #[derive(Debug, Default)]
@@ -101,7 +101,7 @@ mod tests {
         };
         assert_eq!(published_as_down(&state), None, "no other instance needs a healthy sampler");
 
-        bring_down(&mut state, "s-1", DownReason::Silent("timeout".into()), 10);
+        bring_down(&mut state, "s-1", DownReason::Silent(String::from("timeout").into()), 10);
         assert_eq!(published_as_down(&state), Some(true));
         assert_eq!(published_as_down(&state), None);
         bring_up(&mut state, "s-1", &[], 20);

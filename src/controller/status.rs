@@ -7,6 +7,7 @@ use super::exemptions::{drained_samplers, paused_daemons};
 use super::plan_context::{self, PlanInputs};
 use super::state::ClusterState;
 use super::view::{Health, Outage};
+use crate::report::StatusReason;
 use crate::report::TOGETHER_MS;
 use crate::report::status::{self, Down, Group, Refusal, Samplers, Status};
 use crate::util::{NameSet, Now};
@@ -45,7 +46,7 @@ fn groups(state: &ClusterState, inputs: PlanInputs<'_>, now: Now) -> Vec<Group> 
 /// Samplers that are down are listed together if they have the same reason, and failed at about the same time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct DownKey {
-    reason: String,
+    reason: StatusReason,
     is_since_unknown: bool,
     /// The time of the failure, in units of [`TOGETHER_MS`].
     period: u64,
@@ -59,8 +60,7 @@ fn samplers(state: &ClusterState) -> Samplers {
         let list = match (view.health, &view.source.down, view.outage) {
             (Health::Up, _, _) => &mut samplers.up,
             (Health::Down, Some(reason), Some(Outage { since_ms, is_older })) => {
-                let key =
-                    DownKey { reason: reason.to_string(), is_since_unknown: is_older, period: since_ms / TOGETHER_MS };
+                let key = DownKey { reason: reason.into(), is_since_unknown: is_older, period: since_ms / TOGETHER_MS };
                 let entry = down.entry(key).or_insert_with_key(|key| Down {
                     reason: key.reason.clone(),
                     since_ms,

@@ -90,9 +90,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::agent::DownReason;
     use crate::config::model::StoragePolicy;
     use crate::controller::fakes::{at, bring_down, collecting, name};
+    use crate::report::DownReason;
 
     #[test]
     fn aggregator_with_a_full_disk_is_drained_unless_all_disks_are_full() {
@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(failover.poll(&state, at(15)), Some(BTreeSet::new()));
 
         failover.on_full_disks([name("a-1")].into_iter().collect());
-        bring_down(&mut state, "a-2", DownReason::Silent("test".into()), 16);
+        bring_down(&mut state, "a-2", DownReason::Silent(String::from("test").into()), 16);
         assert_eq!(
             failover.poll(&state, at(20)),
             Some(BTreeSet::new()),

@@ -1,21 +1,21 @@
 //! Remembers the containers and schemas that a store has written to, if opening one again would crash ldmsd
 //! ([`PluginProperty::CrashesOnReopen`]).
 
+use super::applied_key::AppliedKey;
 use super::change::AppliedEntry;
 use super::config::{DaemonConfig, PolicyWanted};
 use super::last_applied::LastApplied;
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Observation, PluginLibrary, PluginProperty};
 
-fn key_prefix(library: &str) -> String {
-    format!("opened by {library}: ")
-}
-
 /// Returns the entry for a destination, or `None` if the library can open it any number of times.
 fn entry(library: &str, container: Option<&str>, schema: Option<&str>) -> Option<AppliedEntry> {
     let is_affected = PluginLibrary::named(library).has(PluginProperty::CrashesOnReopen);
     let (container, schema) = container.zip(schema).filter(|_| is_affected)?;
-    Some(AppliedEntry::new(format!("{}{container}/{schema}", key_prefix(library)), ""))
+    Some(AppliedEntry::new(
+        AppliedKey::Opened { library: library.to_owned(), destination: format!("{container}/{schema}") },
+        "",
+    ))
 }
 
 fn wanted_entry(config: &DaemonConfig, wanted: &PolicyWanted) -> Option<AppliedEntry> {
@@ -37,8 +37,7 @@ pub(super) fn review(observed: &Observation, last_applied: &mut LastApplied) {
 
 /// Forgets the destinations of a library that has been loaded again with fresh state.
 pub(super) fn forget(library: &str, last_applied: &mut LastApplied) {
-    let prefix = key_prefix(library);
-    last_applied.forget(|key| key.starts_with(&prefix));
+    last_applied.forget(|key| matches!(key, AppliedKey::Opened { library: opener, .. } if opener == library));
 }
 
 /// Returns whether a running policy has the destination that a desired one could not open again.

@@ -8,10 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use litemap::LiteMap;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::change::{AppliedEntry, Change, Entry, Step, Subject};
+use super::applied_key::AppliedKey;
+use super::change::{AppliedEntry, Change, Entry, Step};
 use super::inventory::Inventory;
+use super::subject::Subject;
 use super::write_only::AppliedAttributes;
 use crate::config::model::AuthDomain;
 use crate::ldmsd::Verb;
@@ -35,13 +37,18 @@ pub struct LastApplied {
     /// The write-only attributes of updaters, by their names on the daemon.
     #[serde(skip_serializing_if = "AppliedAttributes::is_empty")]
     pub(super) updaters: AppliedAttributes,
-    #[serde(flatten, serialize_with = "as_map")]
-    sent: LiteMap<String, Sent>,
+    #[serde(flatten, serialize_with = "write_entries", deserialize_with = "read_entries")]
+    sent: LiteMap<AppliedKey, Sent>,
 }
 
-/// Serializes as a map even if empty. An empty list could not be flattened.
-fn as_map<S: Serializer>(sent: &LiteMap<String, Sent>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(sent.iter())
+/// Writes the entries in the order of their stored keys.
+fn write_entries<S: Serializer>(sent: &LiteMap<AppliedKey, Sent>, serializer: S) -> Result<S::Ok, S::Error> {
+    sent.iter().map(|(key, sent)| (key.to_string(), sent)).collect::<BTreeMap<_, _>>().serialize(serializer)
+}
+
+fn read_entries<'de, D: Deserializer<'de>>(deserializer: D) -> Result<LiteMap<AppliedKey, Sent>, D::Error> {
+    let stored = BTreeMap::<String, Sent>::deserialize(deserializer)?;
+    Ok(stored.into_iter().map(|(key, sent)| (AppliedKey::read(&key), sent)).collect())
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,12 +130,12 @@ impl LastApplied {
 
     /// Returns whether anything was sent for an object to the daemon's current process.
     pub(crate) fn knows(&self, subject: &Subject) -> bool {
-        self.sent.contains_key(&subject.to_string())
+        self.sent.contains_key(&subject.into())
     }
 
     /// Returns whether the daemon accepted what was last sent for an object, and it is known to be active.
     pub(super) fn is_active(&self, subject: &Subject) -> bool {
-        self.sent.get(&subject.to_string()).is_some_and(|sent| sent.state == ApplyState::Active)
+        self.sent.get(&subject.into()).is_some_and(|sent| sent.state == ApplyState::Active)
     }
 
     /// Returns whether anything has been sent for the entry's object.
@@ -152,16 +159,16 @@ impl LastApplied {
         }
     }
 
-    pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
-        self.sent.keys().map(String::as_str)
+    pub(super) fn keys(&self) -> impl Iterator<Item = &AppliedKey> {
+        self.sent.keys()
     }
 
-    pub(super) fn forget(&mut self, is_gone: impl Fn(&str) -> bool) {
+    pub(super) fn forget(&mut self, is_gone: impl Fn(&AppliedKey) -> bool) {
         self.sent.retain(|key, _| !is_gone(key));
     }
 
     /// Marks the entries with matching keys as stale. They are resent as soon as they are desired.
-    pub(super) fn invalidate_matching(&mut self, mut matches: impl FnMut(&str) -> bool) {
+    pub(super) fn invalidate_matching(&mut self, mut matches: impl FnMut(&AppliedKey) -> bool) {
         for (_, sent) in self.sent.iter_mut().filter(|(key, _)| matches(key)) {
             sent.invalidate();
         }
@@ -187,7 +194,7 @@ impl LastApplied {
             Sent::unknown()
         } else {
             // A plugin that was stopped for a new schedule keeps its configuration, but is not running.
-            return self.invalidate_matching(|known| known == key && done.iter().any(is(Verb::Stop)));
+            return self.invalidate_matching(|known| *known == key && done.iter().any(is(Verb::Stop)));
         };
         self.sent.insert(key, sent);
     }
@@ -310,7 +317,7 @@ mod tests {
     use crate::ldmsd::{Attribute, Command};
 
     fn entry(key: &str, text: &str) -> AppliedEntry {
-        AppliedEntry::new(key, text)
+        AppliedEntry::new(AppliedKey::read(key), text)
     }
 
     /// Describes whether an entry is active, contradicted by another, or uncertain.

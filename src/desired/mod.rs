@@ -11,6 +11,7 @@
 
 mod advertiser_names;
 mod advertising;
+mod applied_key;
 mod change;
 mod comparison;
 mod config;
@@ -33,6 +34,7 @@ mod services;
 mod set_names;
 pub mod startup;
 mod store_plugins;
+mod subject;
 #[cfg(test)]
 mod tests;
 mod unmanaged;
@@ -41,7 +43,8 @@ mod withholding;
 mod write_only;
 
 pub(crate) use advertiser_names::advertiser_in_use;
-pub use change::{AppliedEntry, Change, Step, Subject};
+pub use applied_key::AppliedKey;
+pub use change::{AppliedEntry, Change, Step};
 pub(crate) use comparison::Difference;
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
@@ -63,6 +66,7 @@ pub use review::review;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry, ports_sent_open};
 pub(crate) use store_plugins::{record_store_change, stores_needing_restart, withhold_premature_policies};
+pub use subject::Subject;
 pub(crate) use unmanaged::{UnmanagedObjects, untouched_objects};
 pub(crate) use updaters::ownership::{implemented_by, is_made_by_maestro};
 pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};

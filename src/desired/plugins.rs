@@ -24,12 +24,14 @@ use self::steps::{
     unload,
 };
 use self::unloading::{StoreUsers, reload, set_names};
-use super::change::{AppliedEntry, Change, Step, Subject};
+use super::applied_key::AppliedKey;
+use super::change::{AppliedEntry, Change, Step};
 use super::comparison::Difference;
 use super::config::{DaemonConfig, PluginWanted, Schedule};
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
 use super::store_plugins::{self, Restriction};
+use super::subject::Subject;
 use crate::config::model::Ticks;
 use crate::ldmsd::observation::{ObservedPlugin, UpdateHint};
 use crate::ldmsd::{Attribute, Command, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb};
@@ -350,15 +352,11 @@ pub fn samplers(
     })
 }
 
-fn schedule_key(name: &Name) -> String {
-    format!("start of {name}")
-}
-
 /// Returns the [`LastApplied`] entry that records a plugin's schedule. Sets that a plugin creates after its start have
 /// no update hint, so they do not reveal the schedule.
 fn schedule_entry(name: &Name, schedule: &Schedule) -> AppliedEntry {
     let offset = schedule.offset.as_ref().map_or("", Interval::as_written);
-    AppliedEntry::new(schedule_key(name), &format!("{} {offset}", schedule.interval.as_written()))
+    AppliedEntry::new(AppliedKey::Schedule(name.clone()), &format!("{} {offset}", schedule.interval.as_written()))
 }
 
 /// Returns the [`LastApplied`] entry for a configured plugin. A plugin that works with the options that an earlier
@@ -388,7 +386,7 @@ fn entry(
 }
 
 fn entry_of(name: &Name, configs: &[String]) -> AppliedEntry {
-    AppliedEntry::new(format!("plugin {name}"), &configs.join("; "))
+    AppliedEntry::new(&Subject::Plugin(name.clone()), &configs.join("; "))
 }
 
 /// Returns the permission of a plugin's metric sets, if its options specify exactly one.

@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use super::applied_key::AppliedKey;
 use super::change::Change;
 use super::config::DaemonConfig;
 use super::last_applied::LastApplied;
+use super::subject::Subject;
 use super::updaters::ownership::{adopt, implemented_by};
 use super::write_only::{LimitFlags, WriteOnlyAttributes};
 use super::{DaemonPlugins, advertising, destinations, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
-use crate::util::Name;
 
 /// Updates `last_applied` from an observation and the desired state. An existing object without a record is assumed to
 /// be configured as desired, so that later configuration changes are detected.
@@ -20,11 +21,11 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
     // Log rotation counts from the current log file.
     services::log_file(config).into_iter().for_each(|entry| last_applied.assume(entry));
     producers::invalidate_subscriptions(config, observed, last_applied);
-    let is_gone = |key: &str| {
-        let of = |kind: &str| key.strip_prefix(kind).map(Name::from);
-        of("storage policy ").is_some_and(|name| !observed.policies.contains_key(&name))
-            || of("producer listener ").is_some_and(|name| !observed.listeners.contains_key(&name))
-            || of("advertiser ").is_some_and(|name| !observed.producers.contains_key(&name))
+    let is_gone = |key: &AppliedKey| match key {
+        AppliedKey::Of(Subject::StoragePolicy(name)) => !observed.policies.contains_key(name),
+        AppliedKey::Of(Subject::ProducerListener(name)) => !observed.listeners.contains_key(name),
+        AppliedKey::Of(Subject::Advertiser(name)) => !observed.producers.contains_key(name),
+        _ => false,
     };
     last_applied.forget(is_gone);
     last_applied.producers.forget(|name| !observed.producers.contains_key(name));
@@ -69,10 +70,10 @@ pub(crate) fn removed_items_needing_restart(
     let mut wanted: Vec<Change> = Vec::new();
     services::changes(config, &LastApplied::default(), numbering, &mut wanted);
     services::sampler_policy(config, &LastApplied::default(), &mut wanted);
-    let wanted: BTreeSet<String> = wanted.iter().map(|change| change.subject.to_string()).collect();
+    let wanted: BTreeSet<AppliedKey> = wanted.into_iter().map(|change| AppliedKey::Of(change.subject)).collect();
     let services = last_applied.keys().filter(|key| services::stays_until_restart(key) && !wanted.contains(*key));
     let subscriptions = producers::removed_subscriptions(config, last_applied);
     let plugins = DaemonPlugins::new(config, observed, last_applied, numbering);
-    let plugins = plugins.removed_but_kept().map(|plugin| plugin.to_string());
-    services.map(str::to_owned).chain(subscriptions).chain(plugins).collect()
+    let plugins = plugins.removed_but_kept().map(AppliedKey::Of);
+    services.cloned().chain(subscriptions).chain(plugins).map(|key| key.to_string()).collect()
 }

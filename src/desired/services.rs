@@ -4,9 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::change::{AppliedEntry, Change, Step, Subject, with_keys};
+use super::applied_key::AppliedKey;
+use super::change::{AppliedEntry, Change, Step, with_keys};
 use super::config::{DaemonConfig, ListenWanted};
 use super::last_applied::LastApplied;
+use super::subject::Subject;
 use crate::config::model::{AuthDomain, MessagingService};
 use crate::ldmsd::{Attribute, Command, Numbering, Verb};
 
@@ -30,7 +32,7 @@ pub(super) fn changes(
 ) {
     // `undo` comes before the command if something else was sent for the subject earlier.
     let mut send_once = |subject: Subject, undo: Option<Step>, step: Step| {
-        let entry = AppliedEntry::new(subject.to_string(), &step.command.to_string());
+        let entry = AppliedEntry::new(&subject, &step.command.to_string());
         if !last_applied.holds(&entry) {
             let undo = if last_applied.contradicts(&entry) { undo } else { None };
             changes.push(Change { subject, steps: undo.into_iter().chain([step]).collect(), remember: Some(entry) });
@@ -78,7 +80,7 @@ pub(super) fn changes(
         }
         let command = listen_command(listen, &listen.endpoint.auth);
         let has_failed = last_applied.knows(&subject) && !last_applied.contradicts(&failed_to_listen_entry(&subject));
-        let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
+        let entry = AppliedEntry::new(&subject, &command.to_string());
         let withheld = if !has_failed && last_applied.contradicts(&entry) { LISTEN_NEEDS_RESTART } else { "" };
         let listen = Step::accepting(command, if has_failed { &[] } else { EXISTS });
         send_once(subject, None, Step { withheld, ..listen });
@@ -112,8 +114,7 @@ fn listen_command(ListenWanted { host, endpoint }: &ListenWanted, auth: &AuthDom
 /// Returns whether a listener without `auth` in the configuration was sent to the current process with `auth=none`.
 fn was_sent_open(subject: &Subject, listen: &ListenWanted, last_applied: &LastApplied) -> bool {
     let open = listen_command(listen, &AuthDomain::none());
-    listen.endpoint.auth.is_omitted
-        && last_applied.remembers(&AppliedEntry::new(subject.to_string(), &open.to_string()))
+    listen.endpoint.auth.is_omitted && last_applied.remembers(&AppliedEntry::new(subject, &open.to_string()))
 }
 
 /// Returns the ports that should have the daemon's default authentication, but may have none until it restarts.
@@ -138,8 +139,7 @@ fn disable_command(service: MessagingService) -> Command {
 
 /// Returns whether the last command that the daemon's process received for a service has enabled it.
 pub fn is_enabled(service: MessagingService, last_applied: &LastApplied) -> bool {
-    last_applied
-        .remembers(&AppliedEntry::new(Subject::Service(service).to_string(), &enable_command(service).to_string()))
+    last_applied.remembers(&AppliedEntry::new(&Subject::Service(service), &enable_command(service).to_string()))
 }
 
 fn is_sampler_policy(setting: &Command) -> bool {
@@ -150,7 +150,7 @@ fn is_sampler_policy(setting: &Command) -> bool {
 pub(super) fn sampler_policy(config: &DaemonConfig, last_applied: &LastApplied, changes: &mut Vec<Change>) {
     for command in config.settings.iter().filter(|setting| is_sampler_policy(setting)) {
         let subject = Subject::Setting(command.verb.to_string());
-        let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
+        let entry = AppliedEntry::new(&subject, &command.to_string());
         if !last_applied.holds(&entry) {
             let steps = vec![Step::accepting(command.clone(), EXISTS_OR_RUNS)];
             changes.push(Change { subject, steps, remember: Some(entry) });
@@ -163,31 +163,26 @@ fn targeted_logs(setting: &Command) -> Option<&str> {
     if setting.verb == Verb::LogLevel { setting.get(Attribute::Name).or(setting.get(Attribute::Regex)) } else { None }
 }
 
-/// Precedes the log name in the [`Subject::Setting`] for the level of a single log.
-const LOG_LEVEL_PREFIX: &str = "log_level of ";
-
 /// Sets the levels of single logs, which may belong to plugins, and resets a log that is no longer configured to the
 /// daemon's level. Also rotates the log file when that is due.
 pub(super) fn logs(config: &DaemonConfig, last_applied: &LastApplied, numbering: Numbering, changes: &mut Vec<Change>) {
     let mut levels: BTreeMap<String, Command> = BTreeMap::new();
-    for key in last_applied.keys().filter_map(|key| key.strip_prefix("setting ")) {
-        if let Some(log) = key.strip_prefix(LOG_LEVEL_PREFIX) {
+    for key in last_applied.keys() {
+        if let AppliedKey::Of(Subject::LogLevel(log)) = key {
             let command = Command::new(Verb::LogLevel).with(Attribute::Level, "default").with(Attribute::Name, log);
-            levels.insert(key.to_owned(), command);
+            levels.insert(log.clone(), command);
         }
     }
-    let named = config
-        .settings
-        .iter()
-        .filter_map(|setting| Some((format!("{LOG_LEVEL_PREFIX}{}", targeted_logs(setting)?), setting)));
-    levels.extend(named.map(|(key, setting)| (key, setting.clone())));
+    levels.extend(
+        config.settings.iter().filter_map(|setting| Some((targeted_logs(setting)?.to_owned(), setting.clone()))),
+    );
     // 4.4 has one level for all logs, and would apply these commands to all of them.
     if numbering != Numbering::V45 {
         levels.clear();
     }
-    let levels = levels.into_iter().map(|(key, command)| {
-        let subject = Subject::Setting(key);
-        let entry = AppliedEntry::new(subject.to_string(), &command.to_string());
+    let levels = levels.into_iter().map(|(log, command)| {
+        let subject = Subject::LogLevel(log);
+        let entry = AppliedEntry::new(&subject, &command.to_string());
         (subject, command, entry)
     });
     let file = if last_applied.holds(&no_log_file_entry()) { None } else { log_file(config) };
@@ -199,12 +194,12 @@ pub(super) fn logs(config: &DaemonConfig, last_applied: &LastApplied, numbering:
 
 /// Returns the [`LastApplied`] entry that records when a daemon's log file was started.
 pub(super) fn log_file(config: &DaemonConfig) -> Option<AppliedEntry> {
-    Some(AppliedEntry::new(Subject::LogFile.to_string(), &config.log_file_since_us?.to_string()))
+    Some(AppliedEntry::new(&Subject::LogFile, &config.log_file_since_us?.to_string()))
 }
 
 /// Returns the [`LastApplied`] entry that records that a daemon writes no log file.
 pub(crate) fn no_log_file_entry() -> AppliedEntry {
-    AppliedEntry::new(Subject::LogFile.to_string(), "none")
+    AppliedEntry::new(&Subject::LogFile, "none")
 }
 
 /// Returns whether the configuration sets the level of any single log.
@@ -216,12 +211,11 @@ pub(crate) fn has_per_log_levels(config: &DaemonConfig) -> bool {
 /// address anyway, and refuses a retry because the address exists. Nothing listens there until the daemon restarts
 /// ([`crate::ldmsd::operations::settings`]).
 pub(crate) fn failed_to_listen_entry(listener: &Subject) -> AppliedEntry {
-    AppliedEntry::new(listener.to_string(), "failed")
+    AppliedEntry::new(listener, "failed")
 }
 
 /// Returns whether what was sent under a [`LastApplied`] key still has an effect after its removal from the
 /// configuration. An unused authentication domain or service has none.
-pub(super) fn stays_until_restart(key: &str) -> bool {
-    let is_of_one_log = key.strip_prefix("setting ").is_some_and(|setting| setting.starts_with(LOG_LEVEL_PREFIX));
-    !is_of_one_log && ["environment variable ", "listener ", "setting "].iter().any(|kind| key.starts_with(kind))
+pub(super) fn stays_until_restart(key: &AppliedKey) -> bool {
+    matches!(key, AppliedKey::Of(Subject::Environment(_) | Subject::Listener(_) | Subject::Setting(_)))
 }

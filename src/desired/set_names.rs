@@ -8,10 +8,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::change::Subject;
 use super::config::SetNaming;
 use super::indexed_cluster::IndexedCluster;
 use super::last_applied::DaemonRecord;
+use super::subject::Subject;
 use crate::config::model::{Cluster, Daemon, Plugin, Relations, may_be_same_set};
 use crate::ldmsd::Observation;
 use crate::util::Name;

@@ -8,11 +8,13 @@
 //!
 //! No daemon reports this history, so it is kept in [`LastApplied`].
 
-use super::change::{AppliedEntry, Change, Step, Subject};
+use super::applied_key::AppliedKey;
+use super::change::{AppliedEntry, Change, Step};
 use super::config::{DaemonConfig, PluginWanted};
 use super::destinations;
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
+use super::subject::Subject;
 use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb};
 use crate::util::Name;
 
@@ -25,23 +27,23 @@ const CONFIG_IS_FINAL: &str = "config was not sent, because this plugin has reje
 
 /// Returns the entry that records that a storage policy has used the current plugin instance of this name.
 fn used_entry(instance: &str) -> AppliedEntry {
-    AppliedEntry::new(format!("policy history of plugin {instance}"), "current instance")
+    AppliedEntry::new(AppliedKey::PolicyHistory(instance.to_owned()), "current instance")
 }
 
 /// Returns the entry that records that a storage policy has used only an earlier plugin instance of this name.
 fn used_earlier_entry(instance: &str) -> AppliedEntry {
-    AppliedEntry::new(format!("policy history of plugin {instance}"), "earlier instance")
+    AppliedEntry::new(AppliedKey::PolicyHistory(instance.to_owned()), "earlier instance")
 }
 
 /// Returns the entry for the configuration that a library keeps until ldmsd restarts.
 fn permanent_config_entry(library: &str, configs: &[String]) -> AppliedEntry {
-    AppliedEntry::new(format!("permanent configuration of {library}"), &configs.join("; "))
+    AppliedEntry::new(AppliedKey::PermanentConfig(library.to_owned()), &configs.join("; "))
 }
 
 /// Returns the entry that records that no earlier instance of a plugin holds a configuration, so that reloading it
 /// gives a new plugin.
 fn reloadable_entry(instance: &str) -> AppliedEntry {
-    AppliedEntry::new(format!("reload of plugin {instance}"), "")
+    AppliedEntry::new(AppliedKey::Reloadable(instance.to_owned()), "")
 }
 
 fn is_configured_once(library: &str) -> bool {

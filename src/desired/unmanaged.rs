@@ -9,11 +9,11 @@ use std::cell::LazyCell;
 use std::collections::HashSet;
 
 use super::advertising::ADVERTISER;
-use super::change::Subject;
 use super::config::DaemonConfig;
 use super::indexed_cluster::IndexedCluster;
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
+use super::subject::Subject;
 use super::updaters::ownership::{is_made_by_maestro, is_managed};
 use crate::config::model::{Coverage, SetCoverage};
 use crate::ldmsd::Numbering;

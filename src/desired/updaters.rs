@@ -26,10 +26,11 @@ pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 pub(super) use edits::edits;
 
 use self::ownership::{free_names, implemented_by};
-use super::change::{AppliedEntry, Change, Step, Subject};
+use super::change::{AppliedEntry, Change, Step};
 use super::comparison::Difference;
 use super::config::{Assignment, DaemonConfig, UpdaterWanted};
 use super::last_applied::LastApplied;
+use super::subject::Subject;
 use super::write_only::WriteOnlyAttributes;
 use crate::config::model::{
     AggregatorGroup, Coverage, MatchField, ProducerCoverage, SetMatch, Share, Updater, UpdaterMode,

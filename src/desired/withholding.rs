@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use super::change::Subject;
 use super::config::DaemonConfig;
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
+use super::subject::Subject;
 use super::{destinations, plugins, policies};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{ConfigHazard, LdmsVersion, Observation, PluginLibrary, PluginProperty};

@@ -109,15 +109,15 @@ impl Reachability {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::DownReason;
     use crate::ldmsd::Numbering;
+    use crate::report::DownReason;
 
     fn names<const N: usize>(names: [&str; N]) -> BTreeSet<Name> {
         names.map(Name::from).into()
     }
 
     fn down(reachability: &mut Reachability, daemon: &str) {
-        reachability.on_report(&daemon.into(), &Report::down(DownReason::Silent("test".into())));
+        reachability.on_report(&daemon.into(), &Report::down(DownReason::Silent(String::from("test").into())));
     }
 
     fn up(reachability: &mut Reachability, daemon: &str) {

@@ -22,6 +22,7 @@ mod template;
 
 pub use catalog::severity::{Impact, Severity};
 pub use code::Code;
+pub use compatibility::{Answer, DownCause, DownReason, Rejection, StatusReason};
 pub use condition::{Cases, Condition, ConditionId};
 pub(crate) use condition_log::{ConditionLog, Endings};
 pub use event::{ClusterEvent, Gap, MetricUpdate, Moving};

@@ -9,11 +9,12 @@ use std::sync::Arc;
 
 use super::daemon::Reply;
 use crate::agent::{
-    AgentSettings, Batch, ConnectionInfo, DownReason, FailureKind, LeaseCheck, Message, ReconnectBackoff, Report,
-    Session, Silence, Target,
+    AgentSettings, Batch, ConnectionInfo, FailureKind, LeaseCheck, Message, ReconnectBackoff, Report, Session, Silence,
+    Target,
 };
 use crate::ldmsd::status::SetInfo;
-use crate::report::compatibility::DownCause;
+use crate::report::DownCause;
+use crate::report::DownReason;
 use crate::util::time::micros;
 use crate::util::{MonoTime, Shared};
 
@@ -130,7 +131,7 @@ impl VirtualAgent {
     pub fn lose_connection(&mut self) -> Reports {
         let report = self.session.as_ref().map(|session| {
             match session
-                .on_connection_error(DownCause::Broken { error: "connection reset" }.publish(), FailureKind::Other)
+                .on_connection_error(DownCause::Broken { error: "connection reset".to_owned() }, FailureKind::Other)
             {
                 Report::Down { reason: DownReason::Unreachable(reason), .. } => {
                     Report::down(DownReason::Refused(reason))

@@ -9,8 +9,9 @@ use super::exchange::Exchange;
 use super::{Session, Stage};
 use crate::agent::execution::is_slow;
 use crate::agent::query::lists_all_objects;
-use crate::agent::{DownReason, Report, Silence};
-use crate::report::compatibility::DownCause;
+use crate::agent::{Report, Silence};
+use crate::report::DownCause;
+use crate::report::DownReason;
 use crate::util::MonoTime;
 
 /// The last part of each timeout, which must pass while this process is running. If the process was suspended or got no
@@ -60,18 +61,18 @@ impl Session {
             self.exchange.as_mut()?.grace_since = Some(now);
             return None;
         }
-        let text = self.describe_timeout(exchange);
+        let cause = self.timeout_cause(exchange);
         let silence = match (self.stage, self.reported_delay) {
-            (Stage::FirstProbe, _) => return Some(Report::down(DownReason::Unreachable(text))),
+            (Stage::FirstProbe, _) => return Some(Report::down(DownReason::Unreachable(cause))),
             (Stage::Up, ReportedDelay::OnTime) if self.sections.aggregates => {
                 self.reported_delay = ReportedDelay::Late;
                 Silence::Late
             }
             (Stage::Up, ReportedDelay::Late) => {
                 self.reported_delay = ReportedDelay::Overdue;
-                Silence::Overdue(DownReason::Silent(text))
+                Silence::Overdue(DownReason::Silent(cause))
             }
-            _ => return Some(Report::down(DownReason::Silent(text))),
+            _ => return Some(Report::down(DownReason::Silent(cause))),
         };
         // The next step has a grace period of its own.
         self.exchange.as_mut()?.grace_since = None;
@@ -143,9 +144,8 @@ impl Session {
         }
     }
 
-    fn describe_timeout(&self, exchange: &Exchange) -> String {
+    fn timeout_cause(&self, exchange: &Exchange) -> DownCause {
         let awaited = exchange.awaited_command().map_or("dir", |command| command.verb.word());
-        let within = &humantime::format_duration(self.current_timeout(exchange)).to_string();
-        DownCause::NoAnswer { command: Some(awaited), within }.publish()
+        DownCause::NoAnswer { command: Some(awaited.to_owned()), within: self.current_timeout(exchange) }
     }
 }

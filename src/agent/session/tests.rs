@@ -193,7 +193,7 @@ fn reports_until_down(mut fixture: Fixture) -> Vec<(u64, Report)> {
 #[test]
 fn hung_aggregator_is_reported_as_late_then_overdue_then_down() {
     let reports = reports_until_down(Fixture::up());
-    let reason = |seconds| DownReason::Silent(format!("no answer to daemon_status within {seconds}s"));
+    let reason = |seconds| DownReason::Silent(format!("no answer to daemon_status within {seconds}s").into());
     assert!(matches!(&reports[0], (2, Report::Silence(Silence::Late))), "{reports:?}");
     assert!(
         matches!(&reports[1], (4, Report::Silence(Silence::Overdue(actual))) if *actual == reason(3)),

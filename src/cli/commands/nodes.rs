@@ -10,7 +10,6 @@ use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli::output::errln;
 use crate::config::model::Exemption;
-use crate::report::catalog::explain_down_reason;
 use crate::report::status::nodes::describe_exemption;
 use crate::report::status::text::table;
 use crate::report::status::{DaemonState, Node, NodeFilter, Status};
@@ -190,7 +189,7 @@ fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
         remarks.push(if is_wide { describe_exemption("paused", pause, now_ms) } else { "paused".to_owned() });
     }
     if let DaemonState::Down { reason } = &node.state {
-        remarks.push(explain_down_reason(reason));
+        remarks.push(reason.explain());
     }
     if !node.why.is_empty() {
         remarks.push(node.why.clone());

@@ -1,10 +1,11 @@
 //! The results of a reconciler, which the controller applies.
 
-use crate::agent::{ApplyRequest, DownReason, FailureKind};
+use crate::agent::{ApplyRequest, FailureKind};
 use crate::controller::boost_request::ReturnedSets;
 use crate::controller::data_health::NewSample;
 use crate::controller::finding::Finding;
 use crate::report::ClusterEvent;
+use crate::report::DownReason;
 use crate::util::time::earlier;
 use crate::util::{MonoTime, Name};
 

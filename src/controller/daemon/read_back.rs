@@ -35,6 +35,7 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
             | Subject::Listener(_)
             | Subject::Environment(_)
             | Subject::Setting(_)
+            | Subject::LogLevel(_)
             | Subject::LogFile
             | Subject::Service(_)
             | Subject::Subscription(_) => {}

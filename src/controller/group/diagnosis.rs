@@ -352,7 +352,7 @@ impl<'a> Diagnosis<'a> {
     /// Returns [`UncollectedReason::DaemonDown`] if a daemon is down.
     fn down_reason(&self, daemon: &Name) -> Option<UncollectedReason> {
         let reason = self.context.views.of(daemon)?.source.down.as_ref()?;
-        Some(UncollectedReason::DaemonDown { reason: reason.to_string() })
+        Some(UncollectedReason::DaemonDown { reason: reason.into() })
     }
 }
 

@@ -32,7 +32,7 @@ fn group_down_event(state: &GroupState, context: PlanContext<'_>, failure: &Fail
     LastAggregatorFailed {
         group: context.name.clone(),
         aggregator: failure.aggregator.clone(),
-        reason: failure.reason.to_string(),
+        reason: failure.reason.clone(),
         producers: state.owners().keys().cloned().collect(),
         sources: state.owners().keys().filter_map(source_of).collect(),
         is_only_aggregator: context.group.aggregators.len() == 1,
@@ -57,7 +57,7 @@ fn failover_event(
     AggregatorFailed {
         group: context.name.clone(),
         aggregator: aggregator.clone(),
-        reason: reason.to_string(),
+        reason: reason.clone(),
         stranded,
         paused,
         is_drained: context.drains.is_drained(aggregator),

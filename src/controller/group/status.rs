@@ -106,7 +106,7 @@ impl GroupPlanner {
                 DaemonState::Returning { in_s: micros(remaining_delay).div_ceil(1_000_000) }
             }
             Some((Health::Up, _)) => DaemonState::Up,
-            Some((Health::Down, Some(reason))) => DaemonState::Down { reason: reason.to_string() },
+            Some((Health::Down, Some(reason))) => DaemonState::Down { reason: reason.into() },
             _ => DaemonState::Unknown,
         }
     }

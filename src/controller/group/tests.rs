@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::agent::DownReason;
 use crate::config::model::{Exemption, Exemptions};
 use crate::controller::fakes::{at, bring_down, bring_up, collecting, name, plan, set_flow, with_context};
 use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::state::ClusterState;
 use crate::controller::view::Flow;
 use crate::desired::Assignment;
+use crate::report::DownReason;
 use crate::report::Moving;
 use crate::report::catalog::daemons::AggregatorDown;
 use crate::report::catalog::events::aggregator_drains::{
@@ -36,7 +36,7 @@ fn assignment(state: &ClusterState, aggregator: &str) -> Arc<Assignment> {
 }
 
 fn crash(state: &mut ClusterState, second: u64) -> PlanOutcome {
-    bring_down(state, "a-1", DownReason::ConnectionLost("closed".into()), second);
+    bring_down(state, "a-1", DownReason::ConnectionLost(String::from("closed").into()), second);
     plan(state, GROUP, second)
 }
 
@@ -206,7 +206,7 @@ fn return_of_an_aggregator_resolves_the_code_of_its_failure() {
 #[test]
 fn failure_of_the_last_aggregator_names_what_is_not_collected() {
     let mut state = collecting();
-    bring_down(&mut state, "a-2", DownReason::ConnectionLost("closed".into()), 19);
+    bring_down(&mut state, "a-2", DownReason::ConnectionLost(String::from("closed").into()), 19);
     plan(&mut state, GROUP, 19);
     let failed: LastAggregatorFailed = event(&crash(&mut state, 20));
     assert_eq!(*failed.producers, names(&ALL));

@@ -17,13 +17,14 @@
 //! [`FailureDetector::poll`]: crate::controller::failure_detector::FailureDetector::poll
 //! [walk-through]: crate::controller::group
 
-use crate::agent::{DownReason, FailureKind, Message, Silence};
+use crate::agent::{FailureKind, Message, Silence};
 use crate::controller::conditions::Location;
 use crate::controller::daemon::HealthChange;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::last_delivery::LastDelivery;
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller, boosting, sample_flow, served_ticks};
+use crate::report::DownReason;
 use crate::util::{MonoTime, Name, Now};
 
 impl Controller {

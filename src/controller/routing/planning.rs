@@ -1,11 +1,12 @@
 //! Runs the planners of the groups that are due, and distributes the results.
 
 use super::plan_inputs;
-use crate::agent::{DownReason, FailureKind};
+use crate::agent::FailureKind;
 use crate::controller::advertisements::Reception;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::plan::{Deletion, MovePhase, PlanOutcome};
 use crate::controller::{Controller, boosting, effective, plan_context, served_ticks};
+use crate::report::DownReason;
 use crate::util::{Name, Now};
 
 impl Controller {

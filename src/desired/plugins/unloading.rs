@@ -4,11 +4,13 @@
 //! loaded again. Such a plugin is never unloaded. It keeps its configuration, and is only stopped when it is removed.
 
 use super::steps::{load_and_start, stop, unload};
-use super::{DaemonPlugins, entry_of, schedule_key};
-use crate::desired::change::{AppliedEntry, Change, Step, Subject};
+use super::{DaemonPlugins, entry_of};
+use crate::desired::applied_key::AppliedKey;
+use crate::desired::change::{AppliedEntry, Change, Step};
 use crate::desired::config::{DaemonConfig, PluginWanted};
 use crate::desired::inventory::{ManagedPlugin, instance_name};
 use crate::desired::last_applied::LastApplied;
+use crate::desired::subject::Subject;
 use crate::desired::{policies, store_plugins};
 use crate::ldmsd::observation::ObservedPlugin;
 use crate::ldmsd::{Attribute, Command, LdmsVersion, Observation, PluginLibrary, PluginProperty, PluginRole, Verb};
@@ -68,7 +70,7 @@ impl DaemonPlugins<'_> {
                 // A later instance of the same name must not inherit this instance's recorded configuration.
                 (unload(&name, may_run).collect(), unloaded_entry(&name))
             } else {
-                let stopped = AppliedEntry::new(schedule_key(&name), STOPPED);
+                let stopped = AppliedEntry::new(AppliedKey::Schedule(name.clone()), STOPPED);
                 if !may_run || self.last_applied.remembers(&stopped) {
                     continue;
                 }
@@ -90,7 +92,7 @@ impl DaemonPlugins<'_> {
     /// Returns `None` if the library is known to exist, or would not survive the trial.
     pub(super) fn trial_load(&self, library: &str) -> Option<Change> {
         let name = Name::from(library);
-        let entry = AppliedEntry::new(format!("library {library}"), "");
+        let entry = AppliedEntry::new(AppliedKey::Library(library.to_owned()), "");
         let is_loaded =
             |(other, found): (&Name, &ObservedPlugin)| *other == name || found.plugin.as_deref() == Some(library);
         let plugin = PluginLibrary::named(library);
@@ -107,7 +109,7 @@ impl DaemonPlugins<'_> {
 }
 
 fn unloaded_entry(name: &Name) -> AppliedEntry {
-    AppliedEntry::new(format!("plugin {name}"), UNLOADED)
+    AppliedEntry::new(&Subject::Plugin(name.clone()), UNLOADED)
 }
 
 pub(super) fn set_names(found: &ObservedPlugin) -> Vec<&str> {

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::{match_add, remove};
-use crate::desired::change::{Change, Step, Subject};
+use crate::desired::change::{Change, Step};
 use crate::desired::config::{BoostConfig, DaemonConfig};
+use crate::desired::subject::Subject;
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME};
 use crate::ldmsd::{Attribute, Command, Observation, Verb};

@@ -6,22 +6,19 @@
 
 use super::{differences, producer_matcher};
 use crate::config::model::Updater;
+use crate::desired::applied_key::AppliedKey;
 use crate::desired::{AppliedEntry, BoostConfig, DaemonConfig, LastApplied};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::Name;
 
-/// The key prefix of adopted updaters in [`LastApplied`].
-const ADOPTED: &str = "adopted updater ";
-
 fn adoption_entry(on_daemon: &Name, configured: &str) -> AppliedEntry {
-    AppliedEntry::new(format!("{ADOPTED}{on_daemon}"), configured)
+    AppliedEntry::new(AppliedKey::AdoptedUpdater(on_daemon.clone()), configured)
 }
 
 /// Records the updaters to adopt, and forgets the adopted ones that are gone.
 pub(in crate::desired) fn adopt(config: &DaemonConfig, observed: &Observation, last_applied: &mut LastApplied) {
-    last_applied
-        .forget(|key| key.strip_prefix(ADOPTED).is_some_and(|name| !observed.updaters.contains_key(&Name::from(name))));
+    last_applied.forget(|key| matches!(key, AppliedKey::AdoptedUpdater(name) if !observed.updaters.contains_key(name)));
     for wanted in &config.updaters {
         if observed.updaters.keys().any(|name| implemented_by(name, config, last_applied) == Some(&wanted.name)) {
             continue;

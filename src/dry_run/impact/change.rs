@@ -289,6 +289,7 @@ impl Object {
             Subject::AuthDomain(name) => (ObjectKind::AuthDomain, name.to_string()),
             Subject::Environment(name) => (ObjectKind::EnvironmentVariable, name.clone()),
             Subject::Listener(address) => (ObjectKind::Listener, address.clone()),
+            Subject::LogLevel(log) => (ObjectKind::Setting, format!("log_level of {log}")),
             Subject::Plugin(name) => (ObjectKind::Plugin, name.to_string()),
             Subject::ProducerListener(name) => (ObjectKind::ProducerListener, name.to_string()),
             Subject::Service(service) => (ObjectKind::Service, service.word().to_owned()),

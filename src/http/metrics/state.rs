@@ -258,7 +258,7 @@ fn uncollected_counts_by_reason(group: &Group, include: impl Fn(&Uncollected) ->
         UncollectedReason::NotPlanned,
         UncollectedReason::NoAggregator,
         UncollectedReason::AggregatorSilent,
-        UncollectedReason::DaemonDown { reason: String::new() },
+        UncollectedReason::DaemonDown { reason: Default::default() },
         UncollectedReason::NotConnected,
         UncollectedReason::NoSets,
         UncollectedReason::NotReady,

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::daemons::resume_command;
 use super::declare::conditions;
-use super::reasons::explain_down_reason;
 use super::wording::list;
+use crate::report::StatusReason;
 use crate::report::{Cases, Condition, Impact, MessageTemplate};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
@@ -24,9 +24,8 @@ pub enum CollectionObstacle {
         is_only_aggregator: bool,
     },
     AggregatorUnresponsive,
-    /// `reason` is the fixed string that `explain_down_reason` translates for operators.
     DaemonDown {
-        reason: String,
+        reason: StatusReason,
     },
     NotConnected,
     /// The aggregator accepts no change from maestro's user, so it lacks the producers.
@@ -113,7 +112,7 @@ impl CollectionObstacle {
                  of the group will take over."
             }
             CollectionObstacle::DaemonDown { reason } => {
-                let reason = explain_down_reason(reason);
+                let reason = reason.explain();
                 return format!("The daemon behind each producer is down ({reason}). Restart its ldmsd.");
             }
             CollectionObstacle::AwaitsBridge => {

@@ -3,16 +3,19 @@
 use super::declare::conditions;
 use super::wording::{list, plural};
 use crate::ldmsd::ConfigHazard;
-use crate::report::compatibility::answer::Answer;
+use crate::report::Answer;
 use crate::report::{Condition, Impact, MessageTemplate};
 use crate::util::{Name, NameSet};
 
 /// Returns the cause of a rejected command and what to do about it, as sentences.
-fn explain_rejection(command: &str, answer: &Answer<'_>, effect: &str) -> String {
-    let Answer { code, text } = answer;
-    let meaning = answer.meaning();
+fn explain_rejection(command: &str, answer: &Answer, effect: &str) -> String {
+    let text = answer.text();
+    let Some(code) = answer.code() else {
+        return format!("maestro withholds `{command}`: {}.{effect}", text.trim_end_matches('.'));
+    };
+    let meaning = Answer::meaning_of(code);
     let quoted = if text.is_empty() { String::new() } else { format!(": \"{}\"", text.trim_end_matches('.')) };
-    let action = match *code {
+    let action = match code {
         _ if answer.denies_user() => {
             "An ldmsd accepts changes only from root and from its own user. Run maestro as one of these: run \
              `systemctl edit maestro`, and add `User=root` under `[Service]`."
@@ -47,8 +50,7 @@ conditions! {
         /// The object that the command configures, such as `plugin meminfo`.
         subject: String,
         command: String,
-        /// The published answer of the daemons, or the reason why maestro has not sent the command.
-        reply: String,
+        reply: Answer,
         is_withheld: bool,
         /// Whether a storage policy stores nothing as a result.
         disables_store: bool,
@@ -57,10 +59,7 @@ conditions! {
     } => {
         let impact = if *disables_store { Impact::Interruption } else { Impact::Risk };
         let effect = if *disables_store { " Data is not being stored." } else { "" };
-        let advice = match Answer::read(reply).filter(|_| !is_withheld) {
-            Some(answer) => explain_rejection(command, &answer, effect),
-            None => format!("maestro withholds `{command}`: {}.{effect}", reply.trim_end_matches('.')),
-        };
+        let advice = explain_rejection(command, reply, effect);
         let begun = rejection_phrase(subject, *is_withheld);
         let phrase = MessageTemplate::new("daemon", &begun, &format!("{{are}} no longer rejecting {subject}"));
         Condition::per_daemon(impact, phrase, &vec![(*since_ms, daemons.clone())], *now_ms)

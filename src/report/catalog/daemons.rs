@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::declare::conditions;
-use super::reasons::explain_down_reason;
 use super::wording::{list, plural};
+use crate::report::StatusReason;
 use crate::report::{Cases, Condition, Impact, MessageTemplate};
 use crate::util::time::millis;
 use crate::util::words::{are, capitalize, format_elapsed, pluralize};
@@ -96,8 +96,8 @@ conditions! {
     AGGREGATOR_DOWN = AggregatorDown {
         group: Name,
         aggregators: Cases,
-        /// The distinct reasons why they are down, as the fixed strings that `explain_down_reason` translates.
-        reasons: Vec<String>,
+        /// The distinct reasons why they are down.
+        reasons: Vec<StatusReason>,
         failover: Failover,
         /// Whether all storing aggregators of the cluster are down.
         is_last_store: bool,
@@ -112,7 +112,7 @@ conditions! {
             _ => Impact::Risk,
         };
         let down = count_daemons(aggregators);
-        let mut reasons: Vec<String> = reasons.iter().map(|reason| explain_down_reason(reason)).collect();
+        let mut reasons: Vec<String> = reasons.iter().map(StatusReason::explain).collect();
         reasons.dedup();
         let action = if *failover == Failover::Withheld {
             "Check the load on the host, and the network between it and maestro."
@@ -180,8 +180,7 @@ conditions! {
     /// Samplers are down for the same reason.
     SAMPLER_DOWN = SamplerDown {
         samplers: Cases,
-        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
-        reason: String,
+        reason: StatusReason,
         /// Whether a group lacks more than its tolerated share of producers.
         is_widespread: bool,
         now_ms: u64,
@@ -193,7 +192,7 @@ conditions! {
             "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );
         Condition::per_daemon(impact, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
-            .advice(format!("{}. {advice}", capitalize(&explain_down_reason(reason))))
+            .advice(format!("{}. {advice}", capitalize(&reason.explain())))
     }
 
     /// An operator has drained samplers with one command.

@@ -40,8 +40,6 @@ mod wording;
 
 use std::collections::BTreeSet;
 
-pub(crate) use reasons::explain_down_reason;
-
 use super::code::Code;
 
 /// Returns the codes of all conditions.

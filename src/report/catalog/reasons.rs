@@ -1,28 +1,50 @@
 //! Explains why a daemon is down.
 
-use crate::report::compatibility::DownCause;
+use humantime::format_duration;
 
-/// Returns a published reason as a short phrase in lower case, such as `connection refused`. A phrase that is already
-/// translated is returned as it is.
-pub(crate) fn explain_down_reason(published: &str) -> String {
-    match DownCause::read(published) {
-        DownCause::ConnectFailed { error } | DownCause::Broken { error } => shorten_os_error(error),
-        DownCause::ResolveFailed { .. } => "host name lookup failed".to_owned(),
-        DownCause::ResolveTimeout { within } => format!("host name lookup timed out after {within}"),
-        DownCause::ConnectTimeout { within } => format!("connection timed out after {within}"),
-        DownCause::HandshakeTimeout => "ldmsd accepts connections but is not responding".to_owned(),
-        DownCause::NoAnswer { within, .. } => format!("no response within {within}"),
-        DownCause::NoAnswerOrSamples => "no response within 1s".to_owned(),
-        DownCause::Closed => "connection closed".to_owned(),
-        DownCause::WrongSecret { .. } => "authentication failed because the daemon has a different secret".to_owned(),
-        DownCause::Rejected { reason, plugin, .. } if reason.starts_with("Auth mismatch") => {
-            format!("authentication failed because ldmsd was not started with the configured method, `-a {plugin}`")
+use crate::report::{DownCause, DownReason, Rejection, StatusReason};
+
+impl DownReason {
+    /// Returns the reason as a short phrase in lower case, such as `connection refused`.
+    pub(crate) fn explain(&self) -> String {
+        match self.cause() {
+            DownCause::ConnectFailed { error } | DownCause::Broken { error } => shorten_os_error(error),
+            DownCause::ResolveFailed { .. } => "host name lookup failed".to_owned(),
+            DownCause::ResolveTimeout { within } => {
+                format!("host name lookup timed out after {}", format_duration(*within))
+            }
+            DownCause::ConnectTimeout { within } => format!("connection timed out after {}", format_duration(*within)),
+            DownCause::HandshakeTimeout => "ldmsd accepts connections but is not responding".to_owned(),
+            DownCause::NoAnswer { within, .. } => format!("no response within {}", format_duration(*within)),
+            DownCause::NoAnswerOrSamples => "no response within 1s".to_owned(),
+            DownCause::Closed => "connection closed".to_owned(),
+            DownCause::WrongSecret { .. } => {
+                "authentication failed because the daemon has a different secret".to_owned()
+            }
+            DownCause::Rejected(rejection) => explain_rejection(rejection),
+            DownCause::Other(text) if matches!(self, DownReason::ConnectionLost(_)) => {
+                format!("connection lost, {text}")
+            }
+            DownCause::Other(text) => text.clone(),
         }
-        DownCause::Rejected { reason, domain, .. } => {
-            format!("ldmsd refused the connection for authentication domain {domain}: {reason}")
+    }
+}
+
+impl StatusReason {
+    /// Like [`DownReason::explain`].
+    pub(crate) fn explain(&self) -> String {
+        match self {
+            StatusReason::Typed(reason) => reason.explain(),
+            StatusReason::Explained(phrase) => phrase.clone(),
         }
-        DownCause::Lost(text) => format!("connection lost, {text}"),
-        DownCause::Other(text) => text.to_owned(),
+    }
+}
+
+fn explain_rejection(Rejection { reason, domain, plugin }: &Rejection) -> String {
+    if reason.starts_with("Auth mismatch") {
+        format!("authentication failed because ldmsd was not started with the configured method, `-a {plugin}`")
+    } else {
+        format!("ldmsd refused the connection for authentication domain {domain}: {reason}")
     }
 }
 
@@ -57,8 +79,8 @@ mod tests {
             ),
             ("cannot be reached: munged is not running", "munged is not running"),
         ] {
-            assert_eq!(explain_down_reason(published), expected);
-            assert_eq!(explain_down_reason(expected), expected);
+            assert_eq!(StatusReason::from(published).explain(), expected);
+            assert_eq!(StatusReason::from(expected).explain(), expected);
         }
     }
 }

@@ -9,6 +9,7 @@ use super::Status;
 use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
+use crate::report::StatusReason;
 use crate::util::{Name, NameSet, serde_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -188,7 +189,7 @@ pub enum DaemonState {
         in_s: u64,
     },
     Down {
-        reason: String,
+        reason: StatusReason,
     },
 }
 
@@ -244,7 +245,7 @@ pub enum UncollectedReason {
     /// maestro, but nothing confirms that the aggregator still collects.
     AggregatorSilent,
     DaemonDown {
-        reason: String,
+        reason: StatusReason,
     },
     NotConnected,
     NoSets,

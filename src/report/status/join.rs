@@ -12,7 +12,7 @@ use super::{
 };
 use crate::config::model::{Cluster, Relations};
 use crate::report::Condition;
-use crate::report::catalog::explain_down_reason;
+use crate::report::StatusReason;
 use crate::report::compatibility::without_codes;
 use crate::util::{Name, NameSet};
 
@@ -163,7 +163,7 @@ impl Status {
     /// Translates the reasons why daemons are down from the fixed strings that instances exchange into text for
     /// operators. Condition keys contain the fixed strings, so this comes after the assessment.
     fn explain_reasons(&mut self) {
-        let explain = |reason: &mut String| *reason = explain_down_reason(reason);
+        let explain = |reason: &mut StatusReason| *reason = StatusReason::Explained(reason.explain());
         for down in &mut self.samplers.down {
             explain(&mut down.reason);
         }
@@ -181,7 +181,7 @@ impl Status {
         }
     }
 
-    fn down_reasons(&self) -> BTreeMap<Name, String> {
+    fn down_reasons(&self) -> BTreeMap<Name, StatusReason> {
         let samplers = self.samplers.down.iter().flat_map(|Down { reason, daemons, .. }| {
             daemons.iter().map(move |daemon| (daemon.clone(), reason.clone()))
         });
@@ -222,7 +222,7 @@ impl Samplers {
 
 /// Gives the real reason for producers without a connection or without metric sets whose daemons are down. The
 /// instance that manages a daemon knows its state first, and may be treating it as down after a crash loop.
-fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, String>) {
+fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, StatusReason>) {
     let name = group.name.clone();
     let why = |producer: &Name| {
         // A daemon that has not advertised itself is listed under its own name.

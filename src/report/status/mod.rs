@@ -26,6 +26,7 @@ pub use join::PeerStatus;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
 
+use crate::report::StatusReason;
 use crate::report::{Condition, LoggedEvent, Severity};
 use crate::util::{Name, NameSet, serde_hostlist};
 pub use assessment::Assessment;
@@ -177,7 +178,7 @@ pub struct Samplers {
 /// Daemons that are down for the same reason, since the same time.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Down {
-    pub reason: String,
+    pub reason: StatusReason,
     /// In milliseconds since the epoch.
     pub since_ms: u64,
     /// Whether the daemons were already down at `since_ms`, so that the real time of failure is unknown.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::report::Answer;
 use crate::report::catalog::daemon_settings::{CommandRejected, rejection_phrase};
-use crate::report::compatibility::answer::Answer;
 use crate::report::{ClusterEvent, Condition};
 use crate::util::{Name, NameSet, printable, secrets, serde_hostlist};
 
@@ -18,8 +18,7 @@ pub struct Refusal {
     pub subject: String,
     /// The rejected command, without secrets.
     pub command: String,
-    /// The daemon's answer, or the reason why maestro has not sent the command.
-    pub answer: String,
+    pub answer: Answer,
     /// Whether maestro has not sent the command, because it would harm the daemon or does not exist there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_withheld: bool,
@@ -44,11 +43,11 @@ impl Refusal {
     ) -> Refusal {
         // The reply may quote secrets from the command.
         let text = printable(&secrets::hide(text, secrets::is_secret)).into_owned();
-        let (subject, answer) = match code.map(|code| Answer { code, text: &text }) {
-            Some(answer) if answer.denies_user() => (ALL_CHANGES.to_owned(), answer.publish()),
-            Some(answer) => (subject, answer.publish()),
-            None => (subject, text),
+        let answer = match code {
+            Some(code) => Answer::Rejected { code, text: text.trim().to_owned() },
+            None => Answer::Withheld(text),
         };
+        let subject = if answer.denies_user() { ALL_CHANGES.to_owned() } else { subject };
         let daemons = NameSet::from_iter([daemon.clone()]);
         Refusal {
             subject,
@@ -68,8 +67,8 @@ impl Refusal {
         for refusal in refusals {
             let Refusal { subject, command, answer, since_ms, daemons, policies, .. } = refusal;
             let answer = match daemons.iter().next() {
-                Some(daemon) => answer.replace(daemon.as_str(), ""),
-                None => answer.clone(),
+                Some(daemon) => answer.to_string().replace(daemon.as_str(), ""),
+                None => answer.to_string(),
             };
             let verb = command.split(' ').next().filter(|_| !refusal.denies_user()).unwrap_or_default();
             let known = together.entry((subject, verb, answer)).or_insert_with(|| refusal.clone());
@@ -81,13 +80,12 @@ impl Refusal {
     }
 
     pub(super) fn denies_user(&self) -> bool {
-        Answer::read(&self.answer).is_some_and(|answer| answer.denies_user())
+        self.answer.denies_user()
     }
 
     /// Returns whether a plugin could not allocate its metric set, which is what ENOMEM means for `config`.
     pub(crate) fn lacks_set_memory(&self) -> bool {
-        self.command.starts_with("config ")
-            && Answer::read(&self.answer).is_some_and(|answer| answer.code == libc::ENOMEM)
+        self.command.starts_with("config ") && self.answer.code() == Some(libc::ENOMEM)
     }
 
     pub(super) fn phrase(&self) -> String {

@@ -38,7 +38,7 @@ fn names() -> NameSet {
 }
 
 fn terms() -> Exemption {
-    Exemption { since_ms: Some(1), until_ms: Some(2), until_up: true, by: text(), reason: text() }
+    Exemption { since_ms: Some(1), until_ms: Some(2), until_up: true, by: text(), reason: text().into() }
 }
 
 fn moving() -> Moving {
@@ -49,7 +49,7 @@ fn refusal() -> Refusal {
     Refusal {
         subject: text(),
         command: text(),
-        answer: text(),
+        answer: text().into(),
         is_withheld: true,
         since_ms: 1,
         daemons: names(),
@@ -93,7 +93,7 @@ fn assessment() -> Assessment {
 }
 
 fn states() -> Vec<DaemonState> {
-    variants!(DaemonState: Unknown, Up, Returning { in_s: 1 }, Down { reason: text() })
+    variants!(DaemonState: Unknown, Up, Returning { in_s: 1 }, Down { reason: text().into() })
 }
 
 fn aggregator(state: DaemonState) -> Aggregator {
@@ -145,7 +145,7 @@ fn group() -> Group {
 
 pub(crate) fn status() -> Status {
     let exempted = Exempted { daemons: names(), terms: terms() };
-    let down = Down { reason: text(), since_ms: 1, is_older: true, daemons: names() };
+    let down = Down { reason: text().into(), since_ms: 1, is_older: true, daemons: names() };
     let maestro =
         Maestro { name: "mgmt-1".into(), is_alive: true, leads: true, suspended: Some(text()), silent: Some(text()) };
     Status {
@@ -296,7 +296,7 @@ fn forecast() -> Forecast {
 /// The samples, each with its type name in `http_api.md`.
 pub(crate) fn all() -> Vec<(&'static str, Value)> {
     let causes = variants!(
-        UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text() }, NotConnected, NoSets,
+        UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text().into() }, NotConnected, NoSets,
         NotReady, Stale
     );
     vec![

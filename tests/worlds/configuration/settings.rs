@@ -98,7 +98,10 @@ fn stream_service_of_ldms_4_4_needs_a_restart_to_be_enabled_again() {
     world.configure(read(&nodes_with("stream_enable: true")));
     world.run_for(10 * SECOND_US);
     let refusals = world.status().refusals;
-    assert!(matches!(&refusals[..], [refusal] if refusal.answer.ends_with("Restart this ldmsd")), "{refusals:?}");
+    assert!(
+        matches!(&refusals[..], [refusal] if refusal.answer.text().ends_with("Restart this ldmsd")),
+        "{refusals:?}"
+    );
     world.skip_convergence_check();
 }
 

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use maestro::agent::{AgentSettings, ConnectionInfo, DownReason, LeaseCheck, Message, Report, Target};
+use maestro::agent::{AgentSettings, ConnectionInfo, LeaseCheck, Message, Report, Target};
 use maestro::controller;
 use maestro::desired::{Change, Subject};
 use maestro::ldmsd::Numbering;
+use maestro::report::DownReason;
 use maestro::simulation::VirtualAgent;
 use maestro::simulation::daemon::Reply;
 use maestro::util::{Name, Shared};
@@ -74,7 +75,7 @@ impl World {
 
     /// Reports that a connection attempt has timed out.
     pub(crate) fn agent_connect_times_out(&mut self, name: &Name) {
-        self.agent_reports(name, [Report::down(DownReason::Unreachable("connecting timed out".to_owned()))]);
+        self.agent_reports(name, [Report::down(DownReason::Unreachable(String::from("connecting timed out").into()))]);
     }
 
     fn agent_is_connected(&mut self, name: &Name) {

@@ -30,7 +30,7 @@ fn policy_waits_until_store_kafka_has_read_its_settings() {
     assert_eq!(sent_to_top(&world, Verb::StrgpAdd, 0), 0, "the policy would send rows without the settings");
     assert_eq!(world.verdict().0, Verdict::Critical);
     let refusals = world.status().refusals;
-    assert!(matches!(&refusals[..], [refusal] if refusal.answer.starts_with("2 ")), "{refusals:?}");
+    assert!(matches!(&refusals[..], [refusal] if refusal.answer.code() == Some(2)), "{refusals:?}");
 
     world.set_conditions(&name("top"), Conditions::default());
     world.run_for(90 * SECOND_US);

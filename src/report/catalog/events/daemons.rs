@@ -1,8 +1,8 @@
 //! Events about single daemons.
 
 use crate::report::ClusterEvent;
+use crate::report::DownReason;
 use crate::report::catalog::declare::events;
-use crate::report::catalog::explain_down_reason;
 use crate::util::Name;
 
 /// When maestro configures a daemon that has restarted.
@@ -56,13 +56,12 @@ events! {
     /// sampler that is down begins to fail the handshake. The event is no warning if the sampler is drained.
     SAMPLER_DOWN = SamplerWentDown {
         sampler: Name,
-        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
-        reason: String,
+        reason: DownReason,
         /// Whether the cause is on maestro's own host.
         is_local_fault: bool,
         is_drained: bool,
     } => {
-        let what = format!("sampler {sampler} is down ({})", explain_down_reason(reason));
+        let what = format!("sampler {sampler} is down ({})", reason.explain());
         let event = if *is_drained {
             ClusterEvent::info(what).advice("The sampler is drained, so no alert is raised.")
         } else {
@@ -87,12 +86,11 @@ events! {
     /// instance is suspended. Also occurs if any aggregator that is down begins to fail the handshake.
     AGGREGATOR_DOWN = AggregatorUnreachable {
         aggregator: Name,
-        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
-        reason: String,
+        reason: DownReason,
         /// Whether the cause is on maestro's own host.
         is_local_fault: bool,
     } => {
-        ClusterEvent::warning(format!("aggregator {aggregator} is down ({})", explain_down_reason(reason)))
+        ClusterEvent::warning(format!("aggregator {aggregator} is down ({})", reason.explain()))
             .advice(reconnect_advice(*is_local_fault))
             .of([aggregator])
     }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::report::DownReason;
 use crate::report::catalog::declare::events;
-use crate::report::catalog::reasons::explain_down_reason;
 use crate::report::catalog::wording::{list, plural};
 use crate::report::{ClusterEvent, MetricUpdate, Moving};
 use crate::util::time::{micros, millis};
@@ -83,19 +83,18 @@ pub(super) fn describe_paused_owners(paused: &NameSet) -> String {
     )
 }
 
-/// Returns the reason that the status shows for an unresponsive aggregator that keeps its producers. `reason` is the
-/// fixed string that `explain_down_reason` translates.
-pub(crate) fn explain_unresponsive(reason: &str, is_delivering: bool) -> String {
+/// Returns the reason that the status shows for an unresponsive aggregator that keeps its producers.
+pub(crate) fn explain_unresponsive(reason: &DownReason, is_delivering: bool) -> String {
     let evidence = if is_delivering {
         "but samples are still arriving downstream"
     } else {
         "possibly because of a network problem on maestro's side"
     };
-    format!("{}, {evidence}", explain_down_reason(reason))
+    format!("{}, {evidence}", reason.explain())
 }
 
-fn describe_down(aggregator: &Name, reason: &str) -> String {
-    format!("aggregator {aggregator} is down ({})", explain_down_reason(reason))
+fn describe_down(aggregator: &Name, reason: &DownReason) -> String {
+    format!("aggregator {aggregator} is down ({})", reason.explain())
 }
 
 fn describe_failover(moves: &[Moving]) -> String {
@@ -120,8 +119,7 @@ events! {
     AGGREGATOR_DOWN = AggregatorFailed {
         group: Name,
         aggregator: Name,
-        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
-        reason: String,
+        reason: DownReason,
         /// Where its producers go.
         moves: Vec<Moving>,
         /// The number of its producers that no other aggregator can take.
@@ -161,8 +159,7 @@ events! {
     AGGREGATOR_DOWN = LastAggregatorFailed {
         group: Name,
         aggregator: Name,
-        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
-        reason: String,
+        reason: DownReason,
         /// All producers of the group.
         producers: NameSet,
         /// The daemons behind the producers.
@@ -198,8 +195,7 @@ events! {
     AGGREGATOR_DOWN = AggregatorUnresponsive {
         group: Name,
         aggregator: Name,
-        /// Why the daemon is down, as the fixed string that `explain_down_reason` translates for operators.
-        reason: String,
+        reason: DownReason,
         /// Whether a downstream aggregator has received samples from it since it stopped responding.
         is_delivering: bool,
         /// The shortest time for which maestro delays the failover if there is no evidence from downstream.
@@ -218,7 +214,7 @@ events! {
                 format_elapsed(millis(*grace))
             )
         };
-        ClusterEvent::warning(format!("aggregator {aggregator} is unreachable ({})", explain_down_reason(reason)))
+        ClusterEvent::warning(format!("aggregator {aggregator} is unreachable ({})", reason.explain()))
             .advice(advice)
             .of([aggregator])
             .in_group(group)

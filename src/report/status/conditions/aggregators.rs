@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::collection::is_lost;
 use crate::placement::Readiness;
+use crate::report::StatusReason;
 use crate::report::catalog::collection::HandoverInProgress;
 use crate::report::catalog::daemons::{
     AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
@@ -21,7 +22,7 @@ struct Members<'s> {
     up: Vec<&'s Aggregator>,
     down: Vec<&'s Aggregator>,
     /// The distinct reasons why aggregators are down.
-    reasons: BTreeSet<&'s String>,
+    reasons: BTreeSet<&'s StatusReason>,
     returning: Vec<&'s Aggregator>,
     /// The time until the last of the returning aggregators gets its producers.
     return_delay_s: u64,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::timing::is_recent;
+use crate::report::StatusReason;
 use crate::report::catalog::collection::{
     CollectionObstacle, CollectionUnknown, ProducersNotCollected, WaitingForSamples,
 };
@@ -124,15 +125,15 @@ fn are_many_down(group: &Group) -> bool {
 /// Returns one condition for each reason why samplers are down.
 pub(super) fn samplers_down(status: &Status) -> impl Iterator<Item = Condition> {
     let now_ms = status.at_ms;
-    let mut by_reason: BTreeMap<&str, Cases> = BTreeMap::new();
+    let mut by_reason: BTreeMap<&StatusReason, Cases> = BTreeMap::new();
     for down in &status.samplers.down {
         let since_ms = if down.is_older { 0 } else { down.since_ms };
         by_reason.entry(&down.reason).or_default().push((since_ms, down.daemons.clone()));
     }
     by_reason.into_iter().map(move |(reason, samplers)| {
-        let why = UncollectedReason::DaemonDown { reason: reason.to_owned() };
+        let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         let is_affected = |group: &Group| group.level == 1 && group.uncollected.iter().any(|entry| entry.why == why);
         let is_widespread = status.groups.iter().any(|group| is_affected(group) && are_many_down(group));
-        SamplerDown { samplers, reason: reason.to_owned(), is_widespread, now_ms }.into()
+        SamplerDown { samplers, reason: reason.clone(), is_widespread, now_ms }.into()
     })
 }

@@ -86,7 +86,7 @@ fn aggregator_table(status: &Status, width: Option<usize>, lists: &mut NameLists
         aggregators.sort_by_key(|aggregator| problems_first_sort_key(aggregator));
         rows.extend(aggregators.into_iter().map(|aggregator| {
             let last = match &aggregator.state {
-                DaemonState::Down { reason } => reason.clone(),
+                DaemonState::Down { reason } => reason.to_string(),
                 _ => lists.fit_ranges(&aggregator.producers, room(width, used)),
             };
             aggregator_cells(status, aggregator, is_weighed).into_iter().chain([last]).collect()
