@@ -15,6 +15,7 @@ use sha2::{Digest, Sha256};
 use super::layout;
 use super::{StateKey, Tree};
 use crate::config::model::Cluster;
+use crate::util::encoding::hex;
 
 /// The extension of configuration copies. The file stem is the cluster name.
 const COPY_EXTENSION: &str = "json";
@@ -258,7 +259,7 @@ pub(crate) fn read_copy(path: &Path) -> io::Result<Tree> {
 
 /// Returns the SHA-256 digest of a configuration, in hexadecimal.
 pub fn digest(tree: &Tree) -> String {
-    Sha256::digest(to_json(tree)).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex(&Sha256::digest(to_json(tree)))
 }
 
 fn to_json(tree: &Tree) -> Vec<u8> {

@@ -12,6 +12,7 @@ use serde_yaml::Value;
 
 use crate::config::yaml::record::{Form, Record};
 use crate::config::yaml::text::plain;
+use crate::util::encoding::{escape, unescape};
 
 /// Keys and values. Keys are relative to the prefix of the cluster, without a leading slash.
 pub type Tree = BTreeMap<String, String>;
@@ -184,16 +185,6 @@ impl WriteCursor<'_> {
 /// Returns whether a segment is a list index.
 pub(super) fn is_index(segment: &str) -> bool {
     segment.len() == 6 && segment.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-/// Escapes a segment for use in a key.
-pub(super) fn escape(segment: &str) -> Cow<'_, str> {
-    if segment.contains(['%', '/']) { segment.replace('%', "%25").replace('/', "%2F").into() } else { segment.into() }
-}
-
-/// Reverses [`escape`]. Other sequences with `%` are left unchanged, because the Python maestro does not escape.
-pub(super) fn unescape(segment: &str) -> Cow<'_, str> {
-    if segment.contains('%') { segment.replace("%2F", "/").replace("%25", "%").into() } else { segment.into() }
 }
 
 /// The changes that turn one tree into another. Every list is in key order.

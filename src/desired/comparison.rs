@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::config::DaemonConfig;
+use crate::util::HasVariable;
 use crate::util::{Interval, excerpt, size};
 
 /// An option of an object whose reported value is not the desired one. A value is `None` if the option is not set.
@@ -29,11 +30,11 @@ impl fmt::Display for Difference {
 impl DaemonConfig {
     /// Returns the value that a text has on the daemon; `None` if only the daemon knows it.
     pub(crate) fn value_of<'t>(&self, text: &'t str) -> Option<Cow<'t, str>> {
-        if !text.contains("${") {
+        if !text.has_variable() {
             return Some(Cow::Borrowed(text));
         }
         let expanded = self.expand(text);
-        (!expanded.contains("${")).then_some(Cow::Owned(expanded))
+        (!expanded.has_variable()).then_some(Cow::Owned(expanded))
     }
 
     /// Returns the values of all texts; `None` if only the daemon knows one of them.

@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::config::ProducerWanted;
 use crate::config::model::{Producer, Updater};
+use crate::util::HasVariable;
 use crate::util::{Name, NameSet, Permission};
 
 /// The attributes of a producer or an updater that no daemon reports.
@@ -75,7 +76,7 @@ impl WriteOnlyAttributes {
     }
 
     pub(super) fn of_updater(updater: &Updater) -> WriteOnlyAttributes {
-        let variable_sets = updater.sets.iter().any(|set| set.regex.contains("${")).then(|| {
+        let variable_sets = updater.sets.iter().any(|set| set.regex.has_variable()).then(|| {
             let text: String = updater.sets.iter().flat_map(|set| [set.field.word(), "=", &set.regex, " "]).collect();
             Sha256::digest(text)
                 .into_iter()

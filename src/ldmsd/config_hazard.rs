@@ -6,6 +6,7 @@
 
 use super::LdmsVersion;
 use super::plugin_library::{PluginLibrary, PluginProperty};
+use crate::util::HasVariable;
 
 /// Why an object of the configuration must not be created. The text is a clause that can follow "because".
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -59,7 +60,7 @@ impl ConfigHazard {
         if is_decomposed && !store.can(PluginProperty::Decompose, LdmsVersion::V45) {
             return Some(ConfigHazard::Decomposition { library: library.to_owned() });
         }
-        let schema = schema.filter(|schema| !schema.contains("${"))?;
+        let schema = schema.filter(|schema| !schema.has_variable())?;
         store.properties(LdmsVersion::V45).find_map(|property| match property {
             PluginProperty::NeedsSchema(needed) if needed != schema => {
                 Some(ConfigHazard::OtherSchema { library: library.to_owned(), schema: needed })

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use super::catalog::{condition_codes, event_codes};
 use super::code::Code;
-use super::logged_event::{LoggedEvent, in_ms, now_ms};
+use super::logged_event::{LoggedEvent, now_ms};
 use crate::config::model::parse_share_name;
 use crate::config::model::{Cluster, UnknownNames, find_daemons};
+use crate::util::time::millis;
 use crate::util::{Name, excerpt};
 
 impl Code {
@@ -92,7 +93,7 @@ pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, filter: Option<&Event
 }
 
 pub(super) fn predicate(ago: Duration, filter: Option<&EventFilter>) -> impl Fn(&LoggedEvent) -> bool {
-    let from_ms = now_ms().saturating_sub(in_ms(ago));
+    let from_ms = now_ms().saturating_sub(millis(ago));
     move |event| event.at_ms >= from_ms && filter.is_none_or(|filter| filter.concerns(event))
 }
 

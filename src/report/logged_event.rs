@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::code::Code;
 use super::event::{ClusterEvent, Gap, Moving};
 use crate::util::secrets::{hide, is_secret};
+use crate::util::time::millis;
 use crate::util::{Name, NameSet, printable, serde_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -81,10 +82,5 @@ pub(super) fn public(line: &str, has_more_lines: bool) -> String {
 
 /// Returns the time in milliseconds since the epoch.
 pub(crate) fn now_ms() -> u64 {
-    in_ms(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
-}
-
-/// Converts a duration to milliseconds, saturating.
-pub(crate) fn in_ms(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+    millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }

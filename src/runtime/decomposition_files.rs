@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use crate::config::model::Cluster;
 use crate::controller::{Decomposition, Decompositions};
 use crate::ldmsd::status::short_digest;
+use crate::util::HasVariable;
 use crate::util::input::{SizeLimit, read_text};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -45,7 +46,7 @@ fn paths(cluster: &Cluster) -> BTreeSet<String> {
             paths.extend(aggregators.map(|daemon| daemon.expand(path)));
         }
     }
-    paths.retain(|path| path.starts_with('/') && !path.contains("${"));
+    paths.retain(|path| path.starts_with('/') && !path.has_variable());
     paths
 }
 

@@ -18,6 +18,7 @@ use super::ProcessOwner;
 use crate::report::catalog::events::instances::{FileClaimFailed, FileInUse};
 use crate::report::catalog::host::FileUsedByOtherUser;
 use crate::report::{ClusterEvent, EventRecorder};
+use crate::util::encoding::hex;
 
 /// The delay between two attempts to claim a file.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -162,7 +163,6 @@ impl Peer {
 /// The leading zero byte makes the socket abstract.
 fn socket_name(path: &Path) -> String {
     let whole = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let digest: String =
-        Sha256::digest(whole.as_os_str().as_encoded_bytes()).iter().map(|b| format!("{b:02x}")).collect();
+    let digest = hex(&Sha256::digest(whole.as_os_str().as_encoded_bytes()));
     format!("\0maestro/{digest}")
 }

@@ -11,6 +11,7 @@ use crate::config_store::{ExemptionFile, LocalCopies, StateKind, layout};
 use crate::report::EventRecorder;
 use crate::report::catalog::events::configuration::{DrainsCarriedOver, DrainsNotCarriedOver};
 use crate::report::catalog::host::ExemptionKind;
+use crate::util::encoding::unescape;
 
 /// If the cluster last ran from another path, moves its drains and pauses to `path`, whose files are called `name`.
 pub(super) fn adopt_exemptions(
@@ -46,7 +47,7 @@ fn is_empty(file: &ExemptionFile) -> bool {
 }
 
 fn unescape_yaml_path(name: &str) -> PathBuf {
-    PathBuf::from(name.replace("%2F", "/").replace("%25", "%"))
+    PathBuf::from(&*unescape(name))
 }
 
 /// Returns the file name of the cluster's most recent run, unless that run used `name` or is still running. maestro

@@ -13,6 +13,7 @@ use super::LdmsdProgram;
 use crate::config::model::Daemon;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::supervision::VariablesIgnored;
+use crate::util::HasVariable;
 use crate::util::{NameSet, size};
 
 /// Keeps an ldmsd of LDMS 4.4 from detaching.
@@ -79,7 +80,7 @@ const CODE_INJECTION_VARIABLES: [&str; 2] = ["LD_AUDIT", "LD_PRELOAD"];
 /// Returns the configured variables that the process needs at startup, for libraries and options that read the
 /// environment. Values that refer to other variables are omitted, because the daemon expands them itself.
 fn environment(daemon: &Daemon) -> BTreeMap<String, String> {
-    let literal = daemon.environment.iter().filter(|(_, value)| !value.contains("${"));
+    let literal = daemon.environment.iter().filter(|(_, value)| !value.has_variable());
     let harmless = literal.filter(|(variable, _)| !CODE_INJECTION_VARIABLES.contains(&variable.as_str()));
     harmless.map(|(variable, value)| (variable.clone(), value.clone())).collect()
 }

@@ -21,6 +21,7 @@ use crate::config::model::Cluster;
 use crate::ldmsd::PluginProperty;
 use crate::report::catalog::host::{DiskFull, DiskNearlyFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
 use crate::report::{Code, Condition, EventRecorder};
+use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -100,12 +101,12 @@ fn store_directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<Pa
             let Some(plugin) = cluster.plugins.get(&policy.plugin) else { continue };
             for aggregator in aggregators.iter().filter_map(|name| cluster.daemons.get(*name)) {
                 let path = plugin.data_path().map(|path| aggregator.expand(path));
-                let Some(path) = path.filter(|path| path.starts_with('/') && !path.contains("${")) else { continue };
+                let Some(path) = path.filter(|path| path.starts_with('/') && !path.has_variable()) else { continue };
                 let store = directories.entry(PathBuf::from(&path)).or_default();
                 store.aggregators.insert(aggregator.name.clone());
                 store.must_exist |= plugin.library().has(PluginProperty::NeedsExistingPath);
                 store.may_lock |= plugin.library().has(PluginProperty::LocksContainer);
-                let container = policy.container.as_ref().filter(|container| !container.contains("${"));
+                let container = policy.container.as_ref().filter(|container| !container.has_variable());
                 store.containers.extend(container.map(|container| format!("{path}/{container}").into()));
             }
         }

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use anyhow::Context;
 use nix::ifaddrs::getifaddrs;
-use nix::unistd::gethostname;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::config::model::Daemon;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::service::HostLookupTimeout;
+use crate::util::address::host_name;
 
 /// The hosts of a configuration, classified by whether they are this machine. A host that is in none of the lists is
 /// known to be remote.
@@ -187,8 +187,7 @@ impl ThisHost {
     /// # Errors
     /// Fails if a system call fails, or if the host name is not valid UTF-8.
     pub(crate) fn query() -> anyhow::Result<ThisHost> {
-        let name = gethostname().context("cannot get the name of this host")?;
-        let name = name.into_string().ok().context("the name of this host is not valid UTF-8")?;
+        let name = host_name().context("cannot get the name of this host")?;
         let addresses = getifaddrs()
             .context("cannot get the network addresses of this host")?
             .filter_map(|interface| {

@@ -36,6 +36,14 @@ pub(crate) fn is_loopback(address: &str) -> bool {
     host_and_port(address).is_some_and(|(host, _)| is_loopback(host))
 }
 
+/// Returns the name of this host.
+///
+/// # Errors
+/// The system call fails, or the name is not valid UTF-8.
+pub(crate) fn host_name() -> std::io::Result<String> {
+    nix::unistd::gethostname()?.into_string().map_err(|_| std::io::Error::other("the name is not valid UTF-8"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

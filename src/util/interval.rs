@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::HasVariable;
 use super::ParseError;
 
 /// An interval or offset as an operator wrote it, with its value where it has one.
@@ -28,7 +29,7 @@ impl Interval {
     /// daemon expands it.
     pub fn parse(text: &str) -> Result<Interval, ParseError> {
         let text = text.trim();
-        let us = if text.contains("${") { None } else { Some(parse_us(text)?) };
+        let us = if text.has_variable() { None } else { Some(parse_us(text)?) };
         Ok(Interval { text: text.into(), us })
     }
 

@@ -7,6 +7,8 @@ use std::hash::{Hash, Hasher};
 use arcstr::ArcStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::encoding::escape;
+
 /// A name that is cheap to clone and sorts in natural order: `node-2` comes before `node-10`.
 ///
 /// Names that differ only in leading zeros (`node-1`, `node-01`) are different names; the shorter one comes first. The
@@ -25,7 +27,7 @@ pub struct Name {
 impl Name {
     /// Returns the name for use in a file name. `/` and `%` are escaped, so that different names get different files.
     pub fn file_stem(&self) -> String {
-        self.replace('%', "%25").replace('/', "%2F")
+        escape(self).into_owned()
     }
 
     pub fn as_str(&self) -> &str {

@@ -17,6 +17,7 @@ mod translation;
 
 use ::regex::bytes::{RegexSet, RegexSetBuilder};
 
+use super::HasVariable;
 use super::ParseError;
 use translation::{Untranslatable, translate};
 
@@ -73,7 +74,7 @@ impl Pattern {
 /// compile, counts as a match.
 pub(crate) fn matches_any<S: AsRef<str>>(expression: &str, names: impl IntoIterator<Item = S>) -> bool {
     match Pattern::new(expression) {
-        Some(pattern) if !expression.contains("${") => names.into_iter().any(|name| pattern.is_match(name.as_ref())),
+        Some(pattern) if !expression.has_variable() => names.into_iter().any(|name| pattern.is_match(name.as_ref())),
         _ => true,
     }
 }
@@ -87,7 +88,7 @@ pub(crate) fn matches_any<S: AsRef<str>>(expression: &str, names: impl IntoItera
 /// The first [`ParseError`].
 pub fn check(text: &str) -> Result<(), ParseError> {
     match translate(text) {
-        Err(Untranslatable::Error(error)) if !text.contains("${") => Err(error),
+        Err(Untranslatable::Error(error)) if !text.has_variable() => Err(error),
         _ => Ok(()),
     }
 }

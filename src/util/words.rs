@@ -37,10 +37,13 @@ pub fn rate(bytes_per_s: f64) -> String {
     }
 }
 
-/// Formats a count with its noun: `1 producer`, `2 producers`.
+/// Formats a count with its noun: `1 producer`, `2 producers`, `2 policies`.
 pub(crate) fn pluralize<N: Display + PartialEq + From<u8>>(count: N, thing: &str) -> String {
-    let is_one = count == N::from(1);
-    format!("{count} {thing}{}", if is_one { "" } else { "s" })
+    match thing.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'o', 'u'])) {
+        _ if count == N::from(1) => format!("{count} {thing}"),
+        Some(stem) => format!("{count} {stem}ies"),
+        None => format!("{count} {thing}s"),
+    }
 }
 
 /// Returns "is" or "are" to agree with a count.

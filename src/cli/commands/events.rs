@@ -14,9 +14,10 @@ use crate::cli::output::{errln, outln};
 use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::http::QueryError;
-use crate::report::{Code, EventFilter, Gap, LoggedEvent, in_ms, now_ms, select, utc};
+use crate::report::{Code, EventFilter, Gap, LoggedEvent, now_ms, select, utc};
 use crate::runtime::{cluster_name, read_event_log, read_from_etcd};
 use crate::util::printable::printable_lines;
+use crate::util::time::millis;
 use crate::util::words::{compact_hostlist, pluralize};
 use crate::util::{Name, NameSet, hostlist};
 
@@ -85,7 +86,7 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
         }
         answer => answer?,
     };
-    let until_ms = arguments.until.map_or(u64::MAX, |ago| now_ms().saturating_sub(in_ms(ago)));
+    let until_ms = arguments.until.map_or(u64::MAX, |ago| now_ms().saturating_sub(millis(ago)));
     // The codes are not sent with the request, because earlier releases of maestro ignore them.
     let is_shown = |event: &LoggedEvent| {
         event.at_ms < until_ms

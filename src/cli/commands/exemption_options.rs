@@ -8,8 +8,9 @@ use clap::Args;
 use crate::cli;
 use crate::cli::time::parse_time_left;
 use crate::config::model::{Exemption, ExemptionMap, UNTIL_UP_LIMIT};
-use crate::report::{in_ms, now_ms};
+use crate::report::now_ms;
 use crate::util::Name;
+use crate::util::time::millis;
 
 const MAX_REASON_CHARACTERS: usize = 200;
 
@@ -38,7 +39,7 @@ impl ExemptionOptions {
         let now_ms = now_ms();
         Exemption {
             since_ms: Some(now_ms),
-            until_ms: self.lasts.map(|lasts| now_ms.saturating_add(in_ms(lasts))),
+            until_ms: self.lasts.map(|lasts| now_ms.saturating_add(millis(lasts))),
             until_up: false,
             by: cli::operator(),
             reason: self.reason.clone(),
@@ -70,7 +71,7 @@ pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested
 /// Gives an `--until-up` drain an end if it has none.
 fn with_until_up_limit(mut entry: Exemption, now_ms: u64) -> Exemption {
     if entry.until_up && entry.until_ms.is_none() {
-        entry.until_ms = Some(now_ms.saturating_add(in_ms(UNTIL_UP_LIMIT)));
+        entry.until_ms = Some(now_ms.saturating_add(millis(UNTIL_UP_LIMIT)));
     }
     entry
 }

@@ -13,8 +13,9 @@ use super::target::ExemptionTarget;
 use crate::cli::output::outln;
 use crate::config::model::{EVERY_DAEMON, ExemptionMap};
 use crate::config_store::StateKind;
+use crate::report::now_ms;
 use crate::report::status::exempted::terms;
-use crate::report::{in_ms, now_ms};
+use crate::util::time::millis;
 use crate::util::{Name, NameSet};
 
 /// How long a pause lasts without `--for`. A pause is easily forgotten, so it always has an end.
@@ -54,7 +55,7 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
         daemons.insert(all);
     }
     let requested = arguments.terms.requested();
-    let default_end_ms = now_ms() + in_ms(DEFAULT_PAUSE_DURATION);
+    let default_end_ms = now_ms() + millis(DEFAULT_PAUSE_DURATION);
     let mut pauses = ExemptionMap::new();
     let changed = target.change(StateKind::Paused, |paused| {
         pauses = combine(&daemons, paused, &requested);

@@ -15,6 +15,7 @@ use crate::cli;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
 use crate::http::QueryError;
+use crate::runtime::is_outage;
 use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};
 use crate::util::printable::shell_quoted;
 
@@ -208,7 +209,7 @@ async fn running_cluster(selection: &Selection) -> anyhow::Result<Target> {
     let prefix = match finder.prefix.clone().or_else(|| running.as_ref().and_then(RunningMaestro::cluster)) {
         Some(prefix) => prefix,
         None => match prefix_in_etcd(selection, &store).await {
-            Err(error) if is_search && !selection.specifies_etcd() && is_unreachable(&error) => bail!(
+            Err(error) if is_search && !selection.specifies_etcd() && is_outage(&error) => bail!(
                 "no maestro is running on this host, and {error}. With etcd, give --cluster FILE. Without etcd, start \
                  maestro first, and run this command on the same host"
             ),
@@ -262,7 +263,7 @@ async fn local_cluster_for_loading(selection: &Selection, prefix: &str) -> anyho
 
 /// Adds advice to the error of a command that needs etcd, if etcd is unreachable and the local maestro explains why.
 pub(crate) async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -> anyhow::Error {
-    if !is_unreachable(&error) || selection.etcd_file.is_some() {
+    if !is_outage(&error) || selection.etcd_file.is_some() {
         return error;
     }
     match (RunningMaestro::find(&selection.finder()).await, selection.discovered()) {
@@ -276,10 +277,6 @@ pub(crate) async fn explain_missing_etcd(selection: &Selection, error: anyhow::E
         }
         _ => error,
     }
-}
-
-fn is_unreachable(error: &anyhow::Error) -> bool {
-    matches!(error.downcast_ref(), Some(StoreError::Unreachable { .. }))
 }
 
 impl EtcdTarget {

@@ -75,7 +75,7 @@ fn compare<T: PartialEq>(
 /// Returns a phrase such as `2 daemons added (node-[5-6])`, or `None` if there are no names.
 fn count_phrase<'c>(names: impl Iterator<Item = &'c Name>, kind: &str, what: &str) -> Option<String> {
     let names: NameSet = names.cloned().collect();
-    let count = pluralize(names.len(), kind).replace("policys", "policies");
+    let count = pluralize(names.len(), kind);
     (!names.is_empty()).then(|| format!("{count} {what} ({})", truncated_hostlist(&names, Some(NAMES_WIDTH))))
 }
 

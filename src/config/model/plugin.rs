@@ -6,6 +6,7 @@ use super::{AuthDomain, Daemon, MessagingService};
 use crate::config::yaml::kinds::{External, Flag, Transport};
 use crate::config::yaml::record::record;
 use crate::ldmsd::{PluginLibrary, PluginProperty};
+use crate::util::HasVariable;
 use crate::util::{Interval, Name, Permission};
 
 record! {
@@ -68,7 +69,7 @@ impl Plugin {
     /// Returns the schema of the sampler's metric sets, or `None` if the configuration does not determine it.
     pub fn schema(&self) -> Option<&str> {
         let schema = self.option("schema").unwrap_or(&self.plugin);
-        (self.has_known_schema() && !schema.contains("${")).then_some(schema)
+        (self.has_known_schema() && !schema.has_variable()).then_some(schema)
     }
 
     /// Returns the name of the plugin's metric set on a daemon. Variables that only the daemon knows remain in it.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{AggregatorGroup, Cluster, Coverage, Plugin, PolicyFilter, Relations};
+use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
 
 /// The name and the schema of a metric set. An unknown schema is empty.
@@ -208,7 +209,7 @@ impl<'a> Routes<'a> {
         let Some(daemon) = self.cluster.daemons.get(name) else { return false };
         self.relations.plugins_of(self.cluster, name).filter(|plugin| plugin.makes_sets()).any(|plugin: &Plugin| {
             let name = plugin.set_name_on(daemon);
-            !name.contains("${") && predicate(SetIdentity { name: &name, schema: plugin.schema().unwrap_or_default() })
+            !name.has_variable() && predicate(SetIdentity { name: &name, schema: plugin.schema().unwrap_or_default() })
         })
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{Cluster, Plugin, Relations, StoragePolicy};
 use crate::ldmsd::PluginProperty;
+use crate::util::HasVariable;
 use crate::util::regex::matches_any;
 use crate::util::spread::{Spread, spread};
 use crate::util::{Name, NameSet};
@@ -57,7 +58,7 @@ impl Cluster {
     /// that it does not define: the operator then sets it in the environment of the ldmsd process.
     fn component_id(&self, plugin: &Plugin, daemon: &Name) -> Option<String> {
         let daemon = self.daemons.get(daemon)?;
-        let known = |text: &str| Some(daemon.expand(text)).filter(|value| !value.contains("${"));
+        let known = |text: &str| Some(daemon.expand(text)).filter(|value| !value.has_variable());
         match plugin.option("component_id") {
             Some(configured) => known(configured),
             None => {

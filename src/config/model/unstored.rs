@@ -1,6 +1,7 @@
 //! Finds the schemas of a sampler group that are not stored, although the group's data reaches a storage policy.
 
 use super::{Cluster, Relations, SamplerGroup, StoragePolicy};
+use crate::util::HasVariable;
 use crate::util::regex::matches_any;
 
 impl SamplerGroup {
@@ -24,7 +25,7 @@ impl SamplerGroup {
         }
         let is_stored = |schema: &str| {
             policies.iter().any(|policy| match &policy.schema {
-                Some(stored) => stored == schema || stored.contains("${"),
+                Some(stored) => stored == schema || stored.has_variable(),
                 None => policy.regex.as_ref().is_none_or(|regex| matches_any(regex, [schema])),
             })
         };

@@ -13,6 +13,7 @@ use crate::config::yaml::kinds::Plain;
 use crate::config::yaml::record::{As, Form};
 use crate::config::yaml::text::{Map, scalar};
 use crate::config::yaml::tree::{Node, Value};
+use crate::util::HasVariable;
 
 impl As<Plain> for AuthDomain {
     fn read(Field { node, report, .. }: Field<'_>) -> Option<AuthDomain> {
@@ -112,7 +113,7 @@ fn checked_plugin_name<'p>(plugin: &'p str, position: Position, report: &Report)
 
 fn warn_if_secret_file_missing(path: &str, position: Position, report: &Report) {
     // A path with a variable is expanded by the daemon.
-    if !report.is_for_files && !path.contains("${") && !(report.file_exists)(Path::new(path)) {
+    if !report.is_for_files && !path.has_variable() && !(report.file_exists)(Path::new(path)) {
         let help = "copy the file to each host that runs maestro; without the secret, maestro cannot connect to \
                     the daemons that use it";
         report.warning(position, format!("secret file `{path}` was not found on this host"), help);

@@ -10,7 +10,9 @@ use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::util::address::host_name;
 use crate::util::address::{host_and_port, ip};
+use crate::util::encoding::hex;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Holder {
@@ -38,7 +40,7 @@ pub(crate) fn process_id() -> String {
 }
 
 fn short_digest(text: &str) -> String {
-    Sha256::digest(text).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    hex(&Sha256::digest(text)[..8])
 }
 
 impl Holder {
@@ -51,7 +53,7 @@ impl Holder {
         let process = std::process::id().cast_signed();
         Holder {
             process,
-            host: read("/proc/sys/kernel/hostname"),
+            host: host_name().unwrap_or_default(),
             boot: read("/proc/sys/kernel/random/boot_id"),
             process_namespace: fs::read_link("/proc/self/ns/pid")
                 .map(|link| link.display().to_string())

@@ -7,6 +7,7 @@ use crate::controller::arrival_monitor::{ArrivedSets, surveyed_copies};
 use crate::controller::state::ClusterState;
 use crate::controller::view::DaemonViews;
 use crate::ldmsd::PluginProperty;
+use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
 
 #[derive(Default)]
@@ -46,7 +47,7 @@ impl<'a> Schemas<'a> {
             for plugin in plugins.iter().filter_map(|key| cluster.plugins.get(key)).filter(|plugin| !plugin.stores()) {
                 let silent: NameSet = daemons.iter().filter(|daemon| !shows(daemon, plugin)).cloned().collect();
                 schemas.awaits_sets |= !silent.is_empty();
-                let differs_by_node = plugin.option("schema").is_some_and(|schema| schema.contains("${"));
+                let differs_by_node = plugin.option("schema").is_some_and(|schema| schema.has_variable());
                 if silent.len() == daemons.len()
                     || differs_by_node
                     || plugin.library().has(PluginProperty::HasSetsPerJob)
@@ -66,7 +67,7 @@ impl<'a> Schemas<'a> {
 
     fn expect(&mut self, plugin: &'a Plugin, daemons: &NameSet) {
         let option = plugin.option("schema");
-        self.known.extend(option.filter(|schema| !schema.contains("${")).or(plugin.schema()));
+        self.known.extend(option.filter(|schema| !schema.has_variable()).or(plugin.schema()));
         if plugin.schema().is_none() {
             let word = option.and_then(|schema| schema.split("${").next()).or(plugin.library().schema_word());
             self.open.entry(word.unwrap_or_default()).or_default().extend(daemons.iter().cloned());

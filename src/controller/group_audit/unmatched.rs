@@ -8,6 +8,7 @@ use crate::config::yaml::diagnostic::nearest;
 use crate::controller::finding::Finding;
 use crate::report::catalog::metric_sets::{BlindSpot, MatchedField, Mismatch, UpdaterMatchesNothing};
 use crate::report::catalog::storage::StoragePolicyMatchesNothing;
+use crate::util::HasVariable;
 use crate::util::regex::{self, Pattern, matches_any};
 use crate::util::{Name, NameSet};
 
@@ -44,7 +45,7 @@ impl Supply<'_> {
     fn check_policy(&self, policy: &StoragePolicy, offered: &BTreeSet<&str>) -> Option<Finding> {
         let selector = policy.schema.as_deref().or(policy.regex.as_deref())?;
         let subject = || format!("storage policy {}", policy.name);
-        if selector.contains("${") || (policy.schema.is_none() && Pattern::new(selector).is_none()) {
+        if selector.has_variable() || (policy.schema.is_none() && Pattern::new(selector).is_none()) {
             return Some(Finding::unverified(subject(), BlindSpot::Expression, NameSet::default()));
         }
         let matches = schema_matcher(policy);

@@ -8,6 +8,7 @@ use crate::config::model::{
 };
 use crate::import::{DEFAULT_PORT, Location};
 use crate::ldmsd::Verb;
+use crate::util::HasVariable;
 use crate::util::Interval;
 use crate::util::regex::Pattern;
 
@@ -73,10 +74,10 @@ impl DaemonParser<'_> {
             Some(_) => producer.reconnect,
             None => Interval::from_us(DEFAULT_RECONNECT_US),
         };
-        let xprt = command.get("xprt").filter(|xprt| !xprt.contains("${")).unwrap_or("sock").to_owned();
+        let xprt = command.get("xprt").filter(|xprt| !xprt.has_variable()).unwrap_or("sock").to_owned();
         let auth = self.parsed.domain(command.get("auth"));
         let port = command.get("port").and_then(|port| port.parse::<u16>().ok()).filter(|port| *port > 0);
-        if host.contains("${") || (port.is_none() && producer.kind != ProducerKind::Passive) {
+        if host.has_variable() || (port.is_none() && producer.kind != ProducerKind::Passive) {
             self.omit(format!("the host or port of producer `{name}` is missing, invalid or an undefined variable"));
             return;
         }

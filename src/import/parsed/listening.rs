@@ -6,6 +6,7 @@ use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::config::model::{AuthDomain, Endpoint};
 use crate::ldmsd::Verb;
+use crate::util::HasVariable;
 
 impl DaemonParser<'_> {
     /// Parses `auth_add`, `default_auth` and `listen`.
@@ -39,9 +40,9 @@ impl DaemonParser<'_> {
             self.omit(format!("cannot determine a port number from `{port}`"));
             return;
         };
-        let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.contains("${"));
+        let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.has_variable());
         let host = host.filter(|host| !self.reject_substitution(host));
-        let xprt = if xprt.contains("${") { "sock" } else { xprt };
+        let xprt = if xprt.has_variable() { "sock" } else { xprt };
         let bind_all = host.is_none();
         self.parsed.listens.push(Endpoint { xprt: xprt.to_owned(), port, host, bind_all, ..endpoint });
     }

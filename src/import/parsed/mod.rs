@@ -28,6 +28,8 @@ use crate::config::yaml::diagnostic::{Position, Report};
 use crate::config::yaml::record::{Key, Record};
 use crate::config::yaml::tree::{Entry, Node, Value};
 use crate::ldmsd::{Command, Verb};
+use crate::util::HasVariable;
+use crate::util::encoding::unescape;
 use crate::util::shell::find_command_substitution;
 use crate::util::{Interval, Name};
 use tracked_command::TrackedCommand;
@@ -100,7 +102,7 @@ impl ParsedDaemon {
         let configs = self.plugins.iter().flat_map(|plugin| &plugin.configs);
         let named = configs.flatten().filter(|(option, _)| option == "producer");
         let mut names = named.filter_map(|(_, value)| value.as_deref());
-        let first = names.next().filter(|name| !name.contains("${") && *to_hostlist_name(name) == **name);
+        let first = names.next().filter(|name| !name.has_variable() && *to_hostlist_name(name) == **name);
         match first {
             Some(first) if names.all(|name| name == first) => first,
             _ => &self.name,
@@ -162,7 +164,7 @@ fn daemon_name_from_path(path: &str) -> String {
     let stem = stem.map_or(name, |(stem, _)| stem);
     // `ldmsd@agg` is the instance `agg` of a systemd unit.
     let instance = stem.split_once('@').map(|(_, instance)| instance).filter(|instance| !instance.is_empty());
-    instance.unwrap_or(stem).replace("%2F", "/").replace("%25", "%")
+    unescape(instance.unwrap_or(stem)).into_owned()
 }
 
 /// Converts a text to a name that is valid in a hostlist.

@@ -5,6 +5,7 @@ use sha2::{Digest, Sha224};
 
 use super::secret::Secret;
 use super::{AuthError, Role};
+use crate::util::encoding::hex;
 
 const CHALLENGE: u32 = 1;
 const REPLY: u32 = 2;
@@ -77,7 +78,7 @@ fn proof_of(challenge: u64, secret: &Secret) -> String {
     let mut hash = Sha224::new();
     hash.update(challenge.to_string());
     hash.update(secret.expose());
-    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex(&hash.finalize())
 }
 
 /// Compares in constant time, so that timing does not reveal how many bytes are correct.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::fields::suggestion;
 use crate::ldmsd::PluginProperty;
+use crate::util::HasVariable;
 use crate::util::Name;
 
 /// Options that select the metrics of a metric set.
@@ -68,7 +69,7 @@ impl SampledData {
         if configured.is_empty() {
             self.schemas.insert(plugin.plugin.clone());
         }
-        self.is_complete &= plugin.has_known_schema() && !configured.iter().any(|schema| schema.contains("${"));
+        self.is_complete &= plugin.has_known_schema() && !configured.iter().any(|schema| schema.has_variable());
         self.schemas.extend(configured.into_iter().map(str::to_owned));
     }
 

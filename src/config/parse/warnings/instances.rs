@@ -6,6 +6,7 @@ use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
+use crate::util::HasVariable;
 use crate::util::{Name, hostlist};
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
@@ -82,7 +83,7 @@ fn warn_about_refused_options(plugin: &Plugin, part: &ClusterPart, report: &Repo
         );
     }
     let is_valid = |perm: &str| {
-        perm.contains("${") || matches!(u32::from_str_radix(perm.trim_start_matches("0o"), 8), Ok(1..=0o777))
+        perm.has_variable() || matches!(u32::from_str_radix(perm.trim_start_matches("0o"), 8), Ok(1..=0o777))
     };
     if plugin.library().is_standard()
         && plugin.makes_sets()

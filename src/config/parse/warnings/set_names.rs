@@ -5,6 +5,7 @@ use crate::config::model::{Cluster, Daemon, Plugin, Relations, may_be_same_set};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::ldmsd::PluginProperty;
+use crate::util::HasVariable;
 
 /// The longest producer name. ldmsd silently drops a longer one.
 const MAX_PRODUCER_BYTES: usize = 63;
@@ -49,7 +50,7 @@ fn find_long_name(daemon: &Daemon, plugin: &Plugin) -> Option<(String, String)> 
         ),
     ];
     // A hostlist stands for one value per daemon, and a variable for an unknown one.
-    let is_literal = |name: &str| !name.contains("${") && !name.contains('[');
+    let is_literal = |name: &str| !name.has_variable() && !name.contains('[');
     let (option, name, limit, effect) =
         names.into_iter().find(|(_, name, limit, _)| name.len() > *limit && is_literal(name))?;
     let message = format!(

@@ -8,6 +8,7 @@ use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, 
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
+use crate::util::HasVariable;
 use crate::util::address::is_loopback;
 use crate::util::input::{SizeLimit, read_text};
 use crate::util::regex::matches_any;
@@ -64,7 +65,7 @@ impl PolicyCheck<'_> {
                 "add `rolltype` and `rollover` to the `config` of the store plugin, or remove `altheader`",
             );
         }
-        if let Some(schema) = self.policy.schema.as_deref().filter(|schema| !schema.contains("${")) {
+        if let Some(schema) = self.policy.schema.as_deref().filter(|schema| !schema.has_variable()) {
             self.check_metrics(schema);
             self.check_schema(schema);
         }
@@ -134,7 +135,7 @@ impl PolicyCheck<'_> {
         let Some(path) = self.plugin.data_path() else { return };
         let count = self.group.aggregators.len();
         let has_variable =
-            path.contains("${") || self.policy.container.as_ref().is_some_and(|name| name.contains("${"));
+            path.has_variable() || self.policy.container.as_ref().is_some_and(|name| name.has_variable());
         let daemons = self.group.aggregators.iter().filter_map(|name| self.cluster.daemons.get(name));
         let shares_host = daemons.map(machine_of).collect::<BTreeSet<_>>().len() < count;
         let shares_file_system = count > 1 && SHARED_MOUNT_POINTS.iter().any(|directory| path.starts_with(directory));

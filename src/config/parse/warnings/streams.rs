@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::config::model::{Cluster, MessagingService, Plugin, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::util::HasVariable;
 use crate::util::regex::matches_any;
 use crate::util::{Name, hostlist};
 
@@ -14,7 +15,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
         let Some(aggregator) = group.aggregators.first() else { continue };
         // A plugin that only samples may be waiting for the events of its own host.
         for plugin in relations.plugins_of(cluster, aggregator).filter(|plugin| plugin.stores()) {
-            for source in plugin.sources().filter(|source| !source.contains("${")) {
+            for source in plugin.sources().filter(|source| !source.has_variable()) {
                 warn_about_missing_subscription(cluster, relations, name, plugin, source, report);
             }
         }

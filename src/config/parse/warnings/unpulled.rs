@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::config::model::{AggregatorGroup, Cluster, Relations, Routes, SetIdentity};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::util::HasVariable;
 use crate::util::NameSet;
 
 /// `cluster` must be [resolved](Cluster::resolved_for_daemons).
@@ -23,7 +24,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
         }
         for plugin in relations.plugins_of(cluster, name).filter(|plugin| plugin.makes_sets()) {
             let set = plugin.set_name_on(daemon);
-            if let Some(schema) = plugin.schema().filter(|_| !set.contains("${"))
+            if let Some(schema) = plugin.schema().filter(|_| !set.has_variable())
                 && let Some(policy) = routes.unserved_policy(name, SetIdentity { name: &set, schema })
             {
                 unpulled.entry((policy, schema)).or_default().insert(name.clone());

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::config::model::{Cluster, UpdaterMode};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
+use crate::util::HasVariable;
 
 /// `cluster` must have the variables in its intervals and offsets expanded ([`Cluster::resolve_interval_variables`]).
 pub(super) fn check(cluster: &Cluster, report: &Report) {
@@ -29,7 +30,7 @@ fn warn_about_authentication(cluster: &Cluster, report: &Report) {
     let mut reported = BTreeSet::new();
     for daemon in cluster.daemons.values() {
         let options = daemon.control_endpoint().into_iter().flat_map(|endpoint| &endpoint.auth.options);
-        for (option, _) in options.filter(|(_, value)| value.contains("${")) {
+        for (option, _) in options.filter(|(_, value)| value.has_variable()) {
             if reported.insert((&daemon.group, option)) {
                 report.warn_at(
                     &ClusterPart::Endpoints(daemon.group.clone()),

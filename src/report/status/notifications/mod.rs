@@ -21,7 +21,8 @@ use self::problem::Problem;
 use crate::report::catalog::etcd::CertificateExpiring;
 use crate::report::catalog::instances::Unclassified;
 use crate::report::compatibility::{notification_key, without_codes};
-use crate::report::{Condition, Severity, in_ms};
+use crate::report::{Condition, Severity};
+use crate::util::time::millis;
 
 /// The rate limit for warnings allows a burst of this size.
 const WARNING_BURST_SIZE: u64 = 10;
@@ -65,7 +66,7 @@ impl NotificationState {
 
     /// Returns the notifications that are due, the most severe first. A change must last for `delay` to be notified.
     pub fn poll(&mut self, snapshot: &Snapshot<'_>, delay: Duration) -> Vec<Pending> {
-        let delay_ms = in_ms(delay);
+        let delay_ms = millis(delay);
         let now_ms = snapshot.now_ms;
         let current = self.update(snapshot);
         let mut due = Vec::new();

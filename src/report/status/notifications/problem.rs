@@ -11,7 +11,8 @@ use super::snapshot::Snapshot;
 use crate::report::catalog::detection;
 use crate::report::catalog::instances::Unclassified;
 use crate::report::compatibility::without_codes;
-use crate::report::{Code, Condition, ConditionId, MessageTemplate, Severity, in_ms, utc};
+use crate::report::{Code, Condition, ConditionId, MessageTemplate, Severity, utc};
+use crate::util::time::millis;
 use crate::util::words::{NAMES_WIDTH, truncated_hostlist};
 use crate::util::{ExponentialBackoff, Name, NameSet, printable};
 
@@ -215,7 +216,7 @@ impl Problem {
 
     pub(super) fn back_off(&mut self, now_ms: u64) {
         self.failures = self.failures.saturating_add(1);
-        self.retry_at_ms = now_ms + in_ms(RETRY_BACKOFF.delay(self.failures));
+        self.retry_at_ms = now_ms + millis(RETRY_BACKOFF.delay(self.failures));
     }
 
     /// Returns the notification for all changes since the last one, and records it as delivered.
