@@ -13,8 +13,9 @@ use crate::cli::{LogFormat, LogLevel, Logging};
 use crate::config::model::DEFAULT_MAX_REMOVED_PERCENT;
 use crate::config_store::{EtcdStore, LocalCopies};
 use crate::ha::Coordinator;
-use crate::http::{ConfigSource, DEFAULT_ADDRESS, HttpServer, Notify, Overview, parse_allowed_host};
+use crate::http::{ConfigSource, DEFAULT_ADDRESS, HttpServer, Overview, parse_allowed_host};
 use crate::placement::Tolerance;
+use crate::push::{self, Notify};
 use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
 use crate::report::catalog::events::service::MaestroStopping;
 use crate::report::{ClusterEvent, EventRecorder};
@@ -262,13 +263,10 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
 
     let address = listen_address(arguments.listen, None);
     let open = || {
-        HttpServer::open(
-            address.clone(),
-            &arguments.allow_host,
-            ConfigSource::File { copy: copy.clone() },
-            recorder.clone(),
-            notify.clone(),
-        )
+        let source = ConfigSource::File { copy: copy.clone() };
+        let port = HttpServer::open(address.clone(), &arguments.allow_host, source, recorder.clone());
+        let pushing = push::start(&port, &recorder, notify.clone());
+        (port, pushing)
     };
     let mut claim = FileClaim::on(&path).await;
     let port = match claim.obstacle()? {
@@ -281,12 +279,12 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
                 overview.status.is_spare = true;
                 Overview { unready: None, ..overview }
             };
-            let mut port = open();
+            let (mut port, pushing) = open();
             tokio::select! {
                 () = &mut stop => return Ok(()),
                 waited = port.serve_while(waiting, claim.wait()) => waited?,
             }
-            Some(port)
+            Some((port, pushing))
         }
     };
     let source =
@@ -297,7 +295,8 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
             error = claim.keep(&recorder) => Err(error),
         }
     };
-    runtime::run(&job, &mut port.unwrap_or_else(open), source, None, None, stop).await
+    let (mut port, _pushing) = port.unwrap_or_else(open);
+    runtime::run(&job, &mut port, source, None, None, stop).await
 }
 
 /// Returns the listen address of the member `me` or of a single instance, or `None` with `--listen off`.
@@ -346,8 +345,8 @@ async fn serve_from_etcd(
         first = etcd.follow() => first,
     };
     let hosts: Vec<String> = arguments.allow_host.into_iter().chain(me.as_ref().map(Name::to_string)).collect();
-    let mut port =
-        HttpServer::open(address.clone(), &hosts, ConfigSource::Etcd(store.clone()), job.recorder.clone(), notify);
+    let mut port = HttpServer::open(address.clone(), &hosts, ConfigSource::Etcd(store.clone()), job.recorder.clone());
+    let _pushing = push::start(&port, &job.recorder, notify);
     if address.is_some() {
         tokio::spawn(runtime::measure_etcd(store.clone(), port.metrics(), job.recorder.clone()));
     }

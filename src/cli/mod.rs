@@ -15,6 +15,7 @@ mod manual;
 mod operator;
 pub(crate) mod output;
 mod state_directory;
+mod target;
 pub mod time;
 
 use std::ffi::{OsStr, OsString};

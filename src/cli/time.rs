@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use regex::{Captures, Regex};
 
-use crate::util::shell::expression;
+use crate::util::regex::expression;
 use crate::util::words::MAX_RFC3339_TIME_MS;
 
 const DAY: Duration = Duration::from_hours(24);

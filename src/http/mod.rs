@@ -1,8 +1,7 @@
 //! The HTTP server of `maestro`, which serves the status, events, metrics and web UI, and the matching client.
 //!
 //! The server is read-only. Its cost hardly depends on the number of clients: the control loop computes a status at
-//! most once a second, and all other work runs in separate tasks. This module also pushes the status to systemd and to
-//! the operator's `--notify` program.
+//! most once a second, and all other work runs in separate tasks.
 
 mod cache;
 mod client;
@@ -12,23 +11,21 @@ mod host;
 mod host_names;
 mod identity;
 mod metrics;
-mod notify_command;
 mod other_instances;
 mod page;
 mod paths;
 mod server;
-mod status_log;
-mod systemd;
 
+pub(crate) use cache::Freshness;
 pub use client::{QueryError, get_json};
+pub(crate) use control_loop::ControlLoop;
 pub use control_loop::{ControlQuery, Overview};
 pub(crate) use host::parse_allowed_host;
 pub(crate) use host_names::resolve_addresses;
 pub use identity::{ConfigSource, Identity};
 pub use metrics::Metrics;
+pub(crate) use other_instances::merged_status;
 pub use server::HttpServer;
-
-pub use notify_command::Notify;
 
 /// The response header that names the cluster.
 const CLUSTER_HEADER: &str = "maestro-cluster";

@@ -1,16 +1,16 @@
-//! Starts the HTTP server, and the tasks that report to systemd and to the notification program.
+//! Starts the HTTP server, and passes its queries on to the control loop.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::connections::serve;
 use super::control_loop::{ControlLoop, ControlQuery, Overview};
-use super::{ConfigSource, Metrics, Notify, notify_command, paths, status_log, systemd};
+use super::{ConfigSource, Metrics, paths};
 use crate::report::EventRecorder;
 use crate::report::catalog::events::service::HttpListening;
 use crate::report::catalog::host::{ListenFailed, ListenLoopbackOnly};
@@ -25,7 +25,10 @@ const BIND_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// The HTTP server of a maestro instance. It listens until it is dropped.
 #[derive(Debug)]
 pub struct HttpServer {
+    sender: mpsc::Sender<ControlQuery>,
     queries: mpsc::Receiver<ControlQuery>,
+    /// Its sender is dropped after the first attempt to bind, or at once if there is no address.
+    until_bind_attempted: watch::Receiver<()>,
     metrics: Metrics,
     /// Dropping the set aborts the tasks.
     _tasks: JoinSet<()>,
@@ -34,38 +37,25 @@ pub struct HttpServer {
 impl HttpServer {
     /// Starts the server on `address` (`HOST:PORT`), retrying until the address is free. Requires a tokio runtime.
     ///
-    /// Without an address, nothing listens, but systemd and the notification program are still notified. `hosts` has
+    /// Without an address, nothing listens, but the status can still be queried in this process. `hosts` has
     /// further names to accept in the `Host` header, each as `HOST` or `HOST:PORT`. Events are served from `recorder`.
     pub fn open(
         address: Option<String>,
         hosts: &[String],
         source: ConfigSource,
         recorder: EventRecorder,
-        notify: Option<Notify>,
     ) -> HttpServer {
         let (sender, queries) = mpsc::channel(QUERY_QUEUE_CAPACITY);
         let metrics = Metrics::default();
-        let (bind_attempted, until_bind_attempted) = oneshot::channel();
+        let (binding, until_bind_attempted) = watch::channel(());
         let mut tasks = JoinSet::new();
-        if systemd::is_enabled() {
-            let control_loop = ControlLoop::new(sender.clone());
-            tasks.spawn(async move {
-                // Without an address, the sender is dropped, which also ends the wait.
-                let _ = until_bind_attempted.await;
-                systemd::run(control_loop).await;
-            });
-        }
-        tasks.spawn(status_log::run(ControlLoop::new(sender.clone()), recorder.clone()));
-        if let Some(notify) = notify {
-            tasks.spawn(notify_command::run(notify, ControlLoop::new(sender.clone()), recorder.clone()));
-        }
         if let Some(address) = address {
-            let metrics = metrics.clone();
+            let (sender, metrics) = (sender.clone(), metrics.clone());
             let hosts = [hosts, std::slice::from_ref(&address)].concat();
             tasks.spawn(async move {
                 let router = paths::router(&hosts, source, sender, metrics, recorder.clone());
                 let first_attempt = bind(&address, &recorder).await;
-                let _ = bind_attempted.send(());
+                drop(binding);
                 let listener = match first_attempt {
                     Some(listener) => listener,
                     None => bind_with_retries(&address, &recorder).await,
@@ -75,12 +65,22 @@ impl HttpServer {
                 serve(listener, router).await;
             });
         }
-        HttpServer { queries, metrics, _tasks: tasks }
+        HttpServer { sender, queries, until_bind_attempted, metrics, _tasks: tasks }
     }
 
     /// Returns a handle to the Prometheus metrics.
     pub fn metrics(&self) -> Metrics {
         self.metrics.clone()
+    }
+
+    pub(crate) fn control_loop(&self) -> ControlLoop {
+        ControlLoop::new(self.sender.clone())
+    }
+
+    /// Waits until the server listens, or has failed to at its first attempt.
+    pub(crate) fn bind_attempted(&self) -> impl Future<Output = ()> + use<> {
+        let mut binding = self.until_bind_attempted.clone();
+        async move { drop(binding.changed().await) }
     }
 
     /// Waits for the next query to the control loop.

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::{ConfigurationFile, Location};
-use crate::util::shell::{MAX_SUBSTITUTION_BYTES, MAX_TOTAL_SUBSTITUTION_BYTES};
+use crate::import::shell::{MAX_SUBSTITUTION_BYTES, MAX_TOTAL_SUBSTITUTION_BYTES};
 
 /// The maximum number of words and command separators in one file. An aggregator with 158,976 producers needs about
 /// 2,000,000.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::limits::{LimitExceeded, SizeBudget};
 use super::remark::Remarks;
 use super::{ConfigurationFile, IncludeResolver, Location};
+use crate::import::shell::{without_comment, words};
 use crate::ldmsd::Verb;
-use crate::util::shell::{without_comment, words};
 
 /// The maximum nesting depth of includes.
 const MAX_INCLUDE_DEPTH: usize = 8;

@@ -23,6 +23,7 @@ mod processes;
 mod remark;
 mod samplers;
 mod script;
+mod shell;
 mod sources;
 
 use std::borrow::Cow;

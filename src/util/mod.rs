@@ -23,7 +23,6 @@ pub(crate) mod relative_weight;
 pub mod secrets;
 pub(crate) mod serde_hostlist;
 pub mod shared;
-pub mod shell;
 pub mod size;
 pub(crate) mod sorted_lookup;
 pub(crate) mod spread;

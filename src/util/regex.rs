@@ -27,6 +27,12 @@ pub(crate) const METACHARACTERS: &str = "\\.[]()*+?{}^$|";
 /// The memory limit of a [`Pattern`]. The default of the `regex` crate is too small for a list of 30,000 names.
 const MAX_COMPILED_BYTES: usize = 64 << 20;
 
+/// Compiles one of maestro's own expressions.
+#[expect(clippy::expect_used, reason = "they are right, as each test shows")]
+pub(crate) fn expression(text: &str) -> regex::Regex {
+    regex::Regex::new(text).expect("an expression")
+}
+
 /// Returns an expression that matches `text` literally.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());

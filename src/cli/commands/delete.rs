@@ -11,8 +11,8 @@ use super::Selection;
 use super::check::describe_size;
 use super::history::describe_origin;
 use super::printing::print;
-use super::target::{self, EtcdTarget};
 use crate::cli::output::outln;
+use crate::cli::target::{self, EtcdTarget};
 use crate::config_store::{EtcdStore, StoreError, layout};
 use crate::util::{NameSet, printable};
 

@@ -8,12 +8,12 @@ use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 
 use super::Selection;
-use super::finder::Finder;
 use super::load::{LARGE_REMOVAL_ADVICE, large_removal_message};
 use super::printing::{Bar, json, print};
-use super::target::{self, EtcdTarget, FileTarget, Target};
 use crate::cli;
 use crate::cli::output::errln;
+use crate::cli::target::finder::Finder;
+use crate::cli::target::{self, EtcdTarget, FileTarget, Target};
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config_store::{Difference, Tree, layout};
 use crate::dry_run::impact::{Change, Loss, predict_changes};

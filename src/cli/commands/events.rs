@@ -7,10 +7,10 @@ use std::time::Duration;
 use clap::Args;
 
 use super::Selection;
-use super::finder::Finder;
-use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
+use crate::cli::target::finder::Finder;
+use crate::cli::target::name_query::query_by_names;
 use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::http::QueryError;

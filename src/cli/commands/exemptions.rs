@@ -8,10 +8,10 @@ use anyhow::{anyhow, bail};
 use tokio::time::{Instant, sleep};
 
 use super::Selection;
-use super::name_query::query_by_names;
-use super::target::{self, ExemptionTarget};
 use crate::cli;
 use crate::cli::output::errln;
+use crate::cli::target::name_query::query_by_names;
+use crate::cli::target::{self, ExemptionTarget};
 use crate::config::model::{EVERY_DAEMON, Exemption, ExemptionMap, find_daemons};
 use crate::config_store::{ExemptionChanges, StateKind, UnreadableFile};
 use crate::http::{QueryError, resolve_addresses};

@@ -10,10 +10,10 @@ use std::{panic, thread};
 
 use anyhow::{Context, bail};
 
-use super::target::read_cluster;
 use super::{Selection, printing};
 use crate::cli;
 use crate::cli::output::{errln, outln};
+use crate::cli::target::read_cluster;
 use crate::config::model::{Cluster, find_daemons};
 use crate::config::parse::Purpose;
 use crate::desired::startup::{MARK, Omission, StartupFiles};

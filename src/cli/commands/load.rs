@@ -4,9 +4,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::Selection;
 use super::printing::Bar;
-use super::target::{self, EtcdTarget};
 use crate::cli;
 use crate::cli::output::{errln, outln};
+use crate::cli::target::{self, EtcdTarget};
 use crate::config::model::{Cluster, DEFAULT_MAX_REMOVED_PERCENT, Removal};
 use crate::config::parse::{ClusterFile, Purpose};
 use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions, Tree, layout};

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use super::Selection;
-use super::target::for_reading;
 use crate::cli;
 use crate::cli::output::errln;
+use crate::cli::target::for_reading;
 use crate::config::model::Cluster;
 use crate::config_store::{LocalCopies, layout};
 use crate::report::catalog::configuration::StoredConfigUnreadable;

@@ -1,5 +1,5 @@
-//! The commands of `maestro_ctrl`, one module each, and their shared code: `selection` and `target` resolve the
-//! cluster, `finder` reaches its maestro, and `exemptions` changes drains and pauses.
+//! The commands of `maestro_ctrl`, one module each, and their shared code: `exemptions` changes drains and pauses.
+//! The module `cli::target` finds the cluster and its maestro.
 
 mod check;
 mod delete;
@@ -11,24 +11,17 @@ mod events;
 mod exemption_options;
 mod exemptions;
 mod explain;
-mod finder;
 mod generate;
 mod history;
 mod import;
-mod known_instances;
 mod load;
 mod local;
 mod local_configuration;
-mod name_query;
-mod new_prefix;
 mod nodes;
 mod pause;
 mod plan;
 mod printing;
-mod running;
-mod selection;
 mod status;
-mod target;
 
 pub use check::check;
 pub use delete::{DeleteArguments, delete};
@@ -48,7 +41,7 @@ pub use plan::{PlanArguments, plan};
 pub(crate) use status::{EXIT_UNKNOWN, escape_for_nagios};
 pub use status::{StatusArguments, format_daemon_details, status};
 
+pub(crate) use super::target::explain_missing_etcd;
+pub use super::target::selection::{LocalCluster, LocalSource, Selection};
 pub use history::{HistoryArguments, history};
 pub(crate) use history::{RollbackArguments, rollback};
-pub use selection::{LocalCluster, LocalSource, Selection};
-pub(crate) use target::explain_missing_etcd;

@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum};
 
 use super::Selection;
-use super::finder::Finder;
-use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli::output::errln;
+use crate::cli::target::finder::Finder;
+use crate::cli::target::name_query::query_by_names;
 use crate::config::model::Exemption;
 use crate::report::status::nodes::describe_exemption;
 use crate::report::status::text::table;

@@ -9,10 +9,10 @@ use anyhow::bail;
 use clap::Args;
 
 use super::Selection;
-use super::name_query::query_by_names;
 use super::printing::{json, print};
 use crate::cli;
 use crate::cli::output::errln;
+use crate::cli::target::name_query::query_by_names;
 use crate::config::model::{Cluster, find_daemons};
 use crate::dry_run::{
     AggregatorForecast, Collected, Forecast, Move, MoveLosses, MoveReason, Scenario, State, configured,

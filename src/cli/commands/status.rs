@@ -9,11 +9,11 @@ use anyhow::anyhow;
 use clap::Args;
 use tokio::time::{Instant, timeout_at};
 
-use super::finder::{BadEtcdFile, Finder, Response};
-use super::name_query::query_by_names;
 use super::printing::{json, print, terminal_width};
 use super::{Selection, events};
 use crate::cli::output::errln;
+use crate::cli::target::finder::{BadEtcdFile, Finder, Response};
+use crate::cli::target::name_query::query_by_names;
 use crate::http::QueryError;
 use crate::report::catalog::daemons::ClockSkew;
 use crate::report::status::daemon_detail::{about, condition_lines, conditions_of, steps};

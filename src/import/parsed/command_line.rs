@@ -4,8 +4,8 @@ use super::listening::pairs;
 use super::tracked_command::TrackedCommand;
 use super::{DaemonParser, to_hostlist_name};
 use crate::config::model::{AuthDomain, Endpoint};
+use crate::import::shell;
 use crate::ldmsd::Verb;
-use crate::util::shell;
 
 /// The short and long names of the options that take a value.
 const VALUE_OPTIONS: [(char, &str); 15] = [

@@ -27,10 +27,10 @@ use crate::config::model::{
 use crate::config::yaml::diagnostic::{Position, Report};
 use crate::config::yaml::record::{Key, Record};
 use crate::config::yaml::tree::{Entry, Node, Value};
+use crate::import::shell::find_command_substitution;
 use crate::ldmsd::{Command, Verb};
 use crate::util::HasVariable;
 use crate::util::encoding::unescape;
-use crate::util::shell::find_command_substitution;
 use crate::util::{Interval, Name};
 use tracked_command::TrackedCommand;
 

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 
 use crate::import::limits::{Limit, MAX_EXPANSION_BYTES};
-use crate::util::shell::expression;
+use crate::util::regex::expression;
 
 /// The maximum depth of variables that refer to other variables.
 const MAX_REFERENCE_DEPTH: usize = 8;

@@ -7,7 +7,8 @@ use regex::Regex;
 use super::Interpreter;
 use super::cost::cost;
 use super::programs::program_name;
-use crate::util::shell::{Command, Input, assignment, expression, find_command_substitution};
+use crate::import::shell::{Command, Input, assignment, find_command_substitution};
+use crate::util::regex::expression;
 
 /// Matches commands that only mention, search for or stop an ldmsd.
 static MENTION_ONLY: LazyLock<Regex> = LazyLock::new(|| {

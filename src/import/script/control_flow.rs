@@ -7,7 +7,8 @@ use regex::Regex;
 use super::Interpreter;
 use super::cost::{command_cost, cost, text_cost};
 use crate::import::limits::{Limit, MAX_ITERATIONS};
-use crate::util::shell::{Command, commands, end_of_block, expression, items};
+use crate::import::shell::{Command, commands, end_of_block, items};
+use crate::util::regex::expression;
 
 /// Matches a shell keyword that may precede a command.
 static KEYWORD: LazyLock<Regex> =

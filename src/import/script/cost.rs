@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Interpreter;
 use crate::import::limits::{Limit, MAX_SCRIPT_WORDS};
-use crate::util::shell::{Command, Input};
+use crate::import::shell::{Command, Input};
 
 /// The number of bytes that count as one more word of the interpreter's work, since they take about as long.
 const WORD_BYTES: usize = 32;

@@ -21,7 +21,8 @@ use regex::Regex;
 pub(super) use invocations::{Invocation, Script};
 
 use super::ConfigurationFile;
-use crate::util::shell::{Command, Input, Variables, expression, without_comment};
+use crate::import::shell::{Command, Input, Variables, without_comment};
+use crate::util::regex::expression;
 
 /// Matches a line that may start or configure an ldmsd.
 static MAY_INVOLVE_LDMSD: LazyLock<Regex> = LazyLock::new(|| {

@@ -7,7 +7,8 @@ use regex::Regex;
 use super::Interpreter;
 use super::invocations::Invocation;
 use crate::import::lines::has_only_queries;
-use crate::util::shell::{Command, Input, assignment, expression};
+use crate::import::shell::{Command, Input, assignment};
+use crate::util::regex::expression;
 
 /// Captures the hosts on which `pdsh`, `clush` or `ssh` runs a command.
 static REMOTE_HOSTS: LazyLock<Regex> = LazyLock::new(|| {

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 
 use crate::import::ConfigurationFile;
-use crate::util::shell::expression;
+use crate::util::regex::expression;
 
 /// Matches a path whose file name depends on the systemd unit instance (`%i`) or the host (`%H`).
 static VARIABLE_PATH: LazyLock<Regex> = LazyLock::new(|| {

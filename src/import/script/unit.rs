@@ -2,7 +2,7 @@
 
 use super::Interpreter;
 use super::cost::text_cost;
-use crate::util::shell::{assignment, commands};
+use crate::import::shell::{assignment, commands};
 
 impl Interpreter<'_> {
     /// Interprets the settings of a systemd unit. Its `ExecStart` commands are treated as shell commands.

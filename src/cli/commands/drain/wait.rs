@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
 use crate::cli::commands::exemptions::shell_argument;
-use crate::cli::commands::finder::Finder;
 use crate::cli::output::errln;
+use crate::cli::target::finder::Finder;
 use crate::placement::PlacementInput;
 use crate::report::status::{Aggregator, DaemonState, Group, Status};
 use crate::util::words::{are, pluralize};

@@ -8,7 +8,7 @@ use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::fields::{SET_OPERATION_HELP, items_of};
 use crate::config::yaml::tree::{Node, Value};
 use crate::util::hostlist::Hostlist;
-use crate::util::shell::expression;
+use crate::util::regex::expression;
 
 /// Characters that a shell interprets. Brackets and commas are hostlist syntax and never reach a name.
 const SHELL_METACHARACTERS: &str = "!\"#$&'()*;<>?\\^`{|}";

@@ -31,19 +31,19 @@ const ETCD_HEAD_START: Duration = Duration::from_secs(2);
 
 /// The settings with which to locate the maestro of a cluster.
 #[derive(Debug, Clone)]
-pub(super) struct Finder {
-    pub(super) route: Route,
+pub(in crate::cli) struct Finder {
+    pub(in crate::cli) route: Route,
     /// The file that lists the etcd members; `None` for the default etcd.
-    pub(super) etcd_file: Option<PathBuf>,
+    pub(in crate::cli) etcd_file: Option<PathBuf>,
     /// If set, only a maestro of this cluster is accepted.
-    pub(super) prefix: Option<String>,
+    pub(in crate::cli) prefix: Option<String>,
     /// See [`Selection::avoids_default_address`](super::Selection::avoids_default_address).
-    pub(super) avoids_default_address: bool,
+    pub(in crate::cli) avoids_default_address: bool,
 }
 
 /// Which addresses a [`Finder`] tries.
 #[derive(Debug, Clone)]
-pub(super) enum Route {
+pub(in crate::cli) enum Route {
     /// Only this address.
     Address(String),
     /// Only the local maestro instances that read a YAML file instead of etcd.
@@ -56,39 +56,39 @@ pub(super) enum Route {
 
 /// A response from maestro.
 #[derive(Debug)]
-pub(super) struct Response<T> {
-    pub(super) body: T,
+pub(in crate::cli) struct Response<T> {
+    pub(in crate::cli) body: T,
     /// The address of the maestro instance that has responded.
-    pub(super) address: String,
+    pub(in crate::cli) address: String,
     /// The etcd error, if the maestro instance had to be found without etcd.
-    pub(super) etcd_error: Option<String>,
+    pub(in crate::cli) etcd_error: Option<String>,
 }
 
 /// The etcd file cannot be read or has errors, so nothing is known about the cluster.
 #[derive(Debug, thiserror::Error)]
 #[error("{0:#}")]
-pub(super) struct BadEtcdFile(anyhow::Error);
+pub(in crate::cli) struct BadEtcdFile(anyhow::Error);
 
 impl Finder {
     /// Requests the JSON at a URL path of maestro's HTTP API.
     ///
     /// # Errors
     /// No maestro responds. The message includes advice.
-    pub(super) async fn query<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+    pub(in crate::cli) async fn query<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         self.find(path).await.map(|response| response.body)
     }
 
     /// Returns a finder for the same cluster that tries only `address`.
-    pub(super) fn at(&self, address: String) -> Finder {
+    pub(in crate::cli) fn at(&self, address: String) -> Finder {
         Finder { route: Route::Address(address), ..self.clone() }
     }
 
-    pub(super) fn store(&self) -> anyhow::Result<EtcdStore> {
+    pub(in crate::cli) fn store(&self) -> anyhow::Result<EtcdStore> {
         Ok(EtcdStore::for_command(&cli::etcd_file(self.etcd_file.as_deref())?.0)?)
     }
 
     /// Returns the addresses that can be tried without etcd.
-    pub(super) fn direct_addresses(&self) -> Vec<String> {
+    pub(in crate::cli) fn direct_addresses(&self) -> Vec<String> {
         match &self.route {
             Route::Address(address) => vec![address.clone()],
             Route::LocalFile(addresses) | Route::LocalEtcd(addresses) => addresses.clone(),
@@ -100,7 +100,7 @@ impl Finder {
     }
 
     /// Like [`Finder::query`], but also returns the address that has responded.
-    pub(super) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Response<T>> {
+    pub(in crate::cli) async fn find<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Response<T>> {
         let addresses = self.direct_addresses();
         let direct = query_any(&addresses, path, self.prefix.as_deref());
         tokio::pin!(direct);
@@ -231,12 +231,13 @@ impl Finder {
     }
 }
 
-pub(super) const NOT_LISTENING: &str = "maestro runs on this host with --listen off, so maestro_ctrl cannot reach it";
+pub(in crate::cli) const NOT_LISTENING: &str =
+    "maestro runs on this host with --listen off, so maestro_ctrl cannot reach it";
 
 /// Returns the first response from any of the addresses. The next address is tried as soon as the previous one has
 /// failed or used its head start. Every instance would refuse the same request, so a refusal ends the search and is the
 /// last of the returned errors.
-pub(super) async fn query_any<T: DeserializeOwned>(
+pub(in crate::cli) async fn query_any<T: DeserializeOwned>(
     addresses: &[String],
     path: &str,
     cluster: Option<&str>,

@@ -8,9 +8,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
-use super::cache::Freshness;
-use super::control_loop::{ControlLoop, Overview};
-use super::other_instances::merged_status;
+use crate::http::Freshness;
+use crate::http::merged_status;
+use crate::http::{ControlLoop, Overview};
 
 /// How long unassigned producers may delay `READY=1`, so that the state of the cluster cannot block a boot.
 const STARTUP_LIMIT: Duration = Duration::from_secs(30);

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::cache::Freshness;
-use super::control_loop::ControlLoop;
-use super::other_instances::merged_status;
+use crate::http::ControlLoop;
+use crate::http::Freshness;
+use crate::http::merged_status;
 use crate::report::catalog::events;
 use crate::report::catalog::severity::{GRACE_PERIOD, age};
 use crate::report::status::Status;

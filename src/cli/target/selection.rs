@@ -46,7 +46,7 @@ pub enum LocalSource {
 
 /// Discovery finds several clusters, and no setting chooses between them.
 #[derive(Debug, thiserror::Error)]
-pub(super) struct SeveralClusters(pub(super) Vec<LocalCluster>);
+pub(in crate::cli) struct SeveralClusters(pub(in crate::cli) Vec<LocalCluster>);
 
 impl fmt::Display for SeveralClusters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -56,22 +56,22 @@ impl fmt::Display for SeveralClusters {
 }
 
 impl Selection {
-    pub(super) fn yaml(&self) -> anyhow::Result<&Path> {
+    pub(in crate::cli) fn yaml(&self) -> anyhow::Result<&Path> {
         self.ldms_config.as_deref().context("--ldms_config FILE is required")
     }
 
     /// Returns the cluster name for a load without `--prefix`: the name of the YAML file, without the extension.
-    pub(super) fn name_of_yaml(&self) -> Option<&str> {
+    pub(in crate::cli) fn name_of_yaml(&self) -> Option<&str> {
         self.ldms_config.as_deref()?.file_stem().and_then(OsStr::to_str)
     }
 
     /// Returns whether a flag or variable specifies that the cluster is in etcd.
-    pub(super) fn specifies_etcd(&self) -> bool {
+    pub(in crate::cli) fn specifies_etcd(&self) -> bool {
         self.etcd_file.is_some() || self.prefix.is_some()
     }
 
     /// Returns the local cluster that the settings select, if they leave the choice to discovery.
-    pub(super) fn discovered(&self) -> Result<Option<&LocalCluster>, SeveralClusters> {
+    pub(in crate::cli) fn discovered(&self) -> Result<Option<&LocalCluster>, SeveralClusters> {
         if let Some(address) = &self.address {
             return Ok(self.local.iter().find(|local| local.addresses.contains(address)));
         }
@@ -90,7 +90,7 @@ impl Selection {
     }
 
     /// Returns whether `--ldms_config` is the file that a local maestro reads, or has the name of its cluster in etcd.
-    pub(super) fn yaml_matches(&self, local: &LocalCluster) -> bool {
+    pub(in crate::cli) fn yaml_matches(&self, local: &LocalCluster) -> bool {
         let Some(yaml) = &self.ldms_config else { return false };
         match &local.source {
             LocalSource::File(path) => yaml.canonicalize().is_ok_and(|yaml| Some(yaml) == path.canonicalize().ok()),
@@ -99,12 +99,12 @@ impl Selection {
     }
 
     /// Returns the [`Finder`] for a read-only command. With several local clusters, it tries the default address.
-    pub(super) fn finder(&self) -> Finder {
+    pub(in crate::cli) fn finder(&self) -> Finder {
         self.finder_with(self.discovered().ok().flatten())
     }
 
     /// Returns a finder for these settings, with missing values taken from `local`.
-    pub(super) fn finder_with(&self, local: Option<&LocalCluster>) -> Finder {
+    pub(in crate::cli) fn finder_with(&self, local: Option<&LocalCluster>) -> Finder {
         let mut finder = Finder {
             route: Route::Search,
             etcd_file: self.etcd_file.clone(),

@@ -3,14 +3,21 @@
 //! An address, an etcd file, a prefix and a YAML file can each name a cluster. A command that writes gets its target
 //! only if all of them agree, so that a forgotten environment variable cannot redirect it.
 
+pub(super) mod finder;
+mod known_instances;
+pub(super) mod name_query;
+pub(super) mod new_prefix;
+pub(super) mod running;
+pub(super) mod selection;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 
-use super::finder::{Finder, NOT_LISTENING, Route};
-use super::new_prefix::{NOTHING_WRITTEN, check_for_duplicate, check_yaml_is_not_for_another};
-use super::running::RunningMaestro;
-use super::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
+use self::finder::{Finder, NOT_LISTENING, Route};
+use self::new_prefix::{NOTHING_WRITTEN, check_for_duplicate, check_yaml_is_not_for_another};
+use self::running::RunningMaestro;
+use self::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
@@ -19,39 +26,39 @@ use crate::runtime::is_outage;
 use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};
 use crate::util::printable::shell_quoted;
 
-pub(super) enum Target {
+pub(in crate::cli) enum Target {
     Etcd(EtcdTarget),
     File(FileTarget),
 }
 
 /// A cluster in etcd.
-pub(super) struct EtcdTarget {
-    pub(super) store: EtcdStore,
-    pub(super) prefix: String,
+pub(in crate::cli) struct EtcdTarget {
+    pub(in crate::cli) store: EtcdStore,
+    pub(in crate::cli) prefix: String,
     /// Finds the maestro of this cluster, and of no other.
-    pub(super) maestro: Finder,
+    pub(in crate::cli) maestro: Finder,
 }
 
 /// The cluster of a running maestro that reads a YAML file, and whose state directory this process can see.
-pub(super) struct FileTarget {
+pub(in crate::cli) struct FileTarget {
     /// The path of the YAML file, as specified on maestro's command line.
-    pub(super) name: String,
+    pub(in crate::cli) name: String,
     /// The path of the copy of the active configuration in the state directory.
     copy: PathBuf,
-    pub(super) tree: Tree,
-    pub(super) maestro: Finder,
+    pub(in crate::cli) tree: Tree,
+    pub(in crate::cli) maestro: Finder,
 }
 
 /// The cluster that `drain`, `undrain`, `pause` and `resume` change.
-pub(super) struct ExemptionTarget {
-    pub(super) name: String,
-    pub(super) cluster: Cluster,
-    pub(super) store: ExemptionStore,
-    pub(super) maestro: Finder,
+pub(in crate::cli) struct ExemptionTarget {
+    pub(in crate::cli) name: String,
+    pub(in crate::cli) cluster: Cluster,
+    pub(in crate::cli) store: ExemptionStore,
+    pub(in crate::cli) maestro: Finder,
 }
 
 /// Resolves the cluster in etcd for a read-only command.
-pub(super) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+pub(in crate::cli) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     let finder = selection.finder();
     let store = finder.store()?;
     let prefix = cluster_name(&store, finder.prefix.clone()).await?;
@@ -59,7 +66,7 @@ pub(super) async fn for_reading(selection: &Selection) -> anyhow::Result<EtcdTar
 }
 
 /// Reads the cluster from `--ldms_config` or, without that option, from etcd.
-pub(super) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluster> {
+pub(in crate::cli) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluster> {
     match &selection.ldms_config {
         Some(path) => cli::read_cluster(path),
         None => for_reading(selection).await?.read().await,
@@ -67,7 +74,7 @@ pub(super) async fn read_cluster(selection: &Selection) -> anyhow::Result<Cluste
 }
 
 /// Resolves the cluster in etcd into which `cluster`, the content of `--ldms_config`, is loaded.
-pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
+pub(in crate::cli) async fn for_loading(selection: &Selection, cluster: &Cluster) -> anyhow::Result<EtcdTarget> {
     let yaml = selection.yaml()?;
     let prefix = selection.prefix.as_deref().or(selection.name_of_yaml());
     let prefix =
@@ -90,7 +97,7 @@ pub(super) async fn for_loading(selection: &Selection, cluster: &Cluster) -> any
 }
 
 /// Resolves the cluster that `--diff` compares with: that of a maestro without etcd, or the target of a load.
-pub(super) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
+pub(in crate::cli) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
     let finder = selection.finder();
     if !selection.specifies_etcd()
         && let Ok(running) = RunningMaestro::find(&finder).await
@@ -102,7 +109,7 @@ pub(super) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> a
 }
 
 /// Resolves the cluster in etcd that `rollback` or `delete` changes. These commands never rely on discovery.
-pub(super) async fn for_rollback_or_delete(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+pub(in crate::cli) async fn for_rollback_or_delete(selection: &Selection) -> anyhow::Result<EtcdTarget> {
     let finder = selection.finder_with(None);
     let store = finder.store()?;
     if !selection.specifies_etcd() {
@@ -128,7 +135,7 @@ pub(super) async fn for_rollback_or_delete(selection: &Selection) -> anyhow::Res
 }
 
 /// Resolves the cluster whose drains or pauses a command changes.
-pub(super) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
+pub(in crate::cli) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
     let resolve = async {
         let (target, is_yaml_of_maestro) = match running_cluster(selection).await? {
             Target::File(file) => {
@@ -288,7 +295,7 @@ impl EtcdTarget {
         EtcdTarget { store, prefix, maestro }
     }
 
-    pub(super) async fn read(&self) -> anyhow::Result<Cluster> {
+    pub(in crate::cli) async fn read(&self) -> anyhow::Result<Cluster> {
         read_from_etcd(&self.store, &self.prefix).await
     }
 

@@ -14,8 +14,8 @@ use crate::util::address::is_loopback;
 use crate::util::printable::shell_quoted;
 
 /// A maestro that has responded.
-pub(super) struct RunningMaestro {
-    pub(super) address: String,
+pub(in crate::cli) struct RunningMaestro {
+    pub(in crate::cli) address: String,
     identity: Identity,
     /// Earlier releases have no `/identity` route, so only their cluster, their name and the path of their
     /// configuration copy are known.
@@ -24,7 +24,7 @@ pub(super) struct RunningMaestro {
 
 impl RunningMaestro {
     /// Queries the addresses that need no etcd for a maestro. The error is `None` if there is no such address.
-    pub(super) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
+    pub(in crate::cli) async fn find(finder: &Finder) -> Result<RunningMaestro, Option<QueryError>> {
         let addresses = finder.direct_addresses();
         match query_any(&addresses, "/identity", None).await.map_err(|mut errors| errors.pop()) {
             Ok(Response { body, address, .. }) => {
@@ -43,16 +43,16 @@ impl RunningMaestro {
     }
 
     /// Returns the prefix of the cluster in etcd or the path of its YAML file, or `None` while the name is unknown.
-    pub(super) fn cluster(&self) -> Option<String> {
+    pub(in crate::cli) fn cluster(&self) -> Option<String> {
         (!self.identity.cluster.is_empty()).then(|| self.identity.cluster.clone())
     }
 
-    pub(super) fn reads_file(&self) -> bool {
+    pub(in crate::cli) fn reads_file(&self) -> bool {
         if self.is_earlier_release { self.identity.copy.is_some() } else { self.identity.etcd_members.is_empty() }
     }
 
     /// Checks that this maestro runs the cluster `prefix` of this etcd.
-    pub(super) async fn check_runs(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<()> {
+    pub(in crate::cli) async fn check_runs(&self, store: &EtcdStore, prefix: &str) -> anyhow::Result<()> {
         const ADVICE: &str = "Check --address, --cluster and --prefix, and the MAESTRO_* environment variables";
         let RunningMaestro { address, identity, .. } = self;
         if self.reads_file() {
@@ -91,14 +91,14 @@ impl RunningMaestro {
     }
 
     /// Returns whether two maestro instances on one host run the same cluster from the same etcd.
-    pub(super) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
+    pub(in crate::cli) fn shares_cluster_with(&self, other: &RunningMaestro) -> bool {
         let shares_etcd = self.identity.etcd_members.iter().any(|member| other.identity.etcd_members.contains(member));
         shares_etcd && self.cluster().is_some() && self.cluster() == other.cluster()
     }
 
     /// Returns the path and content of maestro's copy of the configuration. Fails unless this process sees the same
     /// state directory as maestro.
-    pub(super) fn read_copy(&self) -> anyhow::Result<(PathBuf, Tree)> {
+    pub(in crate::cli) fn read_copy(&self) -> anyhow::Result<(PathBuf, Tree)> {
         let RunningMaestro { address, identity, .. } = self;
         let Some(copy) = identity.copy.as_deref().map(Path::new) else {
             bail!("the maestro at {address} has neither etcd nor a state directory. Start it with --state-dir");

@@ -7,10 +7,7 @@ use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
-#[expect(clippy::expect_used, reason = "the expressions below are right, as each test shows")]
-pub fn expression(text: &str) -> Regex {
-    Regex::new(text).expect("an expression")
-}
+use crate::util::regex::expression;
 
 /// Matches one token of a script. An arithmetic expression is one word, because `<<` in it is not a here-document.
 static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
@@ -57,7 +54,7 @@ pub(crate) fn without_comment(line: &str) -> &str {
 }
 
 /// Splits a command of a configuration file into words, and removes the quotes.
-pub fn words(command: &str) -> Vec<String> {
+pub(crate) fn words(command: &str) -> Vec<String> {
     let word = |word: regex::Match<'_>| word.as_str().replacen("=\"", "=", 1).trim_matches('"').to_owned();
     CONFIGURATION_WORD.find_iter(command).map(word).collect()
 }
@@ -71,21 +68,21 @@ pub(crate) fn find_command_substitution(word: &str) -> Option<&str> {
 
 /// A simple command of a shell script.
 #[derive(Debug, Clone, Default)]
-pub struct Command {
+pub(crate) struct Command {
     /// The line on which the command begins.
-    pub line: usize,
+    pub(crate) line: usize,
     /// The words as written, with quotes and variables.
-    pub words: Vec<String>,
+    pub(crate) words: Vec<String>,
     /// The file that the output is redirected to, and whether the output is appended.
-    pub writes: Option<(String, bool)>,
-    pub reads: Option<Input>,
+    pub(crate) writes: Option<(String, bool)>,
+    pub(crate) reads: Option<Input>,
     /// The separator after the command, such as `|` or `&&`.
-    pub end: String,
+    pub(crate) end: String,
 }
 
 impl Command {
     /// Returns the command's input, with variables expanded.
-    pub fn input(&self, variables: &Variables) -> Option<Input> {
+    pub(crate) fn input(&self, variables: &Variables) -> Option<Input> {
         Some(match self.reads.as_ref()? {
             Input::File(path) => Input::File(variables.text(path)),
             Input::Text(line, text) => Input::Text(*line, variables.fill(text)),
@@ -95,14 +92,14 @@ impl Command {
 
 /// The standard input of a command.
 #[derive(Debug, Clone)]
-pub enum Input {
+pub(crate) enum Input {
     File(String),
     /// Input that is written in the script, such as a here-document: its first line number and its text.
     Text(usize, String),
 }
 
 /// Splits a text into commands. `line` is the number of the text's first line in its file.
-pub fn commands(text: &str, mut line: usize) -> Vec<Command> {
+pub(crate) fn commands(text: &str, mut line: usize) -> Vec<Command> {
     // The output of `<(command)` is as unknown as that of `$(command)`, so both are treated alike.
     let mut text = text.replace("<(", "$(");
     let mut at = 0;
@@ -170,10 +167,10 @@ pub(crate) const MAX_TOTAL_SUBSTITUTION_BYTES: usize = 32 << 20;
 
 /// The variables of a script.
 #[derive(Debug, Default)]
-pub struct Variables {
-    pub values: BTreeMap<String, String>,
+pub(crate) struct Variables {
+    pub(crate) values: BTreeMap<String, String>,
     /// If set, a variable that is not in `values` is empty rather than unknown.
-    pub are_all_known: bool,
+    pub(crate) are_all_known: bool,
     /// The other possible values of each variable that is assigned conditionally, formatted for a message.
     others: BTreeMap<String, String>,
     /// The text that variables have added so far, in bytes.
@@ -237,7 +234,7 @@ impl Variables {
     }
 
     /// Marks the variables in these words as having unknown values.
-    pub fn forget(&mut self, words: &[String]) {
+    pub(crate) fn forget(&mut self, words: &[String]) {
         let names = words.iter().flat_map(|word| names(word));
         self.values.extend(names.map(|name| (name.to_owned(), format!("$({name})"))));
     }
@@ -250,13 +247,13 @@ impl Variables {
     }
 
     /// Removes the first `count` positional parameters.
-    pub fn shift(&mut self, count: usize) {
+    pub(crate) fn shift(&mut self, count: usize) {
         let arguments = words(self.values.get("@").map_or("", String::as_str));
         self.set_arguments(arguments.get(count..).unwrap_or_default());
     }
 
     /// Removes the quotes of a word and expands its variables.
-    pub fn text(&self, word: &str) -> String {
+    pub(crate) fn text(&self, word: &str) -> String {
         let start = self.substituted_bytes.get();
         let part = |part: &Captures<'_>| match (part.get(1).or(part.get(4)), part.get(2).or(part.get(3))) {
             (Some(plain), _) => plain.as_str().to_owned(),
@@ -266,7 +263,7 @@ impl Variables {
     }
 
     /// Expands a word, and splits the result into words where the shell would.
-    pub fn words(&self, word: &str) -> Vec<String> {
+    pub(crate) fn words(&self, word: &str) -> Vec<String> {
         let text = self.text(word);
         if LONE_VARIABLE.is_match(word) { words(&text) } else { vec![text] }
     }
@@ -308,7 +305,7 @@ pub(crate) fn end_of_block(commands: &[Command], begin: &str, end: &str) -> Opti
 }
 
 /// Returns the values that a word yields in a `for` loop. A range can be too long to exhaust.
-pub fn items(word: &str) -> Box<dyn Iterator<Item = String> + '_> {
+pub(crate) fn items(word: &str) -> Box<dyn Iterator<Item = String> + '_> {
     let Some(found) = SEQUENCE.captures(word) else { return Box::new(std::iter::once(word.to_owned())) };
     let [before, list, after] = [3, 6, 7].map(|group| found.get(group).map_or("", |part| part.as_str()));
     // The groups match only digits, so parsing fails only for a huge number.
@@ -321,7 +318,7 @@ pub fn items(word: &str) -> Box<dyn Iterator<Item = String> + '_> {
 }
 
 /// Splits `NAME=value` or `NAME+=value` at the `=`.
-pub fn assignment(word: &str) -> Option<(&str, &str)> {
+pub(crate) fn assignment(word: &str) -> Option<(&str, &str)> {
     let is_name = |name: &str| {
         let name = name.strip_suffix('+').unwrap_or(name);
         name.starts_with(|first: char| first.is_alphabetic() || first == '_')

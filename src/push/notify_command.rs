@@ -15,9 +15,9 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cache::Freshness;
-use super::control_loop::ControlLoop;
-use super::other_instances::merged_status;
+use crate::http::ControlLoop;
+use crate::http::Freshness;
+use crate::http::merged_status;
 use crate::report::catalog::events::notifier::NotificationsEnabled;
 use crate::report::catalog::notifier::{NotificationFailed, NotifierError};
 use crate::report::status::Status;
