@@ -347,9 +347,7 @@ async fn serve_from_etcd(
     let hosts: Vec<String> = arguments.allow_host.into_iter().chain(me.as_ref().map(Name::to_string)).collect();
     let mut port = HttpServer::open(address.clone(), &hosts, ConfigSource::Etcd(store.clone()), job.recorder.clone());
     let _pushing = push::start(&port, &job.recorder, notify);
-    if address.is_some() {
-        tokio::spawn(runtime::measure_etcd(store.clone(), port.metrics(), job.recorder.clone()));
-    }
+    tokio::spawn(runtime::watch_etcd_health(store.clone(), port.metrics(), job.recorder.clone()));
     let source = match first {
         Ok(source) => source,
         Err(error) => {

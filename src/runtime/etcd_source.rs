@@ -12,7 +12,6 @@ use super::config_copy::ConfigCopy;
 use super::exemption_watcher::ExemptionWatcher;
 use super::large_removals::RemovalGuard;
 use super::source::{NoCluster, SourceConditions, load};
-use super::space::report_full_etcd;
 use super::{CheckpointWriter, ConfigEvent, EventLogWriter, Source, active_config};
 use crate::config::model::Cluster;
 use crate::config_store::layout::LayoutError;
@@ -104,7 +103,6 @@ impl EtcdSource {
             snapshots,
         };
         let mut watch = self.store.watch(&prefix, Some(snapshot.clone()))?;
-        tokio::spawn(report_full_etcd(self.store.clone(), recorder.clone()));
         if let Some(copies) = self.copies.clone() {
             tokio::spawn(active_config::record_revisions(self.store.clone(), copies, prefix.clone()));
         }

@@ -143,10 +143,8 @@ impl EtcdStore {
     }
 
     /// Waits until etcd has refused a write for lack of space.
-    pub(crate) async fn until_out_of_space(&self) {
-        while !self.is_out_of_space().await {
-            self.etcd.out_of_space.notified().await;
-        }
+    pub(crate) async fn until_write_is_refused(&self) {
+        self.etcd.out_of_space.notified().await;
     }
 
     /// Returns whether etcd refuses all writes for lack of space, which lasts until an operator disarms the alarm.
