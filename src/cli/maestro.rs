@@ -12,14 +12,12 @@ use crate::cli::time::TimeError;
 use crate::cli::{LogFormat, LogLevel, Logging};
 use crate::config::model::DEFAULT_MAX_REMOVED_PERCENT;
 use crate::config_store::{EtcdStore, LocalCopies};
-use crate::ha::Coordinator;
-use crate::http::{ConfigSource, DEFAULT_ADDRESS, HttpServer, Overview, parse_allowed_host};
+use crate::http::{DEFAULT_ADDRESS, parse_allowed_host};
 use crate::placement::Tolerance;
-use crate::push::{self, Notify};
-use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
+use crate::push::Notify;
 use crate::report::catalog::events::service::MaestroStopping;
 use crate::report::{ClusterEvent, EventRecorder};
-use crate::runtime::{EtcdSource, EventLogWriter, FileClaim, Peers, RunOptions, SingleMaestro};
+use crate::runtime::{EtcdSource, EtcdStart, EventLogWriter, FileStart, Outputs, RunOptions};
 use crate::supervisor::{ThisHost, find_ldmsd, supervise_aggregators};
 use crate::util::Name;
 use crate::util::address::host_and_port;
@@ -247,56 +245,17 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
         }
         ClusterEvent::from(MaestroStopping {}).log();
     });
-    let mut job = run_options(&arguments, recorder.clone())?;
+    let job = run_options(&arguments, recorder)?;
     let notify = arguments.notify.clone().map(|command| Notify { command, after: arguments.notify_after });
     let Some(path) = arguments.ldms_config else {
         return serve_from_etcd(arguments, notify, &job, hangups, &mut stop).await;
     };
     cli::warn_if_secrets_exposed(&path);
-    let cluster = path.display().to_string();
     let copies = cli::state_directory(arguments.state_dir);
     // maestro_ctrl gets this path from maestro, and runs in another directory.
     let copies = copies.map(std::path::absolute).transpose()?.map(LocalCopies::of_files);
-    let name = runtime::state_file_stem(&path);
-    let copy = copies.as_ref().map(|copies| copies.path_of(&name));
-    job.copy = copy.as_ref().map(|copy| copy.display().to_string());
-
-    let address = listen_address(arguments.listen, None);
-    let open = || {
-        let source = ConfigSource::File { copy: copy.clone() };
-        let port = HttpServer::open(address.clone(), &arguments.allow_host, source, recorder.clone());
-        let pushing = push::start(&port, &recorder, notify.clone());
-        (port, pushing)
-    };
-    let mut claim = FileClaim::on(&path).await;
-    let port = match claim.obstacle()? {
-        None => None,
-        Some(event) => {
-            let reason = event.line().trim_end_matches('.').to_owned();
-            recorder.emit(event);
-            let waiting = || {
-                let mut overview = runtime::unconfigured_overview(Some(&cluster), &job.host, &reason);
-                overview.status.is_spare = true;
-                Overview { unready: None, ..overview }
-            };
-            let (mut port, pushing) = open();
-            tokio::select! {
-                () = &mut stop => return Ok(()),
-                waited = port.serve_while(waiting, claim.wait()) => waited?,
-            }
-            Some((port, pushing))
-        }
-    };
-    let source =
-        runtime::from_file(path, copies, arguments.max_removed, hangups, job.host.clone(), recorder.clone()).await?;
-    let stop = async {
-        tokio::select! {
-            () = stop => Ok(()),
-            error = claim.keep(&recorder) => Err(error),
-        }
-    };
-    let (mut port, _pushing) = port.unwrap_or_else(open);
-    runtime::run(&job, &mut port, source, None, None, stop).await
+    let outputs = Outputs { address: listen_address(arguments.listen, None), hosts: arguments.allow_host, notify };
+    runtime::serve_from_file(job, FileStart { path, copies, hangups }, &outputs, &mut stop).await
 }
 
 /// Returns the listen address of the member `me` or of a single instance, or `None` with `--listen off`.
@@ -330,8 +289,8 @@ async fn serve_from_etcd(
         hangups,
     ));
     tokio::spawn(runtime::report_expiring_certificates(store.clone(), job.host.clone(), job.recorder.clone()));
-    let mut etcd = EtcdSource {
-        store: store.clone(),
+    let etcd = EtcdSource {
+        store,
         prefix: arguments.prefix,
         max_removed: arguments.max_removed,
         copies,
@@ -339,57 +298,10 @@ async fn serve_from_etcd(
         event_log: EventLogWriter::of(job.recorder.clone(), me.as_ref().map(Name::as_str)),
         running_copy: None,
     };
-    etcd.recall_revision();
-    let first = tokio::select! {
-        () = &mut *stop => return Ok(()),
-        first = etcd.follow() => first,
-    };
-    let hosts: Vec<String> = arguments.allow_host.into_iter().chain(me.as_ref().map(Name::to_string)).collect();
-    let mut port = HttpServer::open(address.clone(), &hosts, ConfigSource::Etcd(store.clone()), job.recorder.clone());
-    let _pushing = push::start(&port, &job.recorder, notify);
-    tokio::spawn(runtime::watch_etcd_health(store.clone(), port.metrics(), job.recorder.clone()));
-    let source = match first {
-        Ok(source) => source,
-        Err(error) => {
-            // Only a single instance may start from its local copy. Several instances need etcd to coordinate.
-            let copy = if me.is_none() { etcd.start_from_copy(&error) } else { None };
-            let wait_for_etcd = async {
-                tokio::select! {
-                    () = &mut *stop => None,
-                    source = etcd.follow_with_retries() => Some(source),
-                }
-            };
-            let found = match copy {
-                Some(copy) => runtime::run(job, &mut port, copy, None, None, wait_for_etcd).await,
-                None if runtime::is_outage(&error) => {
-                    let me = me.as_ref().unwrap_or(&job.host);
-                    let reason = format!("{error:#}");
-                    job.recorder.raise(EtcdUnreachable { reason: reason.clone(), fallback: Fallback::Nothing });
-                    port.serve_while(
-                        || runtime::unconfigured_overview(etcd.prefix.as_deref(), me, &reason),
-                        wait_for_etcd,
-                    )
-                    .await
-                }
-                None => return Err(error),
-            };
-            let Some(source) = found else { return Ok(()) };
-            source?
-        }
-    };
-    let prefix = &source.cluster;
-    let single = me
-        .is_none()
-        .then(|| SingleMaestro::claim(&store, prefix, arguments.member_lease, &job.recorder))
-        .transpose()?;
-    let members: Vec<Name> = members.iter().map(|member| Name::from(member.to_string())).collect();
-    let peers = me.map(|me| {
-        let coordinator = Coordinator::new(members, me, shared_options, job.recorder.clone());
-        Peers::join(&store, prefix, coordinator, arguments.member_lease)
-    });
-    let peers = peers.transpose()?;
-    runtime::run(job, &mut port, source, peers, single, stop).await;
-    Ok(())
+    let hosts = arguments.allow_host.into_iter().chain(me.as_ref().map(Name::to_string)).collect();
+    let members = members.iter().map(|member| Name::from(member.to_string())).collect();
+    let start = EtcdStart { etcd, me, members, shared_options, lease: arguments.member_lease };
+    runtime::serve_from_etcd(job, start, &Outputs { address, hosts, notify }, stop).await
 }
 
 /// Builds the settings that do not depend on whether the configuration comes from etcd or from a file.

@@ -10,7 +10,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
-use super::tree::{escape, unescape};
+use crate::util::encoding::{escape, unescape};
 
 /// The category of an entry in the state that maestro keeps for itself. Its etcd key is under `/maestro/PREFIX/KIND/`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

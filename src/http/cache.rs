@@ -10,7 +10,7 @@ const TTL: Duration = Duration::from_secs(1);
 
 /// How recent a value must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Freshness {
+pub(crate) enum Freshness {
     Cached,
     /// The computation must not have begun before this time.
     Since(Instant),

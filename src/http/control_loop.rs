@@ -66,11 +66,11 @@ pub struct Overview {
 /// The control loop has stopped, or did not respond in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("maestro is stopping, or its control loop has not answered for {} s: its log may say why", QUERY_TIMEOUT.as_secs())]
-pub(super) struct ControlLoopUnavailable;
+pub(crate) struct ControlLoopUnavailable;
 
 /// A handle for querying the control loop.
 #[derive(Debug)]
-pub(super) struct ControlLoop {
+pub(crate) struct ControlLoop {
     queries: mpsc::Sender<ControlQuery>,
     overview: TtlCache<Arc<Overview>>,
     placement: TtlCache<BTreeMap<Name, PlacementInput>>,
@@ -82,16 +82,16 @@ impl ControlLoop {
     }
 
     /// Checks that the control loop responds. The result is not cached.
-    pub(super) async fn ping(&self) -> Result<(), ControlLoopUnavailable> {
+    pub(crate) async fn ping(&self) -> Result<(), ControlLoopUnavailable> {
         self.query(ControlQuery::Alive).await
     }
 
     /// Returns the overview of this instance, cached for one second.
-    pub(super) async fn overview(&self) -> Result<Arc<Overview>, ControlLoopUnavailable> {
+    pub(crate) async fn overview(&self) -> Result<Arc<Overview>, ControlLoopUnavailable> {
         self.overview_with(Freshness::Cached).await
     }
 
-    pub(super) async fn overview_with(&self, freshness: Freshness) -> Result<Arc<Overview>, ControlLoopUnavailable> {
+    pub(crate) async fn overview_with(&self, freshness: Freshness) -> Result<Arc<Overview>, ControlLoopUnavailable> {
         self.overview.get_with(freshness, async { self.query(ControlQuery::Overview).await.map(Arc::new) }).await
     }
 

@@ -22,7 +22,7 @@ pub(super) const OWN_DATA_QUERY: &str = "own";
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the status of the cluster, merged from this instance and the others.
-pub(super) async fn merged_status(
+pub(crate) async fn merged_status(
     overview: Arc<Overview>,
     freshness: Freshness,
 ) -> Result<Arc<Status>, ControlLoopUnavailable> {

@@ -1,6 +1,6 @@
 //! An entry of the event log. Its JSON is stored in etcd, where other releases of maestro read it.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::FileClaim;
+use super::file_claim::FileClaim;
 use crate::config::model::Cluster;
 use crate::config_store::{ExemptionFile, LocalCopies, StateKind, layout};
 use crate::report::EventRecorder;

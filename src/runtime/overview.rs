@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::RunOptions;
+use super::coordination::Coordination;
 use super::source::SourceConditions;
-use super::{Peers, RunOptions, SingleMaestro};
 use crate::controller::{Controller, Now};
-use crate::ha::ClaimState;
 use crate::http::Overview;
 use crate::report::now_ms;
 use crate::report::status::{Configuration, Gaps, Maestro, Status};
@@ -14,16 +14,15 @@ use crate::util::Name;
 
 const GAP_WINDOW: Duration = Duration::from_secs(86_400);
 
-/// Returns the current overview of this instance, which has `peers` or is the `single` instance of the cluster.
+/// Returns the current overview of this instance.
 pub(super) fn build(
     (job, cluster): (&RunOptions, &str),
     controller: &Controller,
     (source_conditions, revision): (&SourceConditions, Option<i64>),
-    peers: Option<&Peers>,
-    single: Option<&SingleMaestro>,
+    coordination: &Coordination,
     now: Now,
 ) -> Overview {
-    let (me, maestros) = peers.map_or_else(|| instances_without_peers(&job.host, single), Peers::maestros);
+    let (me, maestros) = coordination.maestros(&job.host);
     let status = controller.status(now);
     let configuration = source_conditions.with_source_condition(
         Configuration {
@@ -38,15 +37,13 @@ pub(super) fn build(
     let gaps = Gaps::of(events.iter().map(Arc::as_ref));
     let cluster = cluster.to_owned();
     let findings = source_conditions.other_conditions();
-    let is_spare = single.is_some_and(SingleMaestro::is_waiting);
+    let is_spare = coordination.is_spare();
     let status = Status { cluster, maestros, is_spare, configuration, findings, gaps, ..status };
     // An instance that waits for another one to exit is working as intended.
     let unready = if is_spare { None } else { unready_reason(&status, &me) };
-    let is_registering = peers.is_some_and(Peers::is_registering)
-        || single.is_some_and(|single| single.claim.state() == ClaimState::Starting);
     let is_suspended = status.maestros.iter().any(|maestro| maestro.name == me && maestro.suspended.is_some());
-    let is_starting = unready.is_some() && (is_registering || !is_suspended);
-    let others = peers.map(Peers::others).unwrap_or_default();
+    let is_starting = unready.is_some() && (coordination.is_registering() || !is_suspended);
+    let others = coordination.others();
     let is_absent = |instance: &Name| others.iter().all(|(other, _)| other != instance);
     let gaps_of_absent = Gaps::of(source_conditions.0.of_peers_since(GAP_WINDOW, is_absent).iter().map(Arc::as_ref));
     let cluster = controller.cluster().clone();
@@ -73,30 +70,6 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
         others: Vec::new(),
         gaps_of_absent: Gaps::default(),
     }
-}
-
-/// Returns the name of an instance without peers, which is its `host`, and the instances to list in its status.
-fn instances_without_peers(host: &Name, single: Option<&SingleMaestro>) -> (Name, Vec<Maestro>) {
-    let standing = single.map_or(ClaimState::Managing, |single| single.claim.state());
-    let occupied =
-        if standing == ClaimState::Waiting { single.and_then(SingleMaestro::describe_other_instance) } else { None };
-    let maestro = |name: Name, leads: bool, suspended: Option<String>| Maestro {
-        name,
-        is_alive: true,
-        leads,
-        suspended,
-        silent: None,
-    };
-    let other = occupied.as_ref().map(|_| maestro("the other maestro".into(), true, None));
-    let suspended = match standing {
-        ClaimState::Managing => None,
-        ClaimState::Starting => Some("checking in etcd whether another instance is managing the cluster".to_owned()),
-        ClaimState::Waiting => {
-            Some(occupied.unwrap_or_else(|| "taking over from another instance that has just stopped".to_owned()))
-        }
-    };
-    let this = maestro(host.clone(), standing == ClaimState::Managing, suspended);
-    (host.clone(), [this].into_iter().chain(other).collect())
 }
 
 /// Returns why the instance `me` is not ready, or `None` if it is ready.

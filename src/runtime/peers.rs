@@ -26,7 +26,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The membership of this maestro instance in the group of instances that share a cluster.
 #[derive(Debug)]
-pub struct Peers {
+pub(super) struct Peers {
     pub(super) coordinator: Coordinator,
     membership: Membership,
     presence: watch::Receiver<Presence>,
@@ -42,7 +42,7 @@ impl Peers {
     ///
     /// # Errors
     /// `prefix` is invalid.
-    pub fn join(
+    pub(super) fn join(
         store: &EtcdStore,
         prefix: &str,
         coordinator: Coordinator,

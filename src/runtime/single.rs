@@ -18,7 +18,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The claim of a maestro instance without peers to be the only one that manages its cluster.
 #[derive(Debug)]
-pub struct SingleMaestro {
+pub(super) struct SingleMaestro {
     pub(super) claim: Claim,
     key: LiveKey,
     presence: watch::Receiver<Presence>,
@@ -34,7 +34,7 @@ impl SingleMaestro {
     ///
     /// # Errors
     /// `prefix` is invalid.
-    pub(crate) fn claim(
+    pub(super) fn claim(
         store: &EtcdStore,
         prefix: &str,
         lease: Duration,

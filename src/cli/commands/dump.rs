@@ -1,8 +1,8 @@
 //! `dump`: prints the cluster that etcd holds as YAML.
 
+use super::Selection;
 use super::printing::{print, warn_if_has_secrets};
-use super::{Selection, target};
-
+use crate::cli::target;
 use crate::config::parse;
 use crate::runtime::read_from_keys;
 

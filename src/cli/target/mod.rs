@@ -20,7 +20,7 @@ use self::running::RunningMaestro;
 use self::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::config::model::Cluster;
-use crate::config_store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
+use crate::config_store::{EtcdStore, LocalCopies, Tree, layout};
 use crate::http::QueryError;
 use crate::runtime::is_outage;
 use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};

@@ -5,8 +5,8 @@ use etcd_client::{Compare, CompareOp};
 use super::Topic;
 use crate::config_store::etcd::holder::Holder;
 use crate::config_store::etcd_keys::ClusterKeys;
-use crate::config_store::tree::{escape, unescape};
 use crate::util::Name;
+use crate::util::encoding::{escape, unescape};
 
 /// The name of a standalone instance. Members are named `HOST:PORT`.
 pub(super) const ALONE: &str = "alone";
