@@ -72,19 +72,33 @@ struct Imports {
     reexports: BTreeMap<String, Module>,
 }
 
-/// A layer may use only itself and the layers listed before it in the table in `src/lib.rs`.
 #[test]
 fn modules_use_only_their_own_or_earlier_layers() {
+    assert_layered(&[]);
+}
+
+#[test]
+fn parts_of_the_controller_use_only_earlier_parts() {
+    assert_layered(&["controller".to_owned()]);
+}
+
+/// Asserts that each child of `parent` uses only itself and the children that the table of `parent` lists before it.
+fn assert_layered(parent: &[String]) {
     let modules = modules();
-    let row = Regex::new(r"(?m)^//! \| \[`(\w+)`\]").unwrap();
-    let layers: Vec<&str> = row.captures_iter(&modules[&Vec::new()]).map(|row| row.get(1).unwrap().as_str()).collect();
-    let position = |name: &String| layers.iter().position(|layer| layer == name);
-    for (module, code) in modules.iter().filter(|(module, _)| !module.is_empty()) {
-        let own = position(&module[0]).unwrap_or_else(|| panic!("the table in src/lib.rs lacks {}", module[0]));
+    let [row, link] = [r"(?m)^//! \| (\[`[^|]*)\|", r"\[`(\w+)`\]"].map(|pattern| Regex::new(pattern).unwrap());
+    let cells = row.captures_iter(&modules[parent]).map(|row| row.get(1).unwrap().as_str());
+    let layers: Vec<&str> =
+        cells.flat_map(|cell| link.captures_iter(cell)).map(|link| link.get(1).unwrap().as_str()).collect();
+    let position = |path: &[String]| {
+        let child = path.strip_prefix(parent)?.first()?;
+        layers.iter().position(|layer| layer == child)
+    };
+    for (module, code) in modules.iter().filter(|(module, _)| module.len() > parent.len() && module.starts_with(parent))
+    {
+        let own = position(module).unwrap_or_else(|| panic!("no table lists {}", module.join("::")));
         let imports = imports(code, module);
         for path in imports.all.iter().chain(imports.reexports.values()) {
-            let used = path.first().and_then(position);
-            assert!(used <= Some(own), "{} uses {}", module.join("::"), path.join("::"));
+            assert!(position(path) <= Some(own), "{} uses {}", module.join("::"), path.join("::"));
         }
     }
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::bulletin::Bulletin;
-use super::checkpoint::{CheckpointEntries, CheckpointWrite};
-use super::daemons::Shard;
-use super::data_health::Decompositions;
 use crate::agent::{Message, Report, Target};
 use crate::config::model::{Cluster, Exemption, Exemptions};
+use crate::controller::checkpoint::{CheckpointEntries, CheckpointWrite};
+use crate::controller::cluster::daemons::Shard;
+use crate::controller::facts::decomposition::Decompositions;
+use crate::controller::instances::bulletin::Bulletin;
 use crate::report::{ClusterEvent, Condition, ConditionId};
 use crate::util::{Name, NameSet, Shared};
 
@@ -37,9 +37,9 @@ pub enum Event {
     DecompositionsRead(Decompositions),
     /// Whether the following reports may be seconds old, because maestro cannot keep up with them.
     Overloaded(bool),
-    /// maestro is about to exit. The caller keeps sending events until [`super::Controller::may_exit`].
+    /// maestro is about to exit. The caller keeps sending events until [`crate::controller::Controller::may_exit`].
     Exiting,
-    /// The deadline from [`super::Controller::next_wake`] has passed.
+    /// The deadline from [`crate::controller::Controller::next_wake`] has passed.
     Wake,
 }
 

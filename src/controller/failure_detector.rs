@@ -21,11 +21,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::daemons::Daemons;
-use super::downstream::collectors;
-use super::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval};
-use super::view::{CollectionState, DaemonViews};
 use crate::agent::{FailureKind, LATE_REPLY_AGE, Silence};
+use crate::controller::cluster::daemons::Daemons;
+use crate::controller::cluster::downstream::collectors;
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::update_schedule::{
+    MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval,
+};
+use crate::controller::facts::view::CollectionState;
 use crate::desired::IndexedCluster;
 use crate::report::ClusterEvent;
 use crate::report::DownCause;
@@ -40,7 +43,7 @@ const SUSPECT_PROBE_INTERVAL: Duration = Duration::from_millis(150);
 /// hangs.
 const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
 /// How long to keep probing downstream for an unresponsive aggregator that has timed out without evidence. A temporary
-/// fast updater ([`super::boosting`]) has made a fetch by then.
+/// fast updater ([`crate::controller::first_fetch::boosting`]) has made a fetch by then.
 const PROBING_AFTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest time from when a sample is due until the routine probe, which runs every second, sees it downstream.
 const MAX_SAMPLE_DETECTION_DELAY: Duration = Duration::from_secs(2);
@@ -446,9 +449,9 @@ fn evidence(site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name, sinc
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::controller::facts::view::Flow;
     use crate::controller::fakes::{at, collecting, name, set_flow};
     use crate::controller::state::ClusterState;
-    use crate::controller::view::Flow;
 
     fn time_out(detector: &mut FailureDetector, state: &ClusterState, aggregator: &str, second: u64) {
         let error = AgentError {

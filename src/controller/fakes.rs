@@ -1,21 +1,22 @@
-//! Builds the shared state for unit tests of components, without a [`Controller`](super::Controller).
+//! Builds the shared state for unit tests of components, without a [`Controller`](crate::controller::Controller).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::checkpoint::Checkpoint;
-use super::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
-use super::failure_detector::FailureDetector;
-use super::group::GroupPlanner;
-use super::plan::{PlanContext, PlanOutcome};
-use super::plan_context::{self, PlanInputs};
-use super::state::ClusterState;
-use super::targets;
-use super::update_schedule::UpdateSchedule;
-use super::view::Flow;
 use crate::agent::{Collected, FailureKind, Observed};
 use crate::config::model::Cluster;
 use crate::config::parse;
+use crate::controller::checkpoint::Checkpoint;
+use crate::controller::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::facts::view::Flow;
+use crate::controller::failure_detector::FailureDetector;
+use crate::controller::group::GroupPlanner;
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::controller::planning::plan_context;
+use crate::controller::planning::plan_context::PlanInputs;
+use crate::controller::state::ClusterState;
+use crate::controller::targets;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ProducerState, SetState};

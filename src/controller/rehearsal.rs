@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::daemon::{Intent, Reconciler};
-use super::finding::{Finding, FindingTotals};
-use super::{Controller, Settings, advertisements, plan_context};
 use crate::agent::{Report, Target};
 use crate::config::model::Cluster;
+use crate::controller::daemon::{Intent, Reconciler};
+use crate::controller::facts::finding::{Finding, FindingTotals};
+use crate::controller::planning::plan_context;
+use crate::controller::repairs::advertisements;
+use crate::controller::{Controller, Settings};
 use crate::desired::IndexedCluster;
 use crate::placement::PlacementInput;
 use crate::report::DownReason;

@@ -1,22 +1,24 @@
-//! The state that all components of the controller read. Only [`super::routing`] changes it.
+//! The state that all components of the controller read. Only [`crate::controller::routing`] changes it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::daemon::Reconciler;
-use super::daemons::{Daemons, Shard};
-use super::downstream::{Edges, Hop, Owners, collectors, hops_from};
-use super::drains::Drains;
-use super::group::GroupPlanner;
-use super::report_table::PUBLISH_INTERVAL;
-use super::sampler_report::SetReport;
-use super::settings::Settings;
-use super::update_schedule::UpdateSchedule;
-use super::view::{CollectionState, DaemonViews};
 use crate::agent::AgentSettings;
 use crate::config::model::{AggregatorGroup, Producer, StoragePolicy, schema_matcher};
-use crate::controller::data_health::{Decompositions, PluginStats};
+use crate::controller::cluster::daemons::{Daemons, Shard};
+use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors, hops_from};
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::Reconciler;
+use crate::controller::facts::decomposition::Decompositions;
+use crate::controller::facts::drains::Drains;
+use crate::controller::facts::sampler_report::SetReport;
+use crate::controller::facts::settings::Settings;
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::facts::view::CollectionState;
+use crate::controller::group::GroupPlanner;
+use crate::controller::instances::report_table::PUBLISH_INTERVAL;
+use crate::controller::sampling::PluginStats;
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::ldmsd::Expectation;
 use crate::report::status::Refusal;
@@ -26,7 +28,7 @@ use crate::util::Name;
 #[derive(Debug, Default)]
 pub(super) struct ClusterState {
     pub(super) settings: Settings,
-    /// The cluster in effect ([`super::effective`]), with its lookup tables. It is the only topology that components
+    /// The cluster in effect ([`crate::controller::configuration::effective`]), with its lookup tables. It is the only topology that components
     /// see, and its producers are of all kinds: configured, split and advertised.
     pub(super) site: IndexedCluster,
     pub(super) schedule: UpdateSchedule,

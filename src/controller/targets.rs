@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::checkpoint::Checkpoint;
-use super::set_weights::is_weighed;
-use super::state::ClusterState;
 use crate::agent::{Sections, Target};
 use crate::config::model::AggregatorGroup;
+use crate::controller::checkpoint::Checkpoint;
+use crate::controller::planning::set_weights::is_weighed;
+use crate::controller::state::ClusterState;
 use crate::util::{Name, Shared};
 
 /// The daemon options that take effect only at startup, and that a running daemon reports.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::fakes::{at, producer};
 use super::*;
 use crate::agent::{Message, Observed, Outcome, Report};
 use crate::config::parse;
+use crate::controller::fakes::{at, producer};
 use crate::desired::Change;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::ldmsd::{Attribute, Numbering, Verb};

@@ -149,14 +149,14 @@
 //! [`Controller::poll_failure_detector`]: crate::controller::Controller::poll_failure_detector
 //! [`Controller::reconcile_daemon`]: crate::controller::Controller::reconcile_daemon
 //! [`Controller::status`]: crate::controller::Controller::status
-//! [`DaemonView`]: ../../controller/view/struct.DaemonView.html
-//! [`DeletionGuard::filter`]: ../../controller/deletion_guard/struct.DeletionGuard.html#method.filter
+//! [`DaemonView`]: ../../controller/facts/view/struct.DaemonView.html
+//! [`DeletionGuard::filter`]: ../../controller/repairs/deletion_guard/struct.DeletionGuard.html#method.filter
 //! [`Diagnosis::problem_of`]: ../../controller/group/diagnosis/struct.Diagnosis.html#method.problem_of
 //! [`Driver::run`]: ../../agent/driver/struct.Driver.html#method.run
 //! [`Driver::serve`]: ../../agent/driver/struct.Driver.html#method.serve
 //! [`Eligibility::update`]: ../../controller/group/eligibility/struct.Eligibility.html#method.update
 //! [`FailureDetector::poll`]: ../../controller/failure_detector/struct.FailureDetector.html#method.poll
-//! [`Flow`]: ../../controller/view/struct.Flow.html
+//! [`Flow`]: ../../controller/facts/view/struct.Flow.html
 //! [`ConfigFollower::on_configuration`]: ../../runtime/etcd_source/struct.ConfigFollower.html#method.on_configuration
 //! [`GroupPlanner::plan`]: ../../controller/group/struct.GroupPlanner.html#method.plan
 //! [`Producer`]: crate::config::model::Producer
@@ -167,7 +167,7 @@
 //! [`Reconciler::reconcile`]: ../../controller/daemon/struct.Reconciler.html#method.reconcile
 //! [`Reconciler::record_observation`]: ../../controller/daemon/struct.Reconciler.html#method.record_observation
 //! [`Reconciler::select_due`]: ../../controller/daemon/struct.Reconciler.html#method.select_due
-//! [`ReplacedAggregators::on_planned`]: ../../controller/replaced/struct.ReplacedAggregators.html#method.on_planned
+//! [`ReplacedAggregators::on_planned`]: ../../controller/failover/replaced/struct.ReplacedAggregators.html#method.on_planned
 //! [`Report::Sets`]: crate::agent::Report::Sets
 //! [`Report::Up`]: crate::agent::Report::Up
 //! [`Report`]: crate::agent::Report
@@ -175,7 +175,7 @@
 //! [`Session::next_batch`]: crate::agent::Session::next_batch
 //! [`Session::on_response`]: crate::agent::Session::on_response
 //! [`Session::on_timeout`]: crate::agent::Session::on_timeout
-//! [`SetCopies`]: crate::controller::data_health::SetCopies
+//! [`SetCopies`]: crate::controller::facts::copies::SetCopies
 //! [`Silence::Late`]: crate::agent::Silence::Late
 //! [`Status::join`]: crate::report::status::Status::join
 //! [`Status::verdict`]: crate::report::status::Status::verdict
@@ -184,7 +184,7 @@
 //! [`Watch::follow`]: ../../config_store/etcd/watch/struct.Watch.html#method.follow
 //! [`Writer::complete`]: ../../config_store/etcd/writer/struct.Writer.html#method.complete
 //! [`assignments::build`]: ../../controller/group/assignments/fn.build.html
-//! [`boosting::for_move`]: ../../controller/boosting/fn.for_move.html
+//! [`boosting::for_move`]: ../../controller/first_fetch/boosting/fn.for_move.html
 //! [`catalog`]: crate::report::catalog
 //! [`change_owners`]: ../../controller/group/handover/fn.change_owners.html
 //! [`choose_owners`]: ../../controller/group/balancer/fn.choose_owners.html
@@ -192,7 +192,7 @@
 //! [`desired::changes`]: crate::desired::changes()
 //! [`evidence`]: ../../controller/failure_detector/fn.evidence.html
 //! [`find_misplaced`]: ../../controller/group/handover/fn.find_misplaced.html
-//! [`flows`]: ../../controller/sample_flow/fn.flows.html
+//! [`flows`]: ../../controller/data_health/sample_flow/fn.flows.html
 //! [`headline`]: ../../report/status/text/overview/fn.headline.html
 //! [`is_stopped_until_back`]: ../../controller/group/assignments/fn.is_stopped_until_back.html
 //! [`merged_status`]: ../../http/other_instances/fn.merged_status.html
@@ -204,7 +204,7 @@
 //! [`read_cluster`]: crate::config::parse::read_cluster
 //! [`run`]: crate::runtime::run
 //! [`sentence`]: ../../report/status/assessment/fn.sentence.html
-//! [`status::groups`]: ../../controller/status/fn.groups.html
+//! [`status::groups`]: ../../controller/reporting/status/fn.groups.html
 //! [`status`]: ../../http/paths/fn.status.html
 //! [`write_difference`]: ../../config_store/etcd/save/fn.write_difference.html
 //! [load]: crate::cli::commands::load()

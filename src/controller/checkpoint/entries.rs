@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::departures::Departure;
 use crate::config::model::AdvertisedDaemons;
-use crate::controller::view::Outage;
+use crate::controller::facts::view::Outage;
 use crate::desired::DaemonRecord;
 use crate::util::{Name, NameSet};
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::slow_reconnects::{FIRST_ATTEMPT_TIMEOUT, if_slow};
-use crate::controller::view::{DaemonView, ProducerView};
+use crate::controller::facts::view::{DaemonView, ProducerView};
 use crate::desired::{IndexedCluster, advertiser_in_use};
 use crate::ldmsd::observation::{Observation, ProducerState};
 use crate::ldmsd::timing::CONNECT_TIME;

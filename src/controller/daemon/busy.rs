@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{ReconcileOutcome, Reconciler};
 use crate::agent::Observed;
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::desired::LastApplied;
 use crate::report::catalog::daemon_settings::DaemonBusy;
 use crate::util::{MonoTime, Now};

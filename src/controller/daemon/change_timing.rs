@@ -18,10 +18,10 @@ use std::time::Duration;
 
 use super::drift::stops_something;
 use super::{Activity, ReconcileOutcome, Reconciler};
-use crate::controller::update_schedule::{
+use crate::controller::facts::update_schedule::{
     ASSUMED_SETS_PER_PRODUCER, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
 };
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::desired::{Change, DaemonConfig, IndexedCluster, LastApplied, Subject, implemented_by};
 use crate::ldmsd::{Attribute, Verb};
 use crate::util::{Name, Now};

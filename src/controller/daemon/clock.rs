@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::report::catalog::daemons::ClockSkew;
 use crate::util::Name;
 use crate::util::time::{MonoTime, Now, WallTime};
@@ -113,7 +113,7 @@ impl HostClock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::finding::FindingTotals;
+    use crate::controller::facts::finding::FindingTotals;
 
     const SECOND_US: u64 = 1_000_000;
 

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Reconciler;
 use crate::agent::Collected;
 use crate::config::model::Ticks;
-use crate::controller::data_health::{
-    OverduePlugin, PluginStats, ProducerProgress, SamplingFault, SamplingTracker, SetCopies,
-};
-use crate::controller::view::{CollectionState, Flow, ProducerView};
+use crate::controller::facts::copies::{ProducerProgress, SetCopies};
+use crate::controller::facts::view::{CollectionState, Flow, ProducerView};
+use crate::controller::sampling::{OverduePlugin, PluginStats, SamplingFault, SamplingTracker};
 use crate::desired::Subject;
 use crate::report::status::Refusal;
 use crate::util::{MonoTime, Name, Now};

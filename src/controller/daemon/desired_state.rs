@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::{ReconcileOutcome, Reconciler};
 use crate::config::model::{Daemon, UpdaterMode};
-use crate::controller::data_health::PluginStats;
-use crate::controller::open_listeners::OpenListeners;
-use crate::controller::update_schedule::UpdateSchedule;
+use crate::controller::daemon::open_listeners::OpenListeners;
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::sampling::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, ListenerAuth, Peering, PluginWanted, Roles,

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::desired::{BoostConfig, Change};
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::report::catalog::daemon_settings::ConflictingWriter;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Reconciler;
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::desired::startup::{InactiveOption, inactive_options};
 use crate::desired::{
     DaemonConfig, DaemonPlugins, IndexedCluster, Renamed, Subject, UnmanagedObjects, Withheld, stores_needing_restart,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Reconciler;
 use crate::agent::Outcome;
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, DaemonConfig, DaemonPlugins, Difference, Edit, Subject, edits};
 use crate::ldmsd::Verb;
 use crate::report::ClusterEvent;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use crate::controller::data_health::SamplingTracker;
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
+use crate::controller::sampling::SamplingTracker;
 use crate::desired::{Change, Subject};
 use crate::ldmsd::Verb;
 use crate::report::catalog::daemon_settings::PluginChangeDeferred;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::controller::data_health::PluginStats;
-use crate::controller::open_listeners::OpenListeners;
-use crate::controller::update_schedule::UpdateSchedule;
+use crate::controller::daemon::open_listeners::OpenListeners;
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::sampling::PluginStats;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::util::{Name, NameSet, Now};

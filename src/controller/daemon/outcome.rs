@@ -1,9 +1,9 @@
 //! The results of a reconciler, which the controller applies.
 
 use crate::agent::{ApplyRequest, FailureKind};
-use crate::controller::boost_request::ReturnedSets;
-use crate::controller::data_health::NewSample;
-use crate::controller::finding::Finding;
+use crate::controller::facts::boost_request::ReturnedSets;
+use crate::controller::facts::finding::Finding;
+use crate::controller::sampling::NewSample;
 use crate::report::ClusterEvent;
 use crate::report::DownReason;
 use crate::util::time::earlier;
@@ -48,7 +48,7 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) events: Vec<ClusterEvent>,
 }
 
-/// A change of a daemon's health that operators may need to know ([`crate::controller::health_events`]).
+/// A change of a daemon's health that operators may need to know ([`crate::controller::reporting::health_events`]).
 #[derive(Debug, Clone)]
 pub(in crate::controller) enum HealthChange {
     Down(DownReason, FailureKind),

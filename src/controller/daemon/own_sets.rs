@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::controller::data_health::PluginStats;
-use crate::controller::sampler_report::{SamplerReport, SetReport};
+use crate::controller::facts::sampler_report::{SamplerReport, SetReport};
+use crate::controller::sampling::PluginStats;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::PluginProperty;
 use crate::ldmsd::observation::{ObservedPlugin, PublishedSet};

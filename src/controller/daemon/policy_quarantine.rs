@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::report::catalog::storage::StoragePolicyCrashes;
 use crate::util::{MonoTime, Name};
 

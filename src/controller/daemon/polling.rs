@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use super::{Activity, ReconcileOutcome, Reconciler};
 use crate::agent::{ApplyRequest, Scope};
-use crate::controller::update_schedule::{MAX_WAIT_AFTER_TICK, since_last_tick, until_next_tick};
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::facts::update_schedule::{MAX_WAIT_AFTER_TICK, since_last_tick, until_next_tick};
+use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::desired::{Assignment, IndexedCluster, advertiser_in_use};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;

@@ -7,8 +7,8 @@ use tracing::debug;
 use super::change_timing::{DueChanges, deletes_sets};
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler, read_back};
 use crate::agent::ApplyRequest;
-use crate::controller::data_health::{PluginStats, Restart};
-use crate::controller::update_schedule::DELETION_WINDOW;
+use crate::controller::facts::update_schedule::DELETION_WINDOW;
+use crate::controller::sampling::{PluginStats, Restart};
 use crate::desired::{
     Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Subject, changes,
     invalidate_message_subscriptions, samplers, withhold_premature_policies,

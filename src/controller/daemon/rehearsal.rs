@@ -1,10 +1,10 @@
 //! The first reconciliation of a daemon without its commands, for a [`Rehearsal`](crate::controller::Rehearsal).
 
 use super::{ReconcileOutcome, Reconciler};
-use crate::controller::data_health::PluginStats;
-use crate::controller::finding::Finding;
-use crate::controller::open_listeners::OpenListeners;
-use crate::controller::update_schedule::UpdateSchedule;
+use crate::controller::daemon::open_listeners::OpenListeners;
+use crate::controller::facts::finding::Finding;
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::sampling::PluginStats;
 use crate::desired::{DaemonConfig, IndexedCluster, LastApplied};
 use crate::ldmsd::{Numbering, Observation};
 use crate::report::catalog::daemon_settings::DaemonBusy;

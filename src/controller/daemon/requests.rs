@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::Reconciler;
 use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
-use crate::controller::advertisements::Reception;
-use crate::controller::boost_request::BoostRequest;
-use crate::controller::update_schedule::UpdateSchedule;
+use crate::controller::facts::boost_request::BoostRequest;
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::facts::view::Reception;
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::util::{MonoTime, Name, Now, Shared, WallTime};
 

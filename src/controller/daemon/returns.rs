@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use super::slow_reconnects::MAX_RECONNECT_WAIT;
 use super::{ReconcileOutcome, Reconciler};
-use crate::controller::boost_request::{BoostKind, BoostRequest, ReturnedSets, SchemasBySet};
-use crate::controller::update_schedule::UpdateSchedule;
-use crate::controller::view::{CollectionState, DaemonView};
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest, ReturnedSets, SchemasBySet};
+use crate::controller::facts::update_schedule::UpdateSchedule;
+use crate::controller::facts::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::{MonoTime, Name, Now, WallTime};

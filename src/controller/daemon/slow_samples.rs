@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Reconciler;
 use crate::config::model::{Coverage, Updater};
-use crate::controller::finding::Finding;
+use crate::controller::facts::finding::Finding;
 use crate::desired::IndexedCluster;
 use crate::report::catalog::plugins::PluginTooSlow;
 use crate::util::Name;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::controller::update_schedule::{UpdateSchedule, tick_duration};
-use crate::controller::view::CollectionState;
+use crate::controller::facts::update_schedule::{UpdateSchedule, tick_duration};
+use crate::controller::facts::view::CollectionState;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{MonoTime, Name, Now};

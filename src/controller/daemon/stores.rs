@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Reconciler;
-use crate::controller::data_health::Columns;
-use crate::controller::finding::Finding;
+use crate::controller::facts::copies::Columns;
+use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, DaemonConfig, Subject};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};

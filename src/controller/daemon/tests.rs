@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::{ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::agent::{Observed, Outcome};
+use crate::controller::facts::view::Flow;
 use crate::controller::fakes::{at, bring_up, name, reconcile, set_flow, two_levels};
 use crate::controller::state::ClusterState;
-use crate::controller::view::Flow;
 use crate::desired::Assignment;
 use crate::ldmsd::Verb;
 use crate::util::MonoTime;

@@ -1,24 +1,11 @@
 //! Decides whether a storage policy accepts a metric set, from the metrics of both
 //! ([`crate::ldmsd::operations::stores`]).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::StoreFault;
+use crate::controller::facts::decomposition::Decomposition;
 use crate::report::catalog::storage::MetricDifference;
-
-/// The decomposition files that can leave a metric set without rows, by path.
-pub type Decompositions = BTreeMap<String, Decomposition>;
-
-/// The metrics without which a decomposition produces no row.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Decomposition {
-    Static(BTreeSet<String>),
-    /// A `flex` decomposition. Its digests are shortened as in [`crate::ldmsd::status::SetInfo::metrics`].
-    ByDigest {
-        needs: BTreeMap<u64, BTreeSet<String>>,
-        has_fallback: bool,
-    },
-}
 
 /// The properties of a set's metrics that a sampler's directory reports.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]

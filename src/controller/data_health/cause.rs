@@ -1,5 +1,6 @@
 //! The reasons why a metric set can be missing.
 
+use crate::controller::sampling::SamplingFault;
 use crate::ldmsd::status::SetAccess;
 use crate::util::Name;
 
@@ -26,30 +27,6 @@ pub(crate) enum Cause {
     /// The set arrives on the aggregator, but no rows are stored. `by` names the store plugin if the fault affects all
     /// of its policies, and the storage policy otherwise.
     NotStored { aggregator: Name, by: Name, fault: StoreFault },
-}
-
-/// What is wrong with a sampler plugin on one daemon.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SamplingFault {
-    /// The plugin sampled periodically on this daemon, and no longer does.
-    Stopped,
-    /// The plugin samples on other daemons, but has nothing to sample on this one.
-    Absent,
-    /// The plugin has never sampled on any daemon.
-    Silent,
-    /// A site's own plugin delivers no samples, but may only be waiting for an event.
-    Unproven,
-    /// The plugin has begun a sample and does not finish it.
-    Hung,
-    /// The plugin is running but begins no sample: its thread is stuck in another plugin, or in this one.
-    Blocked,
-}
-
-impl SamplingFault {
-    /// Returns whether the plugin should be sampling, as opposed to having nothing to sample.
-    pub(crate) fn is_interruption(self) -> bool {
-        matches!(self, SamplingFault::Stopped | SamplingFault::Hung | SamplingFault::Blocked)
-    }
 }
 
 /// Why a storage policy stores no rows for a metric set.

@@ -7,23 +7,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy};
+use super::{Arrived, Cause, Level, Missing};
 use crate::config::model::SetIdentity;
+use crate::controller::facts::copies::is_late;
+use crate::controller::facts::copies::{SetCopies, SetCopy};
 use crate::util::Name;
 
-/// A set is late if it has had no new sample for two periods plus this margin.
-const LATE_MARGIN: Duration = Duration::from_secs(5);
 /// The time that an aggregator may take to look up a set.
 const SET_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time that a set may take to become ready if its updaters have no interval.
 const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// If at most this fraction of an aggregator's set memory is free, lack of memory explains a set that is not ready.
 const LOW_MEMORY_FRACTION: f64 = 1.0 / 8.0;
-
-/// Returns whether a set that should get a sample every `period` is overdue after `stalled_for` without one.
-pub(crate) fn is_late(stalled_for: Duration, period: Duration) -> bool {
-    stalled_for > 2 * period + LATE_MARGIN
-}
 
 /// Returns the metric sets that a group lacks, and the sets that have reached it, by name.
 pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {

@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::{Arrived, Columns, Level, SetCopies, SetCopy};
+use super::{Arrived, Level};
 use crate::config::model::{PolicyFilter, StoragePolicy};
+use crate::controller::facts::copies::{Columns, SetCopies, SetCopy};
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 

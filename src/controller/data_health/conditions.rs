@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Cause, Missing, SamplingFault, SetCopies, StoreFault};
+use super::{Cause, Missing, StoreFault};
+use crate::controller::facts::copies::SetCopies;
+use crate::controller::sampling::SamplingFault;
 use crate::ldmsd::status::SetAccess;
 use crate::report::Condition;
 use crate::report::catalog::metric_sets::{

@@ -4,16 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Cause;
 use super::acceptance::{Demand, Shape};
-use super::{Cause, SetCopies, SetCopy};
 use crate::config::model::{AggregatorGroup, Cluster, Routes, SetCoverage, Ticks, UpdaterMode};
+use crate::controller::facts::copies::Columns;
+use crate::controller::facts::copies::{SetCopies, SetCopy};
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::report::catalog::storage::MetricDifference;
 use crate::util::Name;
 use crate::util::time::{MonoTime, WallTime};
-
-/// A digest of the columns of each table that an aggregator writes to, by `PATH/CONTAINER/SCHEMA`.
-pub(crate) type Columns = BTreeMap<String, u64>;
 
 /// A group of aggregators, with the context that is needed to check its metric sets.
 pub(crate) struct Level<'a> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::SetCopies;
+use crate::controller::facts::copies::SetCopies;
 use crate::ldmsd::status::SetMemory;
 use crate::report::Condition;
 use crate::report::catalog::metric_sets::SetMemoryLow;

@@ -8,19 +8,17 @@
 //! [`crate::ldmsd::operations::arrival`] describes the symptoms of each [`Cause`].
 
 mod acceptance;
+pub(super) mod arrival_monitor;
 mod cause;
 mod collection;
 mod columns;
 mod conditions;
-mod copies;
+pub(super) mod group_audit;
 mod level;
 mod loss_estimate;
 mod memory;
-mod plugin_stats;
-mod sampling;
-mod sender_progress;
+pub(super) mod sample_flow;
 mod storage;
-mod store_progress;
 #[cfg(test)]
 mod tests;
 
@@ -28,21 +26,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use acceptance::{Acceptance, Demand, Shape};
-pub use acceptance::{Decomposition, Decompositions};
 pub(crate) use cause::Cause;
-pub(crate) use cause::{SamplingFault, StoreFault};
-pub(crate) use collection::is_late;
+pub(crate) use cause::StoreFault;
 pub(crate) use columns::current_columns;
 pub(crate) use conditions::{MissingSets, group_by_cause, sampling_fault};
-pub(crate) use copies::{ProducerProgress, SetCopies, SetCopy};
 pub(crate) use level::Level;
-pub(crate) use level::{Arrived, Columns, Missing};
+pub(crate) use level::{Arrived, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
 pub(crate) use memory::{memory_warning, producer_limits};
-pub(crate) use plugin_stats::PluginBehavior;
-pub(crate) use plugin_stats::{NewSample, PluginStats};
-pub(crate) use sampling::Restart;
-pub(crate) use sampling::{OverduePlugin, SamplingTracker};
 pub(crate) use storage::Intake;
 
 /// Returns the metric sets that a group does not collect or does not store, the sets that have reached it by name,

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use super::acceptance::{Acceptance, Shape};
 use super::columns::mismatched_sets;
-use super::sender_progress::SenderProgress;
-use super::store_progress::StoreProgress;
-use super::{Arrived, Cause, Level, Missing, SetCopies, SetCopy, StoreFault};
+use super::{Arrived, Cause, Level, Missing, StoreFault};
 use crate::config::model::{PolicyFilter, StoragePolicy};
+use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::controller::facts::sender_progress::SenderProgress;
+use crate::controller::facts::store_progress::StoreProgress;
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 

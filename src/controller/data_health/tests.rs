@@ -9,6 +9,8 @@ use super::*;
 use crate::agent::Collected;
 use crate::config::model::{Cluster, MatchField, Relations, Routes, SetMatch};
 use crate::config::parse;
+use crate::controller::facts::copies::SetCopies;
+use crate::controller::sampling::SamplingFault;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SetMemory, SetState, StoredSet};
 use crate::report::catalog::metric_sets::{AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPulled};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::standbys;
 use super::state::{GroupState, is_split};
 use crate::config::model::ProducerKind;
-use crate::controller::plan::PlanContext;
+use crate::controller::group::plan::PlanContext;
 use crate::placement::{Aggregator, blocks_by_capacity};
 use crate::util::Name;
 

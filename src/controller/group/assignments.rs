@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::advertised::{Roster, absent_daemons};
 use super::standbys;
 use super::state::{GroupState, HandoverKey, Phase};
-use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::controller::view::{CollectionState, Health, ProducerView};
+use crate::controller::facts::view::{CollectionState, Health, ProducerView};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
 use crate::util::{MonoTime, Name};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::handover_events::Departures;
 use super::state::GroupState;
-use crate::controller::drains::{Drain, DrainCause};
-use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::facts::drains::{Drain, DrainCause};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::aggregator_drains::{
     AggregatorDrainEnded, AggregatorDrainStarted, DrainComplete, DrainEffect, Refill, StoreDrainEnded,

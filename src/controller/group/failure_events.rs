@@ -2,7 +2,7 @@
 
 use super::eligibility::Failure;
 use super::state::GroupState;
-use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::catalog::events::failover::{AggregatorFailed, LastAggregatorFailed};
 use crate::report::{ClusterEvent, Moving};
 use crate::util::Name;

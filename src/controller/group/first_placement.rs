@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::{GroupPlanner, adoption, balancer};
 use crate::config::model::Producer;
-use crate::controller::downstream::collectors;
-use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::controller::view::{CollectionState, Health};
+use crate::controller::cluster::downstream::collectors;
+use crate::controller::facts::view::{CollectionState, Health};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::util::{MonoTime, Name};
 
 /// A group that collects nothing yet is placed when at most one in this many samplers is unconfigured. Some hosts are

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::handover::cause_of;
 use super::state::{GroupState, Moves};
-use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::Moving;
 use crate::report::catalog::events::balancing::{HandoverCause, MovesFinished, MovesStarted};
 use crate::util::{MonoTime, Name};

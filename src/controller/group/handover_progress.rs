@@ -11,11 +11,11 @@ use super::holds::Wait;
 use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase, is_split};
 use crate::config::model::Coverage;
-use crate::controller::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
-use crate::controller::update_schedule::{
+use crate::controller::facts::update_schedule::{
     MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
 };
-use crate::controller::view::{CollectionState, ProducerView, offered_sets};
+use crate::controller::facts::view::{CollectionState, ProducerView, offered_sets};
+use crate::controller::group::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::report::catalog::events::balancing::{HandoverComplete, HandoverFailed};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::status::Hold;
 use crate::util::{MonoTime, Name, NameSet};
 

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 
 use crate::config::model::{AdvertisedDaemons, Daemon};
-use crate::controller::plan::PlanContext;
-use crate::controller::sampler_report::SamplerReport;
+use crate::controller::facts::sampler_report::SamplerReport;
+use crate::controller::group::plan::PlanContext;
 use crate::util::Name;
 use crate::util::sorted_lookup::SortedLookup;
 

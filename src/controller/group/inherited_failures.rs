@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::GroupPlanner;
 use super::eligibility::Failure;
 use super::state::{GroupState, Moves};
-use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
+use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::util::Name;
 
 impl GroupPlanner {

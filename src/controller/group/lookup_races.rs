@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use crate::config::model::{Coverage, Updater};
-use crate::controller::downstream::{self, Edges, Hop};
-use crate::controller::plan::PlanContext;
-use crate::controller::update_schedule::slowest_interval;
-use crate::controller::view::ProducerView;
+use crate::controller::cluster::downstream;
+use crate::controller::cluster::downstream::{Edges, Hop};
+use crate::controller::facts::update_schedule::slowest_interval;
+use crate::controller::facts::view::ProducerView;
+use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
 /// The longest time until a new connection or a ready set shows in the views.

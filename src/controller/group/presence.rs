@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::controller::plan::PlanContext;
-use crate::controller::view::{Health, ProducerView};
+use crate::controller::facts::view::{Health, ProducerView};
+use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
 /// What the aggregators that are up report about one advertised producer. Numbers are positions in the group.

@@ -7,8 +7,8 @@ use super::balancer;
 use super::eligibility::Eligibility;
 use super::handover_progress::first_update_delay;
 use super::state::GroupState;
-use crate::controller::plan::{PlanContext, PlanOutcome};
-use crate::controller::view::{CollectionState, ProducerView};
+use crate::controller::facts::view::{CollectionState, ProducerView};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
 use crate::util::{MonoTime, Name, NameSet};
 

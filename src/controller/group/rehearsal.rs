@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::assignments::{self, Assignments};
 use super::state::GroupState;
 use super::{GroupPlanner, adoption};
-use crate::controller::plan::{PlanContext, PlanOutcome};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::util::Name;
 
 impl GroupPlanner {

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::controller::data_health::is_late;
-use crate::controller::plan::PlanContext;
-use crate::controller::update_schedule::longest_arrival_interval;
+use crate::controller::facts::copies::is_late;
+use crate::controller::facts::update_schedule::longest_arrival_interval;
+use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
 /// A sampler is reported when it has started this often without delivering a sample.

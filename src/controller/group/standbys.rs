@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::GroupPlanner;
-use crate::controller::plan::PlanContext;
+use crate::controller::group::plan::PlanContext;
 use crate::placement::{PlacementInput, Role, standby_roles};
 use crate::util::Name;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::config::model::{Exemption, Exemptions};
+use crate::controller::facts::view::Flow;
 use crate::controller::fakes::{at, bring_down, bring_up, collecting, name, plan, set_flow, with_context};
-use crate::controller::plan::{MovePhase, PlanContext, PlanOutcome};
+use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::controller::state::ClusterState;
-use crate::controller::view::Flow;
 use crate::desired::Assignment;
 use crate::report::DownReason;
 use crate::report::Moving;

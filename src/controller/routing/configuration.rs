@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use crate::agent::{Message, Target};
 use crate::config::model::{Cluster, Exemptions, Relations};
+use crate::controller::configuration::effective;
+use crate::controller::configuration::effective::{EffectiveCluster, match_renamed_groups};
+use crate::controller::configuration::exemptions;
 use crate::controller::configuration::{ConfigChange, removal_event};
 use crate::controller::daemon::Reconciler;
-use crate::controller::effective::{self, EffectiveCluster, match_renamed_groups};
+use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
-use crate::controller::update_schedule::UpdateSchedule;
-use crate::controller::{Action, CheckpointEntries, Controller, Shard, exemptions, targets};
+use crate::controller::{Action, CheckpointEntries, Controller, Shard, targets};
 use crate::desired::IndexedCluster;
 use crate::util::{Name, Now, Shared};
 
@@ -164,7 +166,7 @@ impl Controller {
         crash_loops.retain(state);
         store_failover.retain(state);
         connection_repair.retain(state);
-        open_listeners.retain(state);
+        open_listeners.retain(&state.site.cluster);
         deletion_guard.retain(state);
         arrival_monitor.retain(state);
         failovers.retain(state);

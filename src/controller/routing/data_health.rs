@@ -1,10 +1,12 @@
 //! Routes the checks of whether data arrives, and publishes the resulting conditions.
 
 use crate::agent::{Collected, Message};
-use crate::controller::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
-use crate::controller::conditions::Location;
 use crate::controller::daemon::Activity;
-use crate::controller::{Action, Controller, plan_context, sample_flow};
+use crate::controller::data_health::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
+use crate::controller::data_health::sample_flow;
+use crate::controller::planning::plan_context;
+use crate::controller::reporting::conditions::Location;
+use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
 
 impl Controller {

@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::agent::Message;
-use crate::controller::advertisements::Reception;
-use crate::controller::boost_request::{BoostKind, BoostRequest, ReturnedSets};
-use crate::controller::connection_repair::Repair;
-use crate::controller::deletion_guard::Transition;
-use crate::controller::downstream::collectors;
+use crate::controller::cluster::downstream::collectors;
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::data_health::sample_flow;
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest, ReturnedSets};
+use crate::controller::facts::view::Reception;
+use crate::controller::first_fetch::{boosting, served_ticks};
+use crate::controller::planning::plan_context;
+use crate::controller::repairs::connection_repair::Repair;
+use crate::controller::repairs::deletion_guard::Transition;
+use crate::controller::repairs::{advertisements, subscriptions};
 use crate::controller::state::Connection;
-use crate::controller::view::DaemonViews;
-use crate::controller::{
-    Action, Controller, advertisements, boosting, plan_context, sample_flow, served_ticks, subscriptions,
-};
+use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
 
 /// How long an aggregator's reconciliation waits after a daemon has returned, so that it handles many returns at once.

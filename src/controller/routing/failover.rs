@@ -18,12 +18,14 @@
 //! [walk-through]: crate::controller::group
 
 use crate::agent::{FailureKind, Message, Silence};
-use crate::controller::conditions::Location;
 use crate::controller::daemon::HealthChange;
+use crate::controller::data_health::sample_flow;
+use crate::controller::failover::last_delivery::LastDelivery;
 use crate::controller::failure_detector::{AgentError, Failure};
-use crate::controller::last_delivery::LastDelivery;
+use crate::controller::first_fetch::{boosting, served_ticks};
+use crate::controller::reporting::conditions::Location;
 use crate::controller::state::Connection;
-use crate::controller::{Action, Controller, boosting, sample_flow, served_ticks};
+use crate::controller::{Action, Controller};
 use crate::report::DownReason;
 use crate::util::{MonoTime, Name, Now};
 

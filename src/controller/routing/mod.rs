@@ -24,16 +24,16 @@ mod planning;
 mod reconciling;
 mod reports;
 
-use super::Controller;
-use super::event::Action;
-use super::plan_context::PlanInputs;
+use crate::controller::Controller;
+use crate::controller::event::Action;
+use crate::controller::planning::plan_context::PlanInputs;
 use crate::report::ClusterEvent;
 use crate::util::Name;
 
 /// Borrows the [`PlanInputs`] from their components. Unlike a method, this leaves the other fields free to be changed.
 macro_rules! plan_inputs {
     ($controller:expr) => {
-        $crate::controller::plan_context::PlanInputs {
+        $crate::controller::planning::plan_context::PlanInputs {
             failure_detector: &$controller.failure_detector,
             replaced: $controller.replaced.names(),
             checkpoint: &$controller.checkpoint,

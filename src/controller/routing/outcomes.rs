@@ -1,8 +1,11 @@
 //! Passes what one daemon's report has changed on to everything that depends on that daemon.
 
+use crate::controller::Controller;
 use crate::controller::daemon::{Activity, ObserveOutcome};
-use crate::controller::data_health::NewSample;
-use crate::controller::{Controller, health_events, set_weights, subscriptions};
+use crate::controller::planning::set_weights;
+use crate::controller::repairs::subscriptions;
+use crate::controller::reporting::health_events;
+use crate::controller::sampling::NewSample;
 use crate::util::{Name, Now};
 
 impl Controller {

@@ -1,8 +1,8 @@
 //! Routes the bulletins that maestro instances exchange.
 
-use crate::controller::advertisements::Reception;
-use crate::controller::bulletin::{Bulletin, Cohort};
-use crate::controller::view::SourceView;
+use crate::controller::facts::view::Reception;
+use crate::controller::facts::view::SourceView;
+use crate::controller::instances::bulletin::{Bulletin, Cohort};
 use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
 

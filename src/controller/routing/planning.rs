@@ -2,10 +2,14 @@
 
 use super::plan_inputs;
 use crate::agent::FailureKind;
-use crate::controller::advertisements::Reception;
+use crate::controller::Controller;
+use crate::controller::configuration::effective;
+use crate::controller::facts::view::Reception;
 use crate::controller::failure_detector::{AgentError, Failure};
-use crate::controller::plan::{Deletion, MovePhase, PlanOutcome};
-use crate::controller::{Controller, boosting, effective, plan_context, served_ticks};
+use crate::controller::first_fetch::{boosting, served_ticks};
+use crate::controller::group::plan::{Deletion, MovePhase, PlanOutcome};
+use crate::controller::planning::plan_context;
+use crate::controller::repairs::advertisements;
 use crate::report::DownReason;
 use crate::util::{Name, Now};
 
@@ -113,7 +117,8 @@ impl Controller {
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
         let partly_connected =
             self.state.planners.get(group).map(|planner| planner.partly_connected(context)).unwrap_or_default();
-        let reception_of = |name: &Name| (name.clone(), Reception::of(&self.state, name, &partly_connected, now));
+        let reception_of =
+            |name: &Name| (name.clone(), advertisements::reception_of(&self.state, name, &partly_connected, now));
         let receptions: Vec<(Name, Reception)> = self.state.members(group).iter().map(reception_of).collect();
         for (aggregator, reception) in receptions {
             let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };

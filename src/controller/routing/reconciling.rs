@@ -3,10 +3,13 @@
 use tracing::debug;
 
 use crate::agent::Message;
-use crate::controller::conditions::Location;
 use crate::controller::daemon::{ReconcileContext, ReconcileOutcome};
-use crate::controller::scheduler::Reason;
-use crate::controller::{Action, Controller, advertisements, boosting, set_weights};
+use crate::controller::first_fetch::boosting;
+use crate::controller::planning::scheduler::Reason;
+use crate::controller::planning::set_weights;
+use crate::controller::repairs::advertisements;
+use crate::controller::reporting::conditions::Location;
+use crate::controller::{Action, Controller};
 use crate::desired::Subject;
 use crate::util::{Name, Now};
 

@@ -4,9 +4,11 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::agent::{Observed, Report};
+use crate::controller::configuration::exemptions;
 use crate::controller::daemon::AgentSession;
-use crate::controller::view::Health;
-use crate::controller::{Action, Controller, exemptions, subscriptions};
+use crate::controller::facts::view::Health;
+use crate::controller::repairs::subscriptions;
+use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
 
 impl Controller {

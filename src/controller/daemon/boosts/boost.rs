@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::config::model::{Coverage, SetMatch, Updater, parse_share_name};
-use crate::controller::boost_request::{BoostKind, BoostRequest};
-use crate::controller::update_schedule::{ASSUMED_SETS_PER_PRODUCER, slowest_interval};
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
+use crate::controller::facts::update_schedule::{ASSUMED_SETS_PER_PRODUCER, slowest_interval};
 use crate::desired::{BoostConfig, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::CollectedSet;

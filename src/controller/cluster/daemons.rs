@@ -1,0 +1,175 @@
+//! The table of all known daemons: those that this maestro instance manages, and those that other instances publish.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::{Boosts, Reconciler};
+use crate::controller::facts::sampler_report::SamplerReport;
+use crate::controller::facts::view::{DaemonView, SourceView};
+use crate::controller::instances::report_table::ReportTable;
+use crate::desired::{IndexedCluster, record_removed_objects};
+use crate::ldmsd::Observation;
+use crate::util::{MonoTime, Name};
+
+#[derive(Debug, Default)]
+pub(in crate::controller) struct Daemons {
+    /// Boxed, because a `BTreeMap` leaves about half of its slots empty.
+    managed: BTreeMap<Name, Box<Reconciler>>,
+    /// The daemons of other maestro instances, as these instances publish them.
+    remote: BTreeMap<Name, DaemonView>,
+    reports: ReportTable,
+}
+
+impl Daemons {
+    /// Returns the state of a daemon, if this maestro instance manages it.
+    pub(in crate::controller) fn get(&self, name: &Name) -> Option<&Reconciler> {
+        self.managed.get(name).map(Box::as_ref)
+    }
+
+    pub(in crate::controller) fn get_mut(&mut self, name: &Name) -> Option<&mut Reconciler> {
+        self.managed.get_mut(name).map(Box::as_mut)
+    }
+
+    pub(in crate::controller) fn manages(&self, name: &Name) -> bool {
+        self.managed.contains_key(name)
+    }
+
+    pub(in crate::controller) fn manages_any(&self) -> bool {
+        !self.managed.is_empty()
+    }
+
+    /// Returns the daemons that this maestro instance manages, ordered by name.
+    pub(in crate::controller) fn iter(&self) -> impl Iterator<Item = (&Name, &Reconciler)> {
+        self.managed.iter().map(|(name, daemon)| (name, daemon.as_ref()))
+    }
+
+    /// Returns the names of the daemons that this maestro instance manages, in order.
+    pub(in crate::controller) fn names(&self) -> impl Iterator<Item = &Name> {
+        self.managed.keys()
+    }
+
+    pub(in crate::controller) fn insert(&mut self, name: Name, daemon: Reconciler) {
+        self.managed.insert(name, Box::new(daemon));
+    }
+
+    /// Stops managing a daemon. If `site` still has the daemon, its last view is kept until another maestro instance
+    /// publishes one. That instance may have been quicker, and then knows more than a view of an unconfigured daemon.
+    pub(in crate::controller) fn release(&mut self, name: &Name, site: &IndexedCluster) {
+        if site.cluster.daemons.contains_key(name) {
+            self.reports.release(name);
+        } else {
+            self.reports.forget(name);
+        }
+        let Some(daemon) = self.managed.remove(name).filter(|_| site.cluster.daemons.contains_key(name)) else {
+            return;
+        };
+        let source = &daemon.view().source;
+        if source.is_configured || source.down.is_some() || !self.remote.contains_key(name) {
+            self.remote.insert(name.clone(), DaemonView::remote(source.clone()));
+        }
+    }
+
+    /// Records what each daemon has to delete after a change of the configuration, and forgets removed remote daemons.
+    pub(in crate::controller) fn reconfigure(&mut self, before: &IndexedCluster, after: &IndexedCluster) {
+        record_removed_objects(
+            before,
+            after,
+            self.managed.iter_mut().map(|(name, daemon)| (name, daemon.to_prune_mut())),
+        );
+        for daemon in self.managed.values_mut() {
+            daemon.reconfigure(before, after);
+        }
+        self.remote.retain(|name, _| after.cluster.daemons.contains_key(name));
+        self.reports.retain_remote(|name| after.cluster.daemons.contains_key(name));
+    }
+
+    pub(in crate::controller) fn reports(&self) -> &ReportTable {
+        &self.reports
+    }
+
+    pub(in crate::controller) fn reports_mut(&mut self) -> &mut ReportTable {
+        &mut self.reports
+    }
+
+    /// Returns the producers of an aggregator whose hosts have changed address and whose daemons are down.
+    pub(in crate::controller) fn moved_and_down(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
+        let Some(group) = site.group_of(aggregator) else { return BTreeSet::new() };
+        let Some(reconciler) = self.get(aggregator) else { return BTreeSet::new() };
+        let is_down = |name: &Name| group.producers.get(name).is_some_and(|producer| !self.is_up(&producer.daemon));
+        reconciler.moved_producers().filter(|name| is_down(name)).cloned().collect()
+    }
+
+    /// Returns the producers of an aggregator that are waiting for their next attempt to connect, although their
+    /// daemons are up. A daemon about which nothing is published counts as up.
+    pub(in crate::controller) fn disconnected_and_up(&self, site: &IndexedCluster, aggregator: &Name) -> Vec<Name> {
+        let Some(group) = site.group_of(aggregator) else { return Vec::new() };
+        let Some(reconciler) = self.get(aggregator) else { return Vec::new() };
+        let is_up = |name: &&Name| group.producers.get(*name).is_some_and(|producer| self.may_be_up(&producer.daemon));
+        reconciler.disconnected_producers().filter(is_up).cloned().collect()
+    }
+
+    /// Returns what another maestro instance has last published about a daemon.
+    pub(in crate::controller) fn remote(&self, name: &Name) -> Option<&SourceView> {
+        self.remote.get(name).map(|view| &view.source)
+    }
+
+    /// Stores what another maestro instance has published about a daemon. Returns the previous publication.
+    pub(in crate::controller) fn set_remote(
+        &mut self,
+        name: &Name,
+        source: SourceView,
+        now: MonoTime,
+    ) -> Option<SourceView> {
+        let mut view = DaemonView::remote(source);
+        if let Some(previous) = self.remote.get(name) {
+            view.since = if previous.health == view.health { previous.since } else { Some(now) };
+        }
+        self.remote.insert(name.clone(), view).map(|previous| previous.source)
+    }
+}
+
+impl DaemonViews for Daemons {
+    fn of(&self, daemon: &Name) -> Option<&DaemonView> {
+        self.get(daemon).map(Reconciler::view).or_else(|| self.remote.get(daemon))
+    }
+
+    fn observed(&self, daemon: &Name) -> Option<&Observation> {
+        self.get(daemon).map(Reconciler::observed)
+    }
+
+    fn report(&self, daemon: &Name) -> Option<&SamplerReport> {
+        self.reports.get(daemon)
+    }
+
+    fn boosts(&self, aggregator: &Name) -> Option<&Boosts> {
+        self.get(aggregator).map(Reconciler::boosts)
+    }
+
+    fn has_ignored_start(&self, aggregator: &Name) -> bool {
+        self.get(aggregator).is_some_and(Reconciler::has_ignored_start)
+    }
+
+    fn is_stranded(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.get(aggregator).is_some_and(|aggregator| aggregator.is_stranded(producer))
+    }
+
+    fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.get(aggregator).is_some_and(|aggregator| aggregator.is_starting(producer))
+    }
+}
+
+/// The daemons that this maestro instance connects to and configures, and whether it may send commands.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Shard {
+    /// `None` means all daemons, as for a single maestro instance.
+    pub daemons: Option<BTreeSet<Name>>,
+    /// Without quorum or without etcd, a maestro instance cannot know what the others do. It observes, and sends no
+    /// commands.
+    pub is_suspended: bool,
+}
+
+impl Shard {
+    pub fn has(&self, daemon: &Name) -> bool {
+        self.daemons.as_ref().is_none_or(|daemons| daemons.contains(daemon))
+    }
+}

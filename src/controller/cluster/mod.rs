@@ -1,0 +1,11 @@
+//! All daemons together: their views, and the paths of metric sets through them.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | [`daemons`] | Holds the daemons of this maestro instance, and the views of the others |
+//! | [`views`] | What a decision may read about any daemon |
+//! | [`downstream`] | Follows the metric sets of a daemon through the levels |
+
+pub(super) mod daemons;
+pub(super) mod downstream;
+pub(super) mod views;

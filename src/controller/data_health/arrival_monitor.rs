@@ -1,0 +1,513 @@
+//! Periodically surveys the metric sets of all aggregators, and reports the sets that do not arrive.
+//!
+//! A survey asks every aggregator to list its sets. Once all have responded, each level is compared with its upstream
+//! level by the rules in [`crate::controller::data_health`].
+
+mod comparison;
+mod file_columns;
+mod hidden_sets;
+mod policy_facts;
+mod undelivered_sets;
+mod unfetched_sets;
+
+pub(in crate::controller) use comparison::{ArrivedSets, surveyed_copies};
+pub(in crate::controller) use policy_facts::Inquiry;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use self::comparison::{Comparison, compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
+use self::file_columns::FileColumns;
+use self::hidden_sets::HiddenSets;
+use self::policy_facts::PolicyFacts;
+use self::undelivered_sets::UndeliveredSets;
+use self::unfetched_sets::UnfetchedSets;
+use crate::config::model::{Routes, Ticks};
+use crate::controller::daemon::Reconciler;
+use crate::controller::data_health::{Cause, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
+use crate::controller::facts::copies::Columns;
+use crate::controller::facts::finding::Finding;
+use crate::controller::facts::update_schedule::slowest_ticks;
+use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
+use crate::controller::state::{ClusterState, Connection};
+use crate::ldmsd::Observation;
+use crate::ldmsd::codec::MetricList;
+use crate::report::catalog::events::daemons::PluginSamplesLost;
+use crate::report::{ClusterEvent, ConditionId, Endings};
+use crate::util::time::times;
+use crate::util::{MonoTime, Name, Now};
+
+/// The time between two surveys (listings of all sets), for each metric set in the cluster. Listing 3,000 sets takes an
+/// aggregator 5 ms.
+const INTERVAL_PER_SET: Duration = Duration::from_millis(2);
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// Replaces [`MIN_INTERVAL`] at startup, and while a set is missing or suspected to be.
+const URGENT_INTERVAL: Duration = Duration::from_secs(2);
+const MAX_INTERVAL: Duration = Duration::from_secs(60);
+/// The number of initial surveys that run at [`URGENT_INTERVAL`].
+const STARTUP_SURVEYS: u32 = 5;
+/// How long after its first survey a new leader may take to notice a problem that was there before.
+const ADOPTION_PERIOD: Duration = Duration::from_secs(8);
+/// The time between two queries of an aggregator's store statistics, for each of its sets. A query takes 0.1 ms per
+/// set.
+const STORE_QUERY_INTERVAL_PER_SET: Duration = Duration::from_millis(100);
+
+/// Schedules surveys (listings of all metric sets on all aggregators), and keeps an alert for each cause of missing
+/// metric sets.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct ArrivalMonitor {
+    /// When [`Self::poll`] next checks whether a survey is due.
+    next_check: MonoTime,
+    /// The start of the last survey or, before the first survey, the time of the first poll.
+    last_survey_at: Option<MonoTime>,
+    surveys_started: u32,
+    /// The aggregators that have not yet responded to the current survey.
+    pending: BTreeSet<Name>,
+    /// When each aggregator was last queried for its store statistics.
+    stores_queried_at: BTreeMap<Name, MonoTime>,
+    last_evaluated_at: MonoTime,
+    /// Whether this maestro instance has taken over running daemons since the last survey.
+    has_adopted: bool,
+    /// A problem that is first seen by this time may have begun before this instance watched the daemons.
+    unseen_until: MonoTime,
+    /// The sets that the last survey found missing for a cause that a second survey has to confirm.
+    suspects: BTreeSet<(Cause, Arc<str>)>,
+    policy_facts: PolicyFacts,
+    file_columns: FileColumns,
+    hidden_sets: HiddenSets,
+    undelivered_sets: UndeliveredSets,
+    unfetched_sets: UnfetchedSets,
+    /// The active alerts, by the ID of their condition.
+    alerts: BTreeMap<ConditionId, Alert>,
+    /// How many producers each aggregator has memory for, if that is fewer than its group has.
+    producer_limits: BTreeMap<Name, u32>,
+}
+
+#[derive(Debug)]
+struct Alert {
+    problem: MissingSets,
+    /// The group that lacks the sets, or `None` if they are not sampled at all.
+    group: Option<Name>,
+    /// The samples lost from those sets of the alert that have since recovered.
+    lost: GapEstimate,
+    /// The samples lost up to this time are counted by the event of a takeover, and not again by this alert.
+    loss_counted_until: MonoTime,
+    /// Whether samples may have been lost before this maestro instance watched the daemons.
+    began_unseen: bool,
+}
+
+/// What [`ArrivalMonitor::poll`] has started or finished.
+#[derive(Debug)]
+pub(in crate::controller) enum Survey {
+    /// The caller must send these requests, and call [`ArrivalMonitor::on_response`] for each response.
+    Started(Vec<SurveyRequest>),
+    /// There was no aggregator to query, so the survey has been evaluated immediately.
+    Finished(Evaluation),
+}
+
+/// A request to an aggregator to list all its metric sets.
+#[derive(Debug)]
+pub(in crate::controller) struct SurveyRequest {
+    pub(in crate::controller) aggregator: Name,
+    pub(in crate::controller) session: u64,
+    pub(in crate::controller) include_stores: bool,
+    pub(in crate::controller) senders: Vec<Name>,
+}
+
+/// The result of a completed survey.
+#[derive(Debug)]
+pub(in crate::controller) struct Evaluation {
+    /// Whether [`ArrivalMonitor::alerts`] may have changed.
+    pub(in crate::controller) alerts_changed: bool,
+    pub(in crate::controller) endings: Endings,
+    pub(in crate::controller) events: Vec<ClusterEvent>,
+    pub(in crate::controller) inquiries: Vec<(Name, Inquiry)>,
+    /// The storage policies that cannot be checked, by group.
+    pub(in crate::controller) unverified: BTreeMap<Name, Vec<Finding>>,
+    /// The metric sets that have reached each group.
+    pub(in crate::controller) arrived: BTreeMap<Name, ArrivedSets>,
+    /// The connections on which the fetch of a metric set never completes.
+    pub(in crate::controller) stuck: BTreeSet<Connection>,
+    /// The groups in which the producer limit of an aggregator has changed.
+    pub(in crate::controller) groups_to_replan: BTreeSet<Name>,
+    /// The columns to record for each aggregator that has begun or ceased to write to a table.
+    pub(in crate::controller) changed_columns: Vec<(Name, Columns)>,
+}
+
+impl ArrivalMonitor {
+    /// Starts a survey if one is due. An unfinished earlier survey is abandoned.
+    #[must_use]
+    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<Survey> {
+        if now.mono < self.next_check {
+            return None;
+        }
+        let aggregators: Vec<(&Name, &Reconciler)> = state
+            .daemons
+            .iter()
+            .filter(|(name, daemon)| {
+                daemon.is_up() && daemon.view().source.is_configured && state.planner_of(name).is_some()
+            })
+            .collect();
+        // The first survey also waits for one interval, because a starting cluster has more urgent work.
+        let last_survey_at = *self.last_survey_at.get_or_insert(now.mono);
+        self.next_check = last_survey_at + self.survey_interval(&aggregators);
+        if now.mono < self.next_check {
+            return None;
+        }
+
+        self.last_survey_at = Some(now.mono);
+        self.surveys_started = self.surveys_started.saturating_add(1);
+        self.next_check = now.mono + URGENT_INTERVAL;
+        self.pending = aggregators.iter().map(|(name, _)| (*name).clone()).collect();
+        if aggregators.is_empty() {
+            return Some(Survey::Finished(self.evaluate(state, now)));
+        }
+        let requests = aggregators.into_iter().map(|(name, daemon)| SurveyRequest {
+            aggregator: name.clone(),
+            session: daemon.session(),
+            include_stores: self.start_store_query(name, daemon.observed(), now.mono),
+            senders: daemon.reporting_senders(),
+        });
+        Some(Survey::Started(requests.collect()))
+    }
+
+    pub(in crate::controller) fn next_deadline(&self, state: &ClusterState) -> Option<MonoTime> {
+        state.daemons.manages_any().then_some(self.next_check)
+    }
+
+    /// Records that an aggregator has listed all its sets. Returns the evaluation if the aggregator was the last of the
+    /// survey to respond.
+    #[must_use]
+    pub(in crate::controller) fn on_response(
+        &mut self,
+        state: &ClusterState,
+        aggregator: &Name,
+        now: Now,
+    ) -> Option<Evaluation> {
+        let was_pending = self.pending.remove(aggregator);
+        if was_pending && self.pending.is_empty() { Some(self.evaluate(state, now)) } else { None }
+    }
+
+    pub(in crate::controller) fn on_metrics_read(&mut self, list: MetricList) {
+        self.policy_facts.on_metrics_read(list);
+    }
+
+    /// Returns the active alerts about missing metric sets.
+    pub(in crate::controller) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
+        self.alerts.values().map(|alert| &alert.problem)
+    }
+
+    /// Records that this maestro instance has connected to a daemon that an earlier one had configured.
+    pub(in crate::controller) fn on_adopted(&mut self) {
+        self.has_adopted = true;
+    }
+
+    /// Keeps the alerts about `set` from counting the samples lost so far, because a takeover that is waiting for the
+    /// set counts them.
+    pub(in crate::controller) fn skip_loss_count(&mut self, set: &str, now: MonoTime) {
+        for alert in self.alerts.values_mut() {
+            if alert.problem.sets.iter().any(|missing| *missing.set == *set) {
+                alert.loss_counted_until = now;
+            }
+        }
+    }
+
+    /// Returns how many producers each aggregator has memory for, if that is fewer than its group has.
+    pub(in crate::controller) fn producer_limits(&self) -> &BTreeMap<Name, u32> {
+        &self.producer_limits
+    }
+
+    pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
+        self.pending.retain(|aggregator| state.planner_of(aggregator).is_some());
+        self.stores_queried_at.retain(|aggregator, _| state.planner_of(aggregator).is_some());
+        self.producer_limits.retain(|aggregator, _| state.planner_of(aggregator).is_some());
+    }
+
+    /// Discards all state. Returns whether there were active alerts.
+    #[must_use]
+    pub(in crate::controller) fn reset(&mut self) -> bool {
+        let has_adopted = self.has_adopted || self.surveys_started > 0;
+        !std::mem::replace(self, ArrivalMonitor { has_adopted, ..ArrivalMonitor::default() }).alerts.is_empty()
+    }
+
+    fn survey_interval(&self, aggregators: &[(&Name, &Reconciler)]) -> Duration {
+        let producers = aggregators.iter().flat_map(|(_, daemon)| daemon.view().producers.values());
+        let sets: usize = producers.map(|producer| producer.offered).sum();
+        let is_urgent = self.surveys_started < STARTUP_SURVEYS
+            || !self.suspects.is_empty()
+            || !self.alerts.is_empty()
+            || self.undelivered_sets.has_suspects()
+            || self.unfetched_sets.has_suspects()
+            || aggregators.iter().any(|(_, daemon)| daemon.copies().has_suspect_stores());
+        let min_interval = if is_urgent { URGENT_INTERVAL } else { MIN_INTERVAL };
+        times(INTERVAL_PER_SET, sets).clamp(min_interval, MAX_INTERVAL)
+    }
+
+    /// Returns whether an aggregator's store statistics are due, and if so records that they are being queried.
+    fn start_store_query(&mut self, aggregator: &Name, observed: &Observation, now: MonoTime) -> bool {
+        let sets = offered_sets(observed);
+        if observed.policies.is_empty()
+            || sets == 0
+            || (observed.is_development_branch && sets > MAX_SETS_FOR_STORE_QUERY)
+        {
+            return false;
+        }
+        let last_query = self.stores_queried_at.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
+        let interval = times(STORE_QUERY_INTERVAL_PER_SET, sets);
+        // LDMS 4.4 reports one total for each policy, whatever the number of sets.
+        let is_due =
+            now >= *last_query + if observed.is_development_branch { interval } else { interval.min(MAX_INTERVAL) };
+        if is_due {
+            *last_query = now;
+        }
+        is_due
+    }
+
+    /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
+    /// limits.
+    fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
+        if std::mem::take(&mut self.has_adopted) {
+            self.unseen_until = now.mono + ADOPTION_PERIOD;
+        }
+        let mut planners: Vec<_> = state.planners.iter().collect();
+        planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
+
+        let previous_suspects = std::mem::take(&mut self.suspects);
+        let routes = Routes::of(&state.site.cluster, &state.site.relations);
+        let mut arrived = BTreeMap::new();
+        let (mut intakes, mut unverified) = (Vec::new(), BTreeMap::new());
+        let mut missing_by_group = Vec::new();
+        let mut changed_columns = Vec::new();
+        for (group, planner) in planners {
+            let comparison = compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived);
+            let Comparison { mut missing, arrived: arrived_here, intakes: intakes_here, changed_columns: columns } =
+                comparison;
+            unverified.insert(group.clone(), policy_facts::unverified(state, &intakes_here, &arrived_here));
+            intakes.extend(intakes_here);
+            arrived.insert(group, arrived_here);
+            changed_columns.extend(columns);
+            missing.extend(self.hidden_sets.find(state, group, now.mono));
+            missing_by_group.push((group, planner, missing));
+        }
+        let explained = missing_by_group.iter().flat_map(|(.., missing)| missing).map(|each| Arc::clone(&each.set));
+        let mut undelivered = self.undelivered_sets.find(state, &routes, &arrived, &explained.collect(), now.mono);
+
+        let mut stuck = BTreeSet::new();
+        let mut limits = BTreeMap::new();
+        let mut alerts = Vec::new();
+        for (group, planner, mut missing) in missing_by_group {
+            missing.extend(undelivered.extract_if(.., |(collecting, _)| *collecting == group).map(|(_, set)| set));
+            missing.retain(|set| self.confirm(set, &previous_suspects));
+            stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
+
+            let copies = surveyed_copies(state, group);
+            limits.extend(producer_limits(&copies, planner.owners().len()));
+            alerts.extend(
+                group_problems(group, missing, &copies).into_iter().map(|found| Alert::new(found, Some(group))),
+            );
+        }
+        let unsampled = group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]);
+        alerts.extend(unsampled.into_iter().map(|found| Alert::new(found, None)));
+
+        let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
+        let (endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
+        let recovered_at = self.last_evaluated_at.midpoint(now.mono);
+        events.extend(self.file_columns.update(state, &intakes));
+        let inquiries = self.policy_facts.inquiries(state, &intakes, now.mono);
+        events.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
+        let groups_to_replan = self.replace_limits(state, limits);
+        self.last_evaluated_at = now.mono;
+        let arrived = arrived.into_iter().map(|(group, sets)| (group.clone(), sets)).collect();
+        Evaluation {
+            alerts_changed,
+            endings,
+            events,
+            inquiries,
+            unverified,
+            arrived,
+            stuck,
+            groups_to_replan,
+            changed_columns,
+        }
+    }
+
+    /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.
+    ///
+    /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must
+    /// agree.
+    fn confirm(&mut self, missing: &Missing, previous_suspects: &BTreeSet<(Cause, Arc<str>)>) -> bool {
+        if missing.cause == Cause::SameName {
+            return true;
+        }
+        let suspect = (missing.cause.clone(), Arc::clone(&missing.set));
+        let is_confirmed = previous_suspects.contains(&suspect);
+        self.suspects.insert(suspect);
+        is_confirmed
+    }
+
+    /// Replaces the active alerts. Returns how the others ended, and the losses of plugins that have not recovered.
+    fn replace_alerts(
+        &mut self,
+        state: &ClusterState,
+        alerts: Vec<Alert>,
+        arrived: &BTreeMap<&Name, ArrivedSets>,
+        now: Now,
+    ) -> (Endings, Vec<ClusterEvent>) {
+        let previous_alerts = std::mem::take(&mut self.alerts);
+        let mut unstored_since = HashMap::new();
+        for missing in previous_alerts.values().flat_map(|alert| &alert.problem.sets) {
+            if matches!(missing.cause, Cause::NotStored { .. }) {
+                unstored_since.insert(&missing.set, missing.since);
+            }
+        }
+        for mut alert in alerts {
+            // The copy of an unstored set keeps advancing, so it does not show when the loss began.
+            for missing in &mut alert.problem.sets {
+                missing.since = unstored_since.get(&missing.set).copied().unwrap_or(missing.since);
+            }
+            let is_unseen = |missing: &Missing| missing.sampled.is_some() && missing.since <= self.unseen_until;
+            alert.began_unseen = alert.problem.sets.iter().any(is_unseen);
+            let condition = &mut alert.problem.condition;
+            condition.since_ms = match previous_alerts.get(&condition.id()) {
+                Some(previous) => previous.problem.condition.since_ms,
+                None => Some(now.wall.as_millis()),
+            };
+            self.alerts.insert(condition.id(), alert);
+        }
+
+        let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets);
+        let still_missing: HashSet<Arc<str>> = missing.map(|missing| Arc::clone(&missing.set)).collect();
+        // The sets recovered at some time between the last two surveys.
+        let estimated_recovery = self.last_evaluated_at.midpoint(now.mono);
+        let (mut endings, mut losses) = (Endings::new(), Vec::new());
+        for (id, mut previous) in previous_alerts {
+            let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluated_at);
+            let is_replaced = self.alerts.values().any(|alert| alert.group == previous.group);
+            let arrives = |set: &Arc<str>| {
+                !still_missing.contains(set)
+                    && previous
+                        .group
+                        .as_ref()
+                        .is_none_or(|group| arrived.get(group).is_some_and(|sets| sets.contains_key(set)))
+            };
+            let sets = &previous.problem.sets;
+            let has_recovered =
+                if sets.is_empty() { !is_replaced } else { sets.iter().any(|missing| arrives(&missing.set)) };
+            previous.problem.sets.retain(|missing| !still_missing.contains(&missing.set));
+            previous.count_lost_samples(state, estimated_recovery, now);
+            if let Some(ongoing) = self.alerts.get_mut(&id) {
+                ongoing.lost = previous.lost;
+                ongoing.loss_counted_until = previous.loss_counted_until;
+                ongoing.began_unseen = previous.began_unseen;
+                continue;
+            }
+            let gap = previous.lost.gap();
+            let condition = &previous.problem.condition;
+            let with_loss = |event: ClusterEvent| event.with(gap.clone()).with_unknown_loss(previous.began_unseen);
+            if let Some(plugin) = idle_plugin {
+                losses.extend(gap.is_some().then(|| with_loss(PluginSamplesLost { plugin }.into())));
+            } else {
+                endings.insert(id, with_loss(if has_recovered { condition.resolved() } else { condition.withdrawn() }));
+            }
+        }
+        (endings, losses)
+    }
+
+    /// Replaces the producer limits. Returns the groups in which a limit has changed.
+    fn replace_limits(&mut self, state: &ClusterState, limits: BTreeMap<Name, u32>) -> BTreeSet<Name> {
+        let previous = std::mem::replace(&mut self.producer_limits, limits);
+        previous
+            .keys()
+            .chain(self.producer_limits.keys())
+            .filter(|aggregator| previous.get(*aggregator) != self.producer_limits.get(*aggregator))
+            .filter_map(|aggregator| state.site.relations.group_of(aggregator))
+            .cloned()
+            .collect()
+    }
+}
+
+impl Alert {
+    fn new(problem: MissingSets, group: Option<&Name>) -> Alert {
+        Alert {
+            problem,
+            group: group.cloned(),
+            lost: GapEstimate::default(),
+            loss_counted_until: MonoTime::ORIGIN,
+            began_unseen: false,
+        }
+    }
+
+    /// Adds the samples that the sets of this alert lost until they recovered.
+    fn count_lost_samples(&mut self, state: &ClusterState, estimated_recovery: MonoTime, now: Now) {
+        let Some(fetch_ticks) = self.fetch_ticks(state) else { return };
+        for set in &self.problem.sets {
+            if let Some(sample_ticks) = set.sampled {
+                let recovered_at = plugin_resumed_at(state, set).unwrap_or(estimated_recovery);
+                let interruption = now.wall_at(set.since.max(self.loss_counted_until))..now.wall_at(recovered_at);
+                self.lost.add(&set.sampler, sample_ticks, fetch_ticks, interruption);
+            }
+        }
+    }
+
+    /// Returns the fetch schedule of the alert's group or, if the alert has no group, of the first group that collects
+    /// the first missing set.
+    fn fetch_ticks(&self, state: &ClusterState) -> Option<Ticks> {
+        let group = match &self.group {
+            Some(group) => group,
+            None => state.site.relations.groups_above(&self.problem.sets.first()?.sampler).next()?,
+        };
+        slowest_ticks(state.group(group)?)
+    }
+}
+
+/// Returns the plugin that is the cause of these missing sets, if it has not sampled on any of their daemons since
+/// `since`. An alert also ends because the daemon is down, the plugin was removed, or the diagnosis changed.
+fn plugin_without_new_samples(state: &ClusterState, sets: &[Missing], since: MonoTime) -> Option<Name> {
+    let Cause::Plugin { plugin, .. } = &sets.first()?.cause else { return None };
+    let mut samplers = sets.iter().filter_map(|missing| state.daemons.get(&missing.sampler));
+    let has_sampled = samplers.any(|sampler| sampler.sampling().has_sampled_since(plugin, since));
+    if has_sampled { None } else { Some(plugin.clone()) }
+}
+
+/// Returns when the plugin of a set resumed sampling, if a stopped plugin is why the set was missing.
+fn plugin_resumed_at(state: &ClusterState, missing: &Missing) -> Option<MonoTime> {
+    let Cause::Plugin { plugin, .. } = &missing.cause else { return None };
+    state.daemons.get(&missing.sampler)?.sampling().resumed_at(plugin, missing.since)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, listing, name};
+    use crate::ldmsd::status::SetState;
+
+    /// Runs a survey, which `a-1` answers with one set in the given state.
+    fn survey(monitor: &mut ArrivalMonitor, state: &mut ClusterState, set_state: SetState, second: u64) -> Evaluation {
+        let Some(Survey::Started(requests)) = monitor.poll(state, at(second)) else {
+            panic!("no survey at {second} s")
+        };
+        assert_eq!(requests.len(), 1);
+        let mut response = listing(&[("s-1/meminfo", "s-1-ep")], 0);
+        response.sets[0].state = set_state;
+        state.daemons.get_mut(&name("a-1")).unwrap().record_collected(response, at(second));
+        monitor.on_response(state, &name("a-1"), at(second)).unwrap()
+    }
+
+    #[test]
+    fn missing_set_is_reported_after_two_surveys_and_resolved_when_it_arrives() {
+        let mut state = collecting();
+        state.daemons.get_mut(&name("a-1")).unwrap().pretend_in_sync();
+        let mut monitor = ArrivalMonitor::default();
+        assert!(monitor.poll(&state, at(5)).is_none(), "the first survey waits for one interval");
+
+        survey(&mut monitor, &mut state, SetState::Unready, 10);
+        survey(&mut monitor, &mut state, SetState::Unready, 15);
+        assert_eq!(monitor.alerts().count(), 0, "the set is overdue, but only one survey has shown that");
+        assert!(survey(&mut monitor, &mut state, SetState::Unready, 20).alerts_changed);
+        assert_eq!(monitor.alerts().map(|alert| alert.condition.lost).collect::<Vec<_>>(), [Some(1)]);
+
+        assert_eq!(survey(&mut monitor, &mut state, SetState::Ready, 25).endings.len(), 1);
+        assert_eq!(monitor.alerts().count(), 0);
+    }
+}

@@ -1,0 +1,198 @@
+//! Applies the rules of [`crate::controller::data_health`] to the results of a survey (a poll of all metric sets on all
+//! aggregators).
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use crate::config::model::{Routes, SetCoverage, SetIdentity, StoragePolicy};
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::PluginFault;
+use crate::controller::data_health::{
+    Arrived, Cause, Demand, Intake, Level, Missing, MissingSets, Shape, current_columns, find_missing_sets,
+    group_by_cause, memory_warning,
+};
+use crate::controller::facts::copies::{Columns, SetCopies};
+use crate::controller::facts::update_schedule::fetch_interval;
+use crate::controller::state::{ClusterState, Connection};
+use crate::desired::is_made_by_maestro;
+use crate::ldmsd::observation::ObservedUpdater;
+use crate::util::Name;
+
+/// The metric sets that have reached a group, by set name.
+pub(in crate::controller) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
+
+#[derive(Default)]
+pub(super) struct Comparison {
+    pub(super) missing: Vec<Missing>,
+    pub(super) arrived: ArrivedSets,
+    pub(super) intakes: Vec<Intake>,
+    /// The columns of each aggregator's store tables, if they differ from the recorded ones.
+    pub(super) changed_columns: Vec<(Name, Columns)>,
+}
+
+/// Finds the metric sets that a group lacks, and those that have reached it. `arrived` has the upstream groups' sets.
+pub(super) fn compare_with_upstream(
+    state: &ClusterState,
+    routes: &Routes<'_>,
+    metric_names: &BTreeMap<u64, Vec<String>>,
+    name: &Name,
+    arrived: &BTreeMap<&Name, ArrivedSets>,
+) -> Comparison {
+    let Some(planner) = state.planners.get(name) else { return Comparison::default() };
+    let Some(group) = state.group(name) else { return Comparison::default() };
+    let upstream_groups: BTreeSet<&Name> = state.upstream_groups(name).collect();
+    let upstream_sets = upstream_groups
+        .into_iter()
+        .filter_map(|group| arrived.get(group))
+        .flatten()
+        .map(|(set, arrived)| (Arc::clone(set), arrived.clone()))
+        .collect();
+    // The sets of a former standby have been unready for long, and rightly stay so until their missed tick.
+    let awaits_tick = |aggregator: &Name, producer: &Name| {
+        state.daemons.get(aggregator).is_some_and(|daemon| {
+            daemon.boosts().is_deferred(producer)
+                && daemon.view().producers.get(producer).is_some_and(|view| view.ready == 0)
+        })
+    };
+    let pulled = LazyCell::new(|| pulled_schemas(state, routes));
+    let policies =
+        group.aggregators.iter().flat_map(|aggregator| group.stores.values().map(move |policy| (aggregator, policy)));
+    let level = Level {
+        routes,
+        name,
+        cluster: &state.site.cluster,
+        group,
+        aggregators: surveyed_copies(state, name),
+        collects: &|aggregator, producer| {
+            planner.owners().get(producer).is_none_or(|owner| owner == aggregator) && !awaits_tick(aggregator, producer)
+        },
+        upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
+        upstream_sets: &upstream_sets,
+        fetch_interval: fetch_interval(group),
+        sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
+        pulls_schema: &|group, schema| pulled.contains(&(group, schema)) || surveyed_copies(state, group).is_empty(),
+        foreign_updaters: group.aggregators.iter().flat_map(|aggregator| foreign_updaters(state, aggregator)).collect(),
+        has_lists: &|schema| state.plugin_stats.has_lists(schema),
+        shape: &|sampler, set, schema| {
+            let set = state.set_on(sampler, set, schema)?;
+            Some(Shape { digest: set.metrics?, count: set.metric_count, row_bytes: set.row_bytes })
+        },
+        metric_names,
+        size_bytes: &|sampler, set, schema| Some(state.set_on(sampler, set, schema)?.size_bytes),
+        demands: policies
+            .filter_map(|(aggregator, policy)| Some(((aggregator, &policy.name), demand(state, aggregator, policy)?)))
+            .collect(),
+        columns: group.aggregators.iter().filter_map(|name| Some((name, state.daemons.get(name)?.columns()))).collect(),
+    };
+    let (mut missing, arrived, intakes) = find_missing_sets(&level);
+    // ldmsd passes no unfinished sample to a store, so the store is not to blame. The plugin is reported instead.
+    missing.retain(|each| {
+        let is_too_slow = || state.set_on(&each.sampler, &each.set, &each.schema).is_some_and(|set| set.is_too_slow);
+        !(matches!(each.cause, Cause::NotStored { .. }) && is_too_slow())
+    });
+    let changed_columns = level.aggregators.iter().filter_map(|&(aggregator, copies)| {
+        let columns = current_columns(&level, aggregator, copies, &arrived);
+        (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
+    });
+    Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes }
+}
+
+fn foreign_updaters<'a>(
+    state: &'a ClusterState,
+    aggregator: &'a Name,
+) -> impl Iterator<Item = (&'a Name, &'a ObservedUpdater, SetCoverage)> {
+    let updaters = state.daemons.observed(aggregator).into_iter().flat_map(|observed| observed.updaters.values());
+    updaters
+        .filter(|found| found.running && !is_made_by_maestro(&found.name))
+        .filter_map(move |found| Some((aggregator, found, SetCoverage::of_observed(found)?)))
+}
+
+fn demand<'a>(state: &'a ClusterState, aggregator: &Name, policy: &StoragePolicy) -> Option<Demand<'a>> {
+    let daemon = state.daemons.get(aggregator)?;
+    let observed = daemon.observed().policies.get(&policy.name).filter(|observed| observed.running)?;
+    match &observed.decomposition {
+        Some(path) => state.decompositions.get(path).map(Demand::Decomposed),
+        None => Some(Demand::FirstSet {
+            metrics: &observed.metrics,
+            is_listed: !policy.metrics.is_empty(),
+            digest: daemon.first_digest(&policy.name),
+        }),
+    }
+}
+
+/// Returns the metric sets of each aggregator of a group that has responded to a survey.
+pub(in crate::controller) fn surveyed_copies<'a>(
+    state: &'a ClusterState,
+    group: &Name,
+) -> Vec<(&'a Name, &'a SetCopies)> {
+    state
+        .members(group)
+        .iter()
+        .filter_map(|name| Some((name, state.daemons.get(name)?.copies())))
+        .filter(|(_, copies)| copies.polled_at.is_some())
+        .collect()
+}
+
+/// Groups missing sets by cause. If none are missing, warns instead if the memory would not suffice for a failover.
+pub(super) fn group_problems(group: &Name, missing: Vec<Missing>, copies: &[(&Name, &SetCopies)]) -> Vec<MissingSets> {
+    if !missing.is_empty() {
+        return group_by_cause(group, missing, copies);
+    }
+    let Some(condition) = memory_warning(group, copies) else { return Vec::new() };
+    vec![MissingSets { condition, sets: Vec::new() }]
+}
+
+/// Returns the connection on which the fetch of a missing set hangs, if that is why the set is missing.
+pub(super) fn stuck_connection(state: &ClusterState, missing: &Missing) -> Option<Connection> {
+    let Cause::NotFresh { aggregator } = &missing.cause else { return None };
+    let producer = state.daemons.get(aggregator)?.copies().stuck_on(&missing.set)?;
+    Some(Connection::new(aggregator, producer))
+}
+
+/// Returns the sets of plugins that should sample but do not. A plugin without sets is listed under its own name.
+pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
+    let mut missing = Vec::new();
+    for (sampler, daemon) in state.daemons.iter() {
+        for PluginFault { plugin, fault, mut sets, schedule, since } in daemon.faults(&state.plugin_stats) {
+            if sets.is_empty() {
+                sets.push(plugin.to_string());
+            }
+            let cause = Cause::Plugin { plugin, fault };
+            missing.extend(sets.into_iter().map(|set| Missing {
+                cause: cause.clone(),
+                schema: daemon.observed().published.get(&set).map_or("", |set| &set.schema).into(),
+                set: set.into(),
+                sampler: sampler.clone(),
+                policy: None,
+                difference: None,
+                sampled: schedule,
+                since,
+                size_bytes: 0,
+            }));
+        }
+    }
+    missing
+}
+
+/// Returns the schemas of the sets that each group is offered, and that the updaters of all levels bring to it.
+fn pulled_schemas<'a>(state: &'a ClusterState, routes: &Routes<'_>) -> HashSet<(&'a Name, &'a str)> {
+    let mut pulled = HashSet::new();
+    let mut planners: Vec<&Name> = state.planners.keys().collect();
+    planners.sort_by_key(|group| state.site.relations.level_of(group));
+    for group in planners {
+        for (set, copy) in surveyed_copies(state, group).into_iter().flat_map(|(_, copies)| copies.all()) {
+            let schema = &*copy.schema;
+            let source = state.site.cluster.daemon_behind(group, &copy.producer);
+            let upstream = source
+                .filter(|source| state.set_on(source, set, schema).is_none())
+                .and_then(|source| state.site.relations.group_of(source));
+            if upstream.is_none_or(|upstream| pulled.contains(&(upstream, schema)))
+                && routes.is_pulled(group, &copy.producer, SetIdentity { name: set, schema }) != Some(false)
+            {
+                pulled.insert((group, schema));
+            }
+        }
+    }
+    pulled
+}

@@ -1,0 +1,100 @@
+//! Checks a group after each survey: whether its storage policies and updaters match any metric set,
+//! and whether its updaters lose samples by ticking at the wrong moment.
+//!
+//! `config::parse::warnings` reports such errors in a file by its own rules. It has to guess which metric sets will
+//! exist, and is silent where it cannot. Here the sets are known, each with its producer.
+
+mod schemas;
+mod unmatched;
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use self::schemas::Schemas;
+use self::unmatched::{OfferedSet, Supply};
+use crate::config::model::Collision;
+use crate::controller::data_health::arrival_monitor::{ArrivedSets, surveyed_copies};
+use crate::controller::facts::finding::Finding;
+use crate::controller::state::ClusterState;
+use crate::report::catalog::metric_sets::UpdaterOffsetConflict;
+use crate::report::catalog::storage::RowsUnidentified;
+use crate::util::regex::matches_any;
+use crate::util::{Name, NameSet};
+
+/// What the configuration alone shows about each group.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct GroupAudit {
+    /// The updaters whose configured offsets are too close to the upstream level's ticks.
+    collisions: Vec<Collision>,
+    /// The samplers whose stored rows do not identify them, by storing group.
+    unidentified: BTreeMap<Name, NameSet>,
+}
+
+impl GroupAudit {
+    pub(in crate::controller) fn on_configured(&mut self, state: &ClusterState, collisions: Vec<Collision>) {
+        self.collisions = collisions;
+        let site = &state.site;
+        let unidentified = site.cluster.groups.iter().map(|(name, group)| {
+            // A decomposition may add the producer name, and only the aggregator can read its file.
+            let policies = group.stores.values().filter(|policy| policy.decomposition.is_none());
+            let mut samplers = NameSet::default();
+            for policy in policies {
+                samplers.extend(
+                    site.cluster.samplers_with_ambiguous_component_id(&site.relations, name, policy).iter().cloned(),
+                );
+            }
+            (name.clone(), samplers)
+        });
+        self.unidentified = unidentified.filter(|(_, samplers)| !samplers.is_empty()).collect();
+    }
+
+    /// Returns the findings of a group; `None` while it is offered no metric set, so that the earlier ones stand.
+    pub(in crate::controller) fn audit(
+        &self,
+        state: &ClusterState,
+        name: &Name,
+        arrived: &BTreeMap<Name, ArrivedSets>,
+    ) -> Option<Vec<Finding>> {
+        let (group, arrived_here) = (state.group(name)?, arrived.get(name)?);
+        let copies = surveyed_copies(state, name).into_iter().flat_map(|(_, copies)| copies.all());
+        let copies = copies.filter(|(_, copy)| !copy.schema.is_empty());
+        let offered: Vec<_> = copies
+            .map(|(set, copy)| OfferedSet { name: set, schema: &copy.schema, producer: &copy.producer })
+            .collect();
+        if offered.is_empty() {
+            return None;
+        }
+        let schemas = OnceCell::new();
+        let mut findings = Supply {
+            group,
+            offered,
+            sampler_of: &|set| Some(arrived_here.get(set)?.sampler.clone()),
+            schemas: &|| schemas.get_or_init(|| Schemas::of(state, arrived)),
+            may_advertise: &|pattern| may_advertise(state, name, pattern),
+        }
+        .findings();
+        if self.collisions.iter().any(|collision| collision.group == *name && collision.after_us == 0) {
+            findings.push(Finding::new(|all| UpdaterOffsetConflict { groups: all.places }));
+        }
+        if let Some(samplers) = self.unidentified.get(name) {
+            let finding = Finding::new(|all| RowsUnidentified { groups: all.places, samplers: all.objects });
+            findings.push(finding.with_objects(samplers.clone()));
+        }
+        Some(findings)
+    }
+}
+
+/// Returns whether a producer that matches `pattern` may still advertise itself to a group.
+fn may_advertise(state: &ClusterState, name: &Name, pattern: &str) -> bool {
+    let relations = &state.site.relations;
+    let has_unlisted =
+        state.group(name).is_some_and(|group| group.advertised().any(|producer| producer.name == producer.daemon));
+    let absent = relations
+        .daemons_advertising_to(name)
+        .filter(|daemon| relations.collected_by(daemon).iter().all(|(group, _)| group != name));
+    let names: Vec<Name> = absent
+        .filter_map(|daemon| state.site.cluster.daemons.get(daemon))
+        .flat_map(|daemon| [format!("{}:", daemon.host).into(), format!("{}:", daemon.name).into()])
+        .collect();
+    has_unlisted || matches_any(pattern, names.iter())
+}

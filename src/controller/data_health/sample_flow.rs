@@ -1,0 +1,304 @@
+//! Derives from an aggregator's metric sets whether samples still flow from each producer, and chooses the producers to
+//! probe between two surveys (listings of all sets). The history is kept in each aggregator's
+//! [`SetCopies`](crate::controller::facts::copies::SetCopies).
+//!
+//! A producer can be connected, with all sets ready, and still deliver nothing because a plugin or the sampler hangs.
+//! Only the timestamp of the newest sample shows that. The clocks of other hosts may be wrong, so a sample counts as
+//! late when its timestamp stays the same for too long on maestro's own clock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::config::model::{AggregatorGroup, UpdaterMode};
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::copies::{ProducerProgress, SetCopy, is_late};
+use crate::controller::facts::update_schedule::{fetch_interval, interval_of};
+use crate::controller::facts::view::Flow;
+use crate::controller::state::{ClusterState, Connection};
+use crate::util::{MonoTime, Name, Now};
+
+/// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
+const FETCH_MARGIN: Duration = Duration::from_millis(300);
+/// How many polls may see a fetch in progress without counting towards [`Flow::stuck_polls`], until the fetch is
+/// overdue.
+const IGNORED_PENDING_POLLS: u32 = 3;
+
+/// The maximum number of producers in one probe. An urgent order may have to wait behind that many commands anyway.
+const MAX_PRODUCERS_PER_PROBE: usize = 250;
+/// The maximum number of producers that the routine probe of each second makes an aggregator scan, in about 20 ms.
+///
+/// An aggregator scans all its producers for each requested set, which takes 2 ms with 10,000 producers. It is
+/// therefore asked for fewer sets the more producers it has.
+const MAX_SCANNED_PER_PROBE: usize = 100_000;
+
+/// The maximum number of schemas from which [`evidence_sets`] chooses sets.
+const MAX_EVIDENCE_SCHEMAS: usize = 32;
+
+/// How often a metric set is sampled, and how often it reaches a given group.
+#[derive(Debug, Clone, Copy)]
+struct SetTiming {
+    sampling_interval: Duration,
+    /// The longest time between two arrivals: the sampling interval plus the fetch interval of each level on the way.
+    arrival_interval: Duration,
+}
+
+/// A metric set that represents its producer in probes.
+#[derive(Debug)]
+struct WatchedSet<'a> {
+    copy: &'a SetCopy,
+    /// The longest time between two arrivals; `None` if it is unknown, or if the producer has no newer sample itself.
+    arrival_interval: Option<Duration>,
+    /// How long after a sample no fetch of the set is expected. Zero unless the updaters have different intervals.
+    idle_time: Duration,
+}
+
+/// Returns the new [`Flow`] of each producer that an aggregator's response covers.
+pub(in crate::controller) fn flows(
+    state: &ClusterState,
+    aggregator: &Name,
+    response: BTreeMap<Name, ProducerProgress>,
+    now: Now,
+) -> Vec<(Name, Flow)> {
+    let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
+    let Some(group_name) = state.site.relations.group_of(aggregator) else { return Vec::new() };
+    let Some(group) = state.group(group_name) else { return Vec::new() };
+    let slowest = fetch_interval(group);
+    let fastest = shortest_fetch_interval(group);
+    let has_mixed_intervals = slowest.is_some_and(|slowest| slowest > fastest);
+    let last_survey = daemon.copies().polled_at;
+
+    let mut flows = Vec::with_capacity(response.len());
+    for (producer, progress) in response {
+        let Some(previous) = daemon.view().producers.get(&producer) else { continue };
+        let mut watched = Vec::new();
+        for (set, copy) in daemon.copies().watched(&producer) {
+            let timing = timing(state, group_name, set, copy);
+            let arrival_interval = match timing {
+                Some(timing) if source_may_have_newer(state, group_name, set, copy) => Some(timing.arrival_interval),
+                _ => None,
+            };
+            let idle_time = if has_mixed_intervals {
+                timing.map(|timing| timing.sampling_interval.max(fastest)).or(slowest).unwrap_or_default()
+            } else {
+                Duration::ZERO
+            };
+            watched.push(WatchedSet { copy, arrival_interval, idle_time });
+        }
+        let idle_times = watched.iter().map(|set| set.idle_time).filter(|time| !time.is_zero());
+        let fetch_interval = slowest.map(|slowest| idle_times.fold(slowest, Duration::min));
+        flows.push((producer, next_flow(previous.flow, &progress, &watched, fetch_interval, last_survey, now)));
+    }
+    flows
+}
+
+/// Returns the producers to include in an aggregator's next routine probe: upstream aggregators first, then producers
+/// whose flow is suspect.
+///
+/// Upstream aggregators are always probed, so that recent data is at hand when one of them becomes unresponsive.
+pub(in crate::controller) fn producers_to_probe(state: &ClusterState, aggregator: &Name) -> Vec<Name> {
+    let Some(group) = state.site.relations.group_of(aggregator) else { return Vec::new() };
+    let Some(daemon) = state.daemons.up(aggregator) else { return Vec::new() };
+    let producers = &daemon.producers;
+    let upstream = state.site.aggregators_below(group).unwrap_or(const { &BTreeSet::new() });
+    let suspects = producers
+        .iter()
+        .filter(|(name, producer)| producer.flow.is_suspect && !upstream.contains(*name))
+        .map(|(name, _)| name);
+    let limit = (MAX_SCANNED_PER_PROBE / producers.len().max(1)).clamp(2, MAX_PRODUCERS_PER_PROBE);
+    upstream
+        .iter()
+        .chain(suspects)
+        .filter(|name| producers.get(*name).is_some_and(|producer| producer.state().is_ready()))
+        .take(limit)
+        .cloned()
+        .collect()
+}
+
+/// Returns the metric sets to probe for evidence about a producer that has been unresponsive since `since`.
+///
+/// The watched sets (the one or two that routine probes query) are enough to show that fetches hang. To show that the
+/// producer works, a set needs a new sample, which the watched sets may not get in time. So once they have been fetched
+/// without hanging, the first and the last set of each schema are added. They are not probed from the start, because
+/// they would look freshly updated and delay the verdict on a hung producer.
+pub(in crate::controller) fn evidence_sets(
+    state: &ClusterState,
+    connection: &Connection,
+    since: MonoTime,
+) -> Vec<String> {
+    let Connection { aggregator, producer } = connection;
+    let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
+    let mut sets = daemon.watched_sets(producer);
+    let Some(interval) = state.site.group_of(aggregator).and_then(fetch_interval) else { return sets };
+    let has_fetched = |copy: &SetCopy| copy.seen_at >= since + interval && copy.pending_polls == 0;
+    if !daemon.copies().watched(producer).all(|(_, copy)| has_fetched(copy)) {
+        return sets;
+    }
+    let mut by_schema: BTreeMap<&str, [&str; 2]> = BTreeMap::new();
+    for (set, copy) in daemon.copies().all().filter(|(_, copy)| copy.producer == *producer && copy.is_ready) {
+        let [_, last] = by_schema.entry(&copy.schema).or_insert([set, set]);
+        *last = set;
+    }
+    sets.extend(by_schema.into_values().take(MAX_EVIDENCE_SCHEMAS).flatten().map(str::to_owned));
+    sets.sort();
+    sets.dedup();
+    sets
+}
+
+/// Returns the interval of a group's fastest updater. An `auto` updater follows the sampler and counts as zero.
+fn shortest_fetch_interval(group: &AggregatorGroup) -> Duration {
+    let intervals = group.updaters.iter().map(|updater| match updater.mode {
+        UpdaterMode::Auto => Duration::ZERO,
+        _ => interval_of(updater).unwrap_or_default(),
+    });
+    intervals.min().unwrap_or_default()
+}
+
+/// Returns the daemon from which an aggregator of `group` fetches `copy`.
+fn source_daemon<'a>(state: &'a ClusterState, group: &Name, copy: &'a SetCopy) -> &'a Name {
+    let configured = state.group(group).and_then(|group| group.producers.get(&copy.producer));
+    configured.map_or(&copy.producer, |producer| &producer.daemon)
+}
+
+/// Returns `false` if the source of `copy` is an aggregator that has no newer sample itself. Such an aggregator is not
+/// at fault when a sampler hangs.
+fn source_may_have_newer(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> bool {
+    match state.aggregator(source_daemon(state, group, copy)) {
+        Some(source) => source.copies().newest(set).is_some_and(|newest| newest.sampled_at > copy.sampled_at),
+        None => true,
+    }
+}
+
+/// Returns the timing of a set at `group` by following the set upstream to its sampler, or `None` if it is unknown.
+fn timing(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Option<SetTiming> {
+    let relations = &state.site.relations;
+    let source = source_daemon(state, group, copy);
+    let at_source = if let Some(source_group) = relations.group_of(source)
+        && relations.level_of(source_group) < relations.level_of(group)
+    {
+        timing(state, source_group, set, state.daemons.get(source)?.copies().newest(set)?)?
+    } else if copy.sampled_at.is_none() {
+        // A set that has never been sampled is a fault of the plugin, not of the flow.
+        return None;
+    } else {
+        let sampling_interval = state.sampling_interval(source, set, &copy.schema)?;
+        SetTiming { sampling_interval, arrival_interval: sampling_interval }
+    };
+    let fetch_interval = fetch_interval(state.group(group)?)?;
+    Some(SetTiming { arrival_interval: at_source.arrival_interval + fetch_interval, ..at_source })
+}
+
+/// Returns the [`Flow`] of one producer after one more response from its aggregator.
+///
+/// At least one `watched` set is fetched in each `fetch_interval`, which is `None` if sets are pushed only when they
+/// change. `last_survey` is when the aggregator last listed all its sets.
+fn next_flow(
+    previous: Flow,
+    progress: &ProducerProgress,
+    watched: &[WatchedSet<'_>],
+    fetch_interval: Option<Duration>,
+    last_survey: Option<MonoTime>,
+    now: Now,
+) -> Flow {
+    let since = progress.since.max(previous.since);
+    let unchanged_for = now.mono - since;
+    let fetched_after = progress.fetched_after.max(previous.fetched_after);
+    let arrival_interval = watched.iter().filter_map(|set| set.arrival_interval).max();
+
+    let is_fetch_expected =
+        |set: &&WatchedSet<'_>| set.copy.pending_polls > 0 || now.mono >= set.copy.since + set.idle_time;
+    let pending_polls = watched.iter().filter(is_fetch_expected).map(|set| set.copy.pending_polls).min().unwrap_or(0);
+    let stuck_polls = match fetch_interval {
+        Some(interval) if unchanged_for >= interval + FETCH_MARGIN => pending_polls,
+        Some(_) => pending_polls.saturating_sub(IGNORED_PENDING_POLLS),
+        None => 0,
+    };
+    let is_late = match (last_survey, arrival_interval) {
+        (Some(last_survey), Some(interval)) => is_late(last_survey - since, interval),
+        _ => false,
+    };
+
+    // The age compares the clocks of two hosts, so it is bounded by what maestro has observed on its own clock.
+    let age = watched.iter().filter_map(|set| set.copy.sampled_at).max().map(|sampled_at| {
+        let mut age = now.wall - sampled_at;
+        if let Some(fetched_after) = fetched_after {
+            age = age.min(now.mono - fetched_after + arrival_interval.unwrap_or_default());
+        }
+        age.max(unchanged_for)
+    });
+    Flow { fetched_after, since, age, is_late, is_suspect: is_late || pending_polls > 0, stuck_polls }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::Collected;
+    use crate::controller::facts::copies::SetCopies;
+    use crate::controller::fakes::at;
+    use crate::ldmsd::status::{CollectedSet, SetState};
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Returns the flow of a producer after ten polls in ten seconds. `response` gives the timestamp and the state of
+    /// each of its sets for each second.
+    fn after_ten_polls(response: impl Fn(u64) -> Vec<(u64, SetState)>) -> Flow {
+        let producer = Name::from("s-1");
+        let mut copies = SetCopies::default();
+        let mut flow = Flow::default();
+        for second in 1..=10 {
+            let now = Now { mono: at(second).mono, wall: at(1_000 + second).wall };
+            let sets = response(second).into_iter().enumerate().map(|(number, (timestamp_s, state))| CollectedSet {
+                instance: format!("s-1/{number}"),
+                schema: "meminfo".into(),
+                state,
+                producer: "s-1".into(),
+                timestamp_s: Some(timestamp_s),
+                timestamp_us: None,
+            });
+            let collected = Collected { sets: sets.collect(), ..Collected::default() };
+            let progress = copies.record(collected, now.mono).remove(&producer).unwrap();
+            let watched: Vec<WatchedSet<'_>> = copies
+                .watched(&producer)
+                .map(|(_, copy)| WatchedSet { copy, arrival_interval: Some(SECOND), idle_time: Duration::ZERO })
+                .collect();
+            flow = next_flow(flow, &progress, &watched, Some(SECOND), copies.polled_at, now);
+        }
+        flow
+    }
+
+    #[test]
+    fn sample_is_late_when_no_newer_one_arrives_regardless_of_clock_skew() {
+        for clock_s in [500, 1_000, 4_000] {
+            let fresh = after_ten_polls(|second| vec![(clock_s + second, SetState::Ready)]);
+            assert!(!fresh.is_late && fresh.age <= Some(2 * SECOND), "{fresh:?}");
+            let late = after_ten_polls(|second| vec![(clock_s + second.min(2), SetState::Ready)]);
+            assert!(late.is_late && late.age >= Some(8 * SECOND), "{late:?}");
+        }
+    }
+
+    #[test]
+    fn producer_is_late_only_if_none_of_its_sets_gets_samples() {
+        let flow = after_ten_polls(|second| vec![(1_000, SetState::Ready), (1_000 + second, SetState::Ready)]);
+        assert!(!flow.is_late && !flow.is_suspect, "{flow:?}");
+    }
+
+    #[test]
+    fn rarely_fetched_set_does_not_hide_that_another_set_hangs() {
+        let slow = SetCopy::default();
+        let fast = SetCopy { pending_polls: 3, ..SetCopy::default() };
+        let stuck_polls = |idle_time| {
+            let watched = [(&slow, idle_time), (&fast, SECOND)];
+            let watched = watched.map(|(copy, idle_time)| WatchedSet { copy, arrival_interval: None, idle_time });
+            next_flow(Flow::default(), &ProducerProgress::default(), &watched, Some(SECOND), None, at(2)).stuck_polls
+        };
+        assert_eq!(stuck_polls(5 * SECOND), 3);
+        assert_eq!(stuck_polls(SECOND), 0);
+    }
+
+    #[test]
+    fn fetch_is_stuck_only_if_the_timestamp_does_not_advance() {
+        let hung = after_ten_polls(|second| vec![(1_000 + second.min(7), SetState::Updating)]);
+        assert_eq!(hung.stuck_polls, 4, "{hung:?}");
+        let busy = after_ten_polls(|second| vec![(1_000 + second, SetState::Updating)]);
+        assert_eq!(busy.stuck_polls, 0, "{busy:?}");
+    }
+}

@@ -1,0 +1,96 @@
+//! Requests for boosts (temporary fast updaters): which metric sets an aggregator should fetch, and why.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::config::model::AggregatorGroup;
+use crate::util::{Name, WallTime};
+
+/// The schemas of some metric sets, by set name.
+pub(in crate::controller) type SchemasBySet = BTreeMap<String, String>;
+
+/// A request for a boost: a temporary fast updater on one aggregator.
+#[derive(Debug)]
+pub(in crate::controller) struct BoostRequest {
+    pub(in crate::controller) aggregator: Name,
+    pub(in crate::controller) producers: BTreeSet<Name>,
+    /// The sets to fetch; empty for all sets of the producers.
+    pub(in crate::controller) sets: Arc<SchemasBySet>,
+    /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
+    pub(in crate::controller) offered: Option<usize>,
+    pub(in crate::controller) kind: BoostKind,
+    /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
+    /// were no old copies ([`crate::controller::first_fetch::served_ticks`]).
+    pub(in crate::controller) served_until: Option<WallTime>,
+}
+
+impl BoostRequest {
+    /// Divides the request into one for the whole producers and one for each share of a split sampler. A share is
+    /// offered all sets of its sampler, and would keep any that it has looked up, so its request names its own sets.
+    pub(in crate::controller) fn within_shares(&self, group: &AggregatorGroup) -> Vec<BoostRequest> {
+        let part = |producers, sets, offered| BoostRequest {
+            aggregator: self.aggregator.clone(),
+            producers,
+            sets,
+            offered,
+            ..*self
+        };
+        let mut whole = BTreeSet::new();
+        let mut of_shares = Vec::new();
+        for producer in &self.producers {
+            let Some(share) = group.producers.get(producer).and_then(|config| config.share.as_ref()) else {
+                whole.insert(producer.clone());
+                continue;
+            };
+            let mut sets = SchemasBySet::clone(&share.sets);
+            sets.retain(|set, _| self.sets.is_empty() || self.sets.contains_key(set));
+            if !sets.is_empty() {
+                of_shares.push(part([producer.clone()].into(), Arc::new(sets), Some(share.sets.len())));
+            }
+        }
+        let of_whole = (!whole.is_empty()).then(|| part(whole, Arc::clone(&self.sets), self.offered));
+        of_whole.into_iter().chain(of_shares).collect()
+    }
+}
+
+/// The reason for a boost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum BoostKind {
+    /// The sets arrive by a new path.
+    Move,
+    /// The sets have reappeared.
+    Return,
+    /// The group is starting, and so are its sources.
+    Start,
+    /// Sets arrive by a new path, but their names are unknown.
+    UnknownSets,
+    /// The sets are not new. Their fetch tests a connection.
+    Probe,
+}
+
+impl BoostKind {
+    /// Returns whether the boost is complete once the sets that it can see have a sample.
+    pub(in crate::controller) fn knows_its_sets(self) -> bool {
+        matches!(self, BoostKind::Move | BoostKind::Return)
+    }
+}
+
+/// Metric sets that have reappeared on an aggregator.
+#[derive(Debug, Clone)]
+pub(in crate::controller) struct ReturnedSets {
+    pub(in crate::controller) sets: SchemasBySet,
+    /// As in [`BoostRequest`].
+    pub(in crate::controller) served_until: Option<WallTime>,
+}
+
+impl ReturnedSets {
+    pub(in crate::controller) fn add_to(self, all: &mut Option<ReturnedSets>) {
+        match all {
+            Some(all) => {
+                all.sets.extend(self.sets);
+                all.served_until = all.served_until.min(self.served_until);
+            }
+            None => *all = Some(self),
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Tracks which daemons are drained or paused, why, and since when.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::config::model::{Cluster, Exemption, Exemptions};
+use crate::util::{Name, WallTime};
+
+/// The minimum length of a drain after a store failure, because a store that works again may fail again.
+const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_secs(600);
+
+/// Why an aggregator must have no producers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum DrainCause {
+    /// The aggregator has been removed from the configuration, and stays only until it has handed over its producers.
+    Removal,
+    /// The configuration has `drained: true`.
+    Configuration,
+    /// The operator has run `maestro_ctrl drain`.
+    Command,
+    /// The aggregator cannot store, and another member of its group can.
+    StoreFailure,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) struct Drain {
+    pub(in crate::controller) cause: DrainCause,
+    /// `None` if the drain is older than this process.
+    pub(in crate::controller) since: Option<WallTime>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::controller) struct Drains {
+    /// The aggregators that the configuration drains or no longer has.
+    configured: BTreeMap<Name, Drain>,
+    /// The drains and pauses set with `maestro_ctrl`, including those of daemons that the configuration does not have.
+    commanded: Exemptions,
+    /// The aggregators that cannot store, and since when they are drained.
+    store_failures: BTreeMap<Name, WallTime>,
+}
+
+impl Drains {
+    /// Returns the drain of an aggregator. If there are several causes, the first one in [`DrainCause`] wins.
+    pub(in crate::controller) fn of(&self, aggregator: &Name) -> Option<Drain> {
+        if let Some(drain) = self.configured.get(aggregator) {
+            return Some(*drain);
+        }
+        if let Some(drain) = self.commanded_drain(aggregator) {
+            return Some(Drain { cause: DrainCause::Command, since: drain.since_ms.map(WallTime::from_millis) });
+        }
+        let since = *self.store_failures.get(aggregator)?;
+        Some(Drain { cause: DrainCause::StoreFailure, since: Some(since) })
+    }
+
+    pub(in crate::controller) fn is_drained(&self, aggregator: &Name) -> bool {
+        self.of(aggregator).is_some()
+    }
+
+    /// Returns whether an aggregator is drained for a store failure, even if its drain has another cause too.
+    pub(in crate::controller) fn cannot_store(&self, aggregator: &Name) -> bool {
+        self.store_failures.contains_key(aggregator)
+    }
+
+    /// Returns the drain that `maestro_ctrl drain` has set on a daemon, even if the configuration drains it too.
+    pub(in crate::controller) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
+        self.commanded.drained.get(daemon)
+    }
+
+    pub(in crate::controller) fn commanded(&self) -> &Exemptions {
+        &self.commanded
+    }
+
+    /// Returns whether no command may be sent to a daemon, because an operator is working on it.
+    pub(in crate::controller) fn is_paused(&self, daemon: &Name) -> bool {
+        self.commanded.pause_of(daemon).is_some()
+    }
+
+    /// Returns the aggregators that have been removed from the configuration and are still handing over.
+    pub(in crate::controller) fn removed(&self) -> impl Iterator<Item = &Name> {
+        self.configured.iter().filter(|(_, drain)| drain.cause == DrainCause::Removal).map(|(name, _)| name)
+    }
+
+    /// Replaces the drains that follow from the configuration. `previous` is the cluster that `cluster` replaces.
+    pub(in crate::controller) fn set_configured(
+        &mut self,
+        previous: &Cluster,
+        cluster: &Cluster,
+        removed: &BTreeSet<Name>,
+        now: WallTime,
+    ) {
+        // The age of the drains in the first configuration is unknown.
+        let since = if previous.daemons.is_empty() { None } else { Some(now) };
+        let aggregators = cluster.groups.values().flat_map(|group| &group.aggregators);
+        let drained = aggregators.filter(|name| cluster.is_drained(name)).map(|name| (name, DrainCause::Configuration));
+        let removed = removed.iter().map(|name| (name, DrainCause::Removal));
+        let existing = std::mem::take(&mut self.configured);
+        for (name, cause) in drained.chain(removed) {
+            let drain = existing.get(name).filter(|drain| drain.cause == cause).copied();
+            self.configured.insert(name.clone(), drain.unwrap_or(Drain { cause, since }));
+        }
+    }
+
+    pub(in crate::controller) fn set_commanded(&mut self, exemptions: Exemptions) {
+        self.commanded = exemptions;
+    }
+
+    /// Replaces the aggregators that cannot store. Returns the aggregators whose drain has changed.
+    #[must_use]
+    pub(in crate::controller) fn set_store_failures(
+        &mut self,
+        failing: BTreeSet<Name>,
+        now: WallTime,
+    ) -> BTreeSet<Name> {
+        let previous = self.clone();
+        // The status publishes the start of a drain in milliseconds.
+        let now = WallTime::from_millis(now.as_millis());
+        self.store_failures.retain(|name, since| failing.contains(name) || now < *since + MIN_STORE_FAILURE_DRAIN);
+        for aggregator in failing {
+            self.store_failures.entry(aggregator).or_insert(now);
+        }
+        self.changed_since(&previous)
+    }
+
+    /// Returns the daemons whose drain differs from `previous` because of a command or a store failure.
+    pub(in crate::controller) fn changed_since(&self, previous: &Drains) -> BTreeSet<Name> {
+        [previous, self]
+            .into_iter()
+            .flat_map(|drains| drains.commanded.drained.keys().chain(drains.store_failures.keys()))
+            .filter(|name| previous.of(name) != self.of(name) || previous.cannot_store(name) != self.cannot_store(name))
+            .cloned()
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn store_failure_drains_for_at_least_ten_minutes() {
+        let at = |second: u64| WallTime::from_millis(second * 1_000);
+        let aggregator = Name::from("top-1");
+        let only_it = BTreeSet::from([aggregator.clone()]);
+        let mut drains = Drains::default();
+        assert_eq!(drains.set_store_failures(only_it.clone(), at(100)), only_it);
+        assert_eq!(drains.set_store_failures(BTreeSet::new(), at(699)), BTreeSet::new());
+        assert!(drains.is_drained(&aggregator));
+        assert_eq!(drains.set_store_failures(BTreeSet::new(), at(700)), only_it);
+        assert!(!drains.is_drained(&aggregator));
+    }
+}

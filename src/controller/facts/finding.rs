@@ -1,0 +1,77 @@
+//! A finding is a lasting problem on one daemon or in one group that the operator has to fix.
+//!
+//! [`crate::controller::reporting::conditions`] merges the findings with the same ID into one condition.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::report::catalog::metric_sets::{BlindSpot, NotVerified};
+use crate::report::{Condition, ConditionId};
+use crate::util::NameSet;
+
+pub(in crate::controller) struct Finding {
+    pub(in crate::controller) id: ConditionId,
+    /// The affected updaters or producers, for a problem that can affect many.
+    pub(in crate::controller) objects: NameSet,
+    /// The number of metric sets that are not stored because of the problem.
+    pub(in crate::controller) unstored_sets: usize,
+    describe: Box<dyn Fn(FindingTotals) -> Condition + Send + Sync>,
+}
+
+/// The sum of all findings with the same ID.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FindingTotals {
+    /// The daemons or groups that have the problem.
+    pub(in crate::controller) places: NameSet,
+    pub(in crate::controller) objects: NameSet,
+    pub(in crate::controller) unstored_sets: usize,
+}
+
+impl FindingTotals {
+    pub(in crate::controller) fn add(&mut self, other: &FindingTotals) {
+        self.places.extend(other.places.iter().cloned());
+        self.objects.extend(other.objects.iter().cloned());
+        self.unstored_sets += other.unstored_sets;
+    }
+}
+
+impl Finding {
+    /// Creates a finding from a function that returns the catalog entry for any [`FindingTotals`].
+    pub(in crate::controller) fn new<C: Into<Condition>>(
+        entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static,
+    ) -> Finding {
+        let describe = Box::new(move |extent| entry(extent).into());
+        Finding { id: describe(FindingTotals::default()).id(), objects: NameSet::default(), unstored_sets: 0, describe }
+    }
+
+    /// Creates the finding that a storage policy or an updater of a group cannot be checked for some samplers.
+    pub(in crate::controller) fn unverified(subject: String, reason: BlindSpot, samplers: NameSet) -> Finding {
+        Finding::new(move |all| NotVerified {
+            groups: all.places,
+            subject: subject.clone(),
+            reason,
+            samplers: all.objects,
+        })
+        .with_objects(samplers)
+    }
+
+    pub(in crate::controller) fn with_objects(self, objects: NameSet) -> Finding {
+        Finding { objects, ..self }
+    }
+
+    pub(in crate::controller) fn with_unstored_sets(self, unstored_sets: usize) -> Finding {
+        Finding { unstored_sets, ..self }
+    }
+
+    /// Returns the condition for all findings with this ID. Its other details come from this finding.
+    pub(in crate::controller) fn condition(&self, extent: FindingTotals) -> Condition {
+        (self.describe)(extent)
+    }
+}
+
+impl fmt::Debug for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Finding").field("id", &self.id).field("objects", &self.objects).finish_non_exhaustive()
+    }
+}

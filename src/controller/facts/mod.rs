@@ -1,0 +1,25 @@
+//! The values that the other parts of the controller exchange. Nothing here sends a command.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | [`settings`] | Holds the options of the controller |
+//! | [`view`] | The part of a daemon's state on which decisions about others depend |
+//! | [`sampler_report`] | The metric sets and the plugins of a sampler |
+//! | [`copies`], [`store_progress`], [`sender_progress`] | Track the metric sets that an aggregator holds and stores |
+//! | [`decomposition`] | What a decomposition needs of a metric set |
+//! | [`drains`] | Holds the drains and pauses |
+//! | [`update_schedule`] | Computes when updaters tick, and when sets can be deleted safely |
+//! | [`boost_request`] | Says which metric sets a boost should fetch, and why |
+//! | [`finding`] | A lasting problem that one place has found |
+
+pub(super) mod boost_request;
+pub(super) mod copies;
+pub(super) mod decomposition;
+pub(super) mod drains;
+pub(super) mod finding;
+pub(super) mod sampler_report;
+pub(super) mod sender_progress;
+pub(super) mod settings;
+pub(super) mod store_progress;
+pub(super) mod update_schedule;
+pub(super) mod view;

@@ -1,0 +1,315 @@
+//! Computes when updaters tick. That determines when metric sets can be deleted safely, and when an updater can be
+//! replaced.
+
+mod exact;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+pub(in crate::controller) use self::exact::ExactTiming;
+use crate::config::model::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
+use crate::desired::IndexedCluster;
+use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME, TICK_TIME_PER_SET};
+use crate::util::time::{fraction, times};
+use crate::util::{Interval, Name, WallTime};
+
+/// The assumed number of sets of a producer that no aggregator has collected yet. It errs on the high side.
+pub(in crate::controller) const ASSUMED_SETS_PER_PRODUCER: usize = 50;
+/// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
+/// less.
+pub(in crate::controller) const TICK_MARGIN: Duration =
+    TICK_TIME.saturating_add(DELETION_WINDOW).saturating_add(FETCH_TIME);
+/// How much of [`TICK_MARGIN`] is spare: a deletion is still safe if it is sent this much later than planned.
+pub(in crate::controller) const DELETION_WINDOW: Duration = Duration::from_millis(100);
+/// A handover waits for the midpoint between two ticks, because a large aggregator takes a while to fetch tens of
+/// thousands of sets. It waits at most this long after a tick.
+pub(in crate::controller) const MAX_WAIT_AFTER_TICK: Duration = Duration::from_secs(5);
+/// The time that a handover tries to leave before the next tick. The downstream aggregator has to look up the new
+/// owner's sets, and does not update a set during the first second after that.
+const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
+/// A move may wait for a tick to look its sets up, and for another one to fetch them. The third is a margin.
+const INTERVALS_PER_MOVE: u32 = 3;
+/// The search for a time that is clear of all ticks gives up after this number of steps.
+const MAX_SEARCH_STEPS: usize = 100;
+/// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
+pub(in crate::controller) const MAX_FAST_INTERVAL: Duration = SETTLING_TIME.saturating_mul(2);
+
+/// When the updaters of each group tick.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct UpdateSchedule {
+    /// The ticks of all updaters that fetch a group's sets: its own, and those of every downstream level.
+    groups: BTreeMap<Name, BTreeSet<Ticks>>,
+    exact: BTreeMap<Name, ExactTiming>,
+}
+
+impl UpdateSchedule {
+    pub(in crate::controller) fn of(site: &IndexedCluster) -> UpdateSchedule {
+        let in_step = site.cluster.updaters_in_step(&site.relations);
+        let mut schedule = UpdateSchedule::default();
+        for (name, group) in &site.cluster.groups {
+            let mut downstream = site.groups_downstream_of(&group.aggregators);
+            downstream.remove(name);
+            let groups = downstream.iter().copied().chain([name]).filter_map(|group| site.cluster.groups.get(group));
+            let updaters = groups.flat_map(|group| &group.updaters);
+            let ticks = updaters.flat_map(|updater| [ticks_of(updater), in_step.get(&updater.name).copied()]);
+            schedule.groups.insert(name.clone(), ticks.flatten().collect());
+            schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &downstream, &in_step));
+        }
+        schedule
+    }
+
+    pub(in crate::controller) fn exact(&self, group: &Name) -> &ExactTiming {
+        self.exact.get(group).unwrap_or(const { &ExactTiming::NONE })
+    }
+
+    /// Returns the longest interval of the updaters that fetch a group's sets, on any level.
+    pub(in crate::controller) fn longest_interval(&self, group: &Name) -> Duration {
+        self.groups.get(group).into_iter().flatten().map(|ticks| ticks.interval()).max().unwrap_or_default()
+    }
+
+    /// Returns how long a move in a group may take: `at_least`, or [`INTERVALS_PER_MOVE`] intervals if that is longer.
+    pub(in crate::controller) fn move_timeout(&self, group: &Name, at_least: Duration) -> Duration {
+        at_least.max(self.longest_interval(group).saturating_mul(INTERVALS_PER_MOVE))
+    }
+
+    /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
+    ///
+    /// The sets may be deleted only between these ticks. On the development branch, a storing daemon crashes if a set
+    /// is deleted while it is fetching that set ([`crate::ldmsd::operations::deadly`]).
+    pub(in crate::controller) fn ticks_affecting(&self, relations: &Relations, daemon: &Name) -> BTreeSet<Ticks> {
+        let own = relations.group_of(daemon).into_iter();
+        let groups = own.chain(relations.groups_above(daemon));
+        groups.filter_map(|group| self.groups.get(group)).flatten().copied().collect()
+    }
+
+    /// Returns whether a daemon's sets are fetched so rarely, on any level, that a recovery must not wait for a tick.
+    pub(in crate::controller) fn is_fetched_slowly(&self, relations: &Relations, daemon: &Name) -> bool {
+        self.ticks_affecting(relations, daemon).iter().any(|ticks| ticks.interval() > MAX_FAST_INTERVAL)
+    }
+}
+
+/// Returns how long after its time a tick may still be fetching and storing this number of metric sets.
+pub(in crate::controller) fn tick_duration(sets: usize) -> Duration {
+    TICK_MARGIN + times(TICK_TIME_PER_SET, sets)
+}
+
+/// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
+pub(in crate::controller) fn interval_of(updater: &Updater) -> Option<Duration> {
+    updater.interval.duration().filter(|interval| !interval.is_zero())
+}
+
+/// Returns the longest known interval of some updaters, or zero if none is known.
+pub(in crate::controller) fn slowest_interval<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> Duration {
+    updaters.into_iter().filter_map(interval_of).max().unwrap_or_default()
+}
+
+/// Returns the longest time between two fetches in a group, or `None` if sets are pushed only when a value changes.
+pub(in crate::controller) fn fetch_interval(group: &AggregatorGroup) -> Option<Duration> {
+    let is_periodic = group.updaters.iter().all(|updater| updater.mode != UpdaterMode::OnChange);
+    is_periodic.then(|| slowest_interval(&group.updaters))
+}
+
+/// Returns the schedule of a group's slowest updater.
+pub(in crate::controller) fn slowest_ticks(group: &AggregatorGroup) -> Option<Ticks> {
+    group.updaters.iter().filter_map(ticks_of).max_by_key(|ticks| ticks.interval())
+}
+
+/// Returns the schedule of an updater, or `None` if only the daemon knows it.
+fn ticks_of(updater: &Updater) -> Option<Ticks> {
+    Ticks::of(Some(&updater.interval), updater.offset.as_ref())
+}
+
+/// Returns the time until the next tick of any of these updaters.
+pub(in crate::controller) fn until_next_tick(updaters: &[Updater], now: WallTime) -> Duration {
+    updaters.iter().filter_map(ticks_of).map(|ticks| ticks.until_next(now)).min().unwrap_or_default()
+}
+
+/// Returns the time since the latest tick of any of these updaters; `None` if only the daemon knows their schedules.
+pub(in crate::controller) fn since_last_tick(updaters: &[Updater], now: WallTime) -> Option<Duration> {
+    updaters.iter().filter_map(ticks_of).map(|ticks| ticks.since_last(now)).min()
+}
+
+/// Returns the time until an updater has ticked in the current interval, which began at the last multiple of the
+/// interval.
+///
+/// A daemon counts an updater's first tick from the next multiple of its interval. An updater that is started between a
+/// multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development branch. The updater that
+/// it replaces must still be running then.
+pub(in crate::controller) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Duration {
+    let Some(interval) = interval_of(updater) else { return Duration::ZERO };
+    let offset = match updater.mode {
+        // The updater uses the offsets of its sets, which a daemon accepts up to half of the interval.
+        UpdaterMode::Auto => fraction(interval, 2),
+        _ => updater.offset.as_ref().and_then(Interval::duration).unwrap_or_default(),
+    };
+    if offset.is_zero() || offset >= interval {
+        return Duration::ZERO;
+    }
+    let done = offset + TICK_TIME.min(fraction(interval - offset, 2));
+    done.saturating_sub(now.phase(interval))
+}
+
+/// Returns the wait until `time` is clear of one schedule's ticks, or `None` if it already is. A tick that fetches
+/// `sets` metric sets counts as running for at most half of the interval.
+fn until_clear_of_ticks(ticks: Ticks, sets: usize, time: WallTime) -> Option<Duration> {
+    let before = TICK_MARGIN.min(fraction(ticks.interval(), 4));
+    let after = (before + times(TICK_TIME_PER_SET, sets)).min(fraction(ticks.interval(), 2));
+    if ticks.since_last(time) < after {
+        Some(after - ticks.since_last(time))
+    } else if ticks.until_next(time) < before {
+        Some(ticks.until_next(time) + after)
+    } else {
+        None
+    }
+}
+
+/// Returns the wait until a time that is clear of all ticks, each of which stores `sets` metric sets. If there is none
+/// soon, only the fastest updater counts.
+pub(in crate::controller) fn until_deletion_is_safe(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
+    let mut wait = Duration::ZERO;
+    for _ in 0..MAX_SEARCH_STEPS {
+        match ticks.iter().filter_map(|ticks| until_clear_of_ticks(*ticks, sets, from + wait)).max() {
+            Some(longer) => wait += longer,
+            None => return wait,
+        }
+    }
+    let fastest = ticks.iter().min_by_key(|ticks| ticks.interval());
+    fastest.and_then(|fastest| until_clear_of_ticks(*fastest, sets, from)).unwrap_or_default()
+}
+
+/// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
+/// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it. Each tick stores `sets` metric sets.
+pub(in crate::controller) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
+    let until_safe = until_deletion_is_safe(from, ticks, sets);
+    let safe_at = from + until_safe;
+    let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(safe_at)).min() else { return until_safe };
+    let until_next = ticks.iter().map(|ticks| ticks.until_next(safe_at)).min().unwrap_or_default();
+    let gap = since_last + until_next;
+    let best = fraction(gap, 2).min(gap.saturating_sub(LOOKUP_TIME)).min(MAX_WAIT_AFTER_TICK);
+    until_safe + best.saturating_sub(since_last)
+}
+
+/// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
+/// interval of the sampler's fastest plugin, plus the fetch interval of each level.
+pub(in crate::controller) fn longest_arrival_interval(site: &IndexedCluster) -> Duration {
+    let cluster = &site.cluster;
+    let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
+    for (name, group) in &cluster.groups {
+        let slowest = fetch_intervals.entry(site.relations.level_of(name)).or_default();
+        *slowest = slowest_interval(&group.updaters).max(*slowest);
+    }
+    fetch_intervals.into_values().fold(longest_sampling_interval(site), Duration::saturating_add)
+}
+
+/// Returns the longest time between two samples of any sampler, which is the interval of its fastest plugin.
+pub(in crate::controller) fn longest_sampling_interval(site: &IndexedCluster) -> Duration {
+    let cluster = &site.cluster;
+    let intervals = cluster.samplers.values().filter_map(|group| {
+        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
+    });
+    intervals.max().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::util::time::micros;
+    use proptest::prelude::*;
+
+    fn safe_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
+        micros(until_deletion_is_safe(WallTime::from_micros(wall_us), ticks, 0))
+    }
+
+    fn best_in_us(wall_us: u64, ticks: &BTreeSet<Ticks>) -> u64 {
+        micros(until_best_handover(WallTime::from_micros(wall_us), ticks, 0))
+    }
+
+    fn until_ticked_us(updater: &Updater, wall_us: u64) -> u64 {
+        micros(until_current_tick_done(updater, WallTime::from_micros(wall_us)))
+    }
+
+    fn any_ticks() -> impl Strategy<Value = Ticks> {
+        let intervals = prop_oneof![Just(200_000u64), Just(1_000_000), Just(2_000_000), 4u64..20_000_000];
+        (intervals, 0u64..20_000_000)
+            .prop_map(|(interval_us, offset)| Ticks { interval_us, offset_us: offset % interval_us })
+    }
+
+    fn distance_us(ticks: Ticks, wall_us: u64) -> u64 {
+        let phase_us = (wall_us + ticks.interval_us - ticks.offset_us) % ticks.interval_us;
+        phase_us.min(ticks.interval_us - phase_us)
+    }
+
+    #[test]
+    fn deletion_also_avoids_the_ticks_of_a_slow_downstream_updater() {
+        let fast = Ticks { interval_us: 1_000_000, offset_us: 100_000 };
+        let slow = Ticks { interval_us: 5_000_000, offset_us: 600_000 };
+        assert_eq!(safe_in_us(500_000, &[fast].into()), 0);
+        let wait_us = safe_in_us(500_000, &[fast, slow].into());
+        assert!(distance_us(fast, 500_000 + wait_us) >= 250_000, "{wait_us}");
+        assert!(distance_us(slow, 500_000 + wait_us) >= 250_000, "{wait_us}");
+    }
+
+    #[test]
+    fn deletion_waits_until_a_tick_has_stored_all_its_sets() {
+        let wait_ms = |interval_us: u64, sets: usize| {
+            let ticks = [Ticks { interval_us, offset_us: 0 }].into();
+            until_deletion_is_safe(WallTime::from_micros(60_300_000), &ticks, sets).as_millis()
+        };
+        assert_eq!([8, 3_000].map(|sets| wait_ms(10_000_000, sets)), [0, 700]);
+        assert_eq!(wait_ms(1_000_000, 3_000), 200, "half of the interval is the limit");
+    }
+
+    #[test]
+    fn handover_waits_for_the_midpoint_between_ticks_if_the_lookup_still_fits() {
+        let waits_us = |interval_us: u64, since_us: u64| {
+            let below = Ticks { interval_us, offset_us: 100_000 };
+            let above = Ticks { interval_us, offset_us: 300_000 };
+            best_in_us(60_000_000 + 300_000 + since_us, &[below, above].into())
+        };
+        assert_eq!([0, 250_000, 400_000].map(|since_us| waits_us(1_000_000, since_us)), [250_000, 0, 0]);
+        assert_eq!([0, 250_000, 600_000].map(|since_us| waits_us(2_000_000, since_us)), [550_000, 300_000, 0]);
+        assert_eq!([0, 250_000, 2_500_000].map(|since_us| waits_us(5_000_000, since_us)), [2_400_000, 2_150_000, 0]);
+        assert_eq!(waits_us(60_000_000, 0), 5_000_000);
+        assert_eq!(best_in_us(7, &BTreeSet::new()), 0);
+    }
+
+    #[test]
+    fn updater_is_removed_after_the_tick_that_its_successor_misses() {
+        let updater = |mode, offset_us| Updater {
+            name: "updtr_0".into(),
+            mode,
+            interval: Interval::from_us(1_000_000),
+            offset: Some(Interval::from_us(offset_us)),
+            perm: None,
+            producers: vec![".*".into()],
+            sets: Vec::new(),
+        };
+        let waits_us = |phase_us: u64| until_ticked_us(&updater(UpdaterMode::Pull, 300_000), 7_000_000 + phase_us);
+        assert_eq!([0, 100_000, 350_000].map(waits_us), [400_000, 300_000, 50_000]);
+        assert_eq!([400_000, 700_000, 999_999].map(waits_us), [0, 0, 0]);
+        let at_us = 7_100_000;
+        assert_eq!(until_ticked_us(&updater(UpdaterMode::Pull, 0), at_us), 0, "no tick depends on it");
+        assert_eq!(until_ticked_us(&updater(UpdaterMode::Pull, -300_000), at_us), 0);
+        assert_eq!(until_ticked_us(&updater(UpdaterMode::Auto, 0), at_us), 500_000);
+    }
+
+    proptest! {
+        #[test]
+        fn deletion_keeps_its_margin_from_the_ticks(wall_us in 0u64..10_000_000_000, ticks in any_ticks()) {
+            let wait_us = safe_in_us(wall_us, &[ticks].into());
+            prop_assert!(wait_us < ticks.interval_us);
+            let distance_us = distance_us(ticks, wall_us + wait_us);
+            prop_assert!(distance_us >= 250_000.min(ticks.interval_us / 4), "{}", distance_us);
+        }
+
+        #[test]
+        fn deletion_always_avoids_the_fastest_of_many_updaters(
+            wall_us in 0u64..10_000_000_000,
+            ticks in proptest::collection::btree_set(any_ticks(), 1..6),
+        ) {
+            let wait_us = safe_in_us(wall_us, &ticks);
+            let fastest = *ticks.iter().min_by_key(|ticks| ticks.interval_us).unwrap();
+            prop_assert!(distance_us(fastest, wall_us + wait_us) >= 250_000.min(fastest.interval_us / 4));
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! The view of a daemon: the part of its state on which decisions about other daemons may depend.
+//!
+//! Only a daemon's reconciler writes its view. For a daemon of another maestro instance, the view is what that instance
+//! publishes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ldmsd::Observation;
+use crate::placement::{Load, Weight};
+use crate::report::DownReason;
+use crate::util::time::timestamp;
+use crate::util::{MonoTime, Name, NameSet, WallTime};
+
+/// The development branch is never queried for the store statistics of more sets, which take it 0.1 ms per set.
+pub(in crate::controller) const MAX_SETS_FOR_STORE_QUERY: usize = 3_000;
+/// A fetch is stuck when this number of consecutive polls have seen it in progress.
+const PRODUCER_STUCK_AFTER_POLLS: u32 = 2;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::controller) enum Health {
+    /// The daemon has neither responded nor refused the connection yet.
+    #[default]
+    Unknown,
+    Up,
+    Down,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::controller) struct DaemonView {
+    pub(in crate::controller) health: Health,
+    /// When `health` last changed; `None` for a daemon that has been up since maestro first connected.
+    pub(in crate::controller) since: Option<MonoTime>,
+    /// Since when the daemon has been down, for operators. Unlike `since`, it outlasts this process, and no decision
+    /// depends on it. While `health` is unknown, it is the outage from the checkpoint.
+    pub(in crate::controller) outage: Option<Outage>,
+    /// The time up to which the stores had served all ticks for this aggregator's sets, at its latest failure; `None` if
+    /// that is in doubt ([`crate::controller::first_fetch::served_ticks`]).
+    pub(in crate::controller) served_until: Option<WallTime>,
+    /// The daemon matched its desired state when they were last compared.
+    pub(in crate::controller) in_sync: bool,
+    /// The daemon runs LDMS 4.4.
+    pub(in crate::controller) is_v44: bool,
+    pub(in crate::controller) source: SourceView,
+    /// The producers that the daemon has started, and those that have advertised themselves to it.
+    pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
+}
+
+impl DaemonView {
+    /// Returns the view of a daemon of another maestro instance.
+    pub(in crate::controller) fn remote(source: SourceView) -> DaemonView {
+        let health = if source.down.is_some() { Health::Down } else { Health::Up };
+        DaemonView { health, source, ..DaemonView::default() }
+    }
+}
+
+/// When a daemon went down. It is stored in the checkpoint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outage {
+    /// When the daemon went down, in milliseconds since the Unix epoch.
+    pub since_ms: u64,
+    /// `since_ms` is not when the daemon failed: it was down at the first attempt to connect, or is in a crash loop.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_older: bool,
+}
+
+/// The part of a daemon's view on which its peers depend. maestro instances publish it to each other through etcd.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceView {
+    /// Why the daemon is down; `None` while it is up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub down: Option<DownReason>,
+    /// The daemon has reached its desired state since it came up, apart from changes that it refuses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_configured: bool,
+    /// When the daemon's stream or message service was last enabled, if aggregators may already have connected without
+    /// it.
+    #[serde(rename = "services_since_us", default, with = "timestamp", skip_serializing_if = "Option::is_none")]
+    pub services_since: Option<WallTime>,
+    /// When this aggregator last started listening for daemons that advertise themselves as its producers.
+    #[serde(rename = "listening_since_us", default, with = "timestamp", skip_serializing_if = "Option::is_none")]
+    pub listening_since: Option<WallTime>,
+    /// When the daemon's host was last found to have lost an IP address.
+    #[serde(rename = "moved_us", default, with = "timestamp", skip_serializing_if = "Option::is_none")]
+    pub moved_at: Option<WallTime>,
+    /// The weights of the daemon's metric sets, if groups are balanced by weight.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sets: Option<SetsView>,
+    /// The daemons that have advertised themselves to this aggregator, and to which it has no connection now.
+    #[serde(rename = "unheard", default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub disconnected_advertisers: NameSet,
+    /// The endpoints, as `host:port`, of the aggregators in this listening aggregator's group. They include the removed
+    /// aggregators that are still handing over.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub group_endpoints: BTreeSet<String>,
+    /// Whether this listening aggregator runs LDMS 4.4; `None` while that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listens_as_v44: Option<bool>,
+    /// The ports that should have the daemon's default authentication, but were sent to its process with `auth=none`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub ports_sent_open: BTreeSet<u16>,
+}
+
+/// The state that a listening aggregator publishes for the daemons that advertise themselves to it. [`SourceView`]
+/// describes the fields.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(in crate::controller) struct Reception {
+    pub(in crate::controller) disconnected_advertisers: NameSet,
+    pub(in crate::controller) group_endpoints: BTreeSet<String>,
+    pub(in crate::controller) listens_as_v44: Option<bool>,
+}
+
+impl Reception {
+    pub(in crate::controller) fn in_view(source: &SourceView) -> Reception {
+        let SourceView { disconnected_advertisers, group_endpoints, listens_as_v44, .. } = source.clone();
+        Reception { disconnected_advertisers, group_endpoints, listens_as_v44 }
+    }
+}
+
+/// What has happened to a daemon of another maestro instance between two publications of its [`SourceView`].
+#[derive(Debug)]
+pub(in crate::controller) struct SourceChanges {
+    /// When the daemon's host lost an IP address, if the previous publication did not show that.
+    pub(in crate::controller) moved_at: Option<WallTime>,
+    pub(in crate::controller) has_enabled_services: bool,
+    pub(in crate::controller) has_begun_listening: bool,
+    pub(in crate::controller) has_returned: bool,
+}
+
+impl SourceView {
+    /// Compares two publications. The services in a first publication do not count as new, because their time may be
+    /// old.
+    pub(in crate::controller) fn changes_since(&self, previous: Option<&SourceView>) -> SourceChanges {
+        let has_moved = self.moved_at > previous.and_then(|previous| previous.moved_at);
+        SourceChanges {
+            moved_at: if has_moved { self.moved_at } else { None },
+            has_enabled_services: previous.is_some_and(|previous| previous.services_since < self.services_since),
+            has_begun_listening: previous.is_some_and(|previous| previous.listening_since < self.listening_since),
+            has_returned: self.down.is_none() && previous.is_some_and(|previous| previous.down.is_some()),
+        }
+    }
+}
+
+/// The weights of a sampler's metric sets.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetsView {
+    /// The total of all sets.
+    pub load: Load,
+    /// The schema and the weight of each set, by name. Empty if the sampler belongs to another maestro instance and has
+    /// too many sets to publish individually.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub each: BTreeMap<String, (String, Weight)>,
+}
+
+impl SetsView {
+    /// Returns the total load of the sets that are keys of `sets`.
+    pub(in crate::controller) fn load_of(&self, sets: &BTreeMap<String, String>) -> Load {
+        let known = sets.keys().filter_map(|set| self.each.get(set));
+        known.fold(Load::default(), |load, (_, weight)| load.and(Load::of(*weight)))
+    }
+}
+
+/// One producer on one aggregator.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::controller) struct ProducerView {
+    pub(in crate::controller) is_started: bool,
+    pub(in crate::controller) is_connected: bool,
+    /// When `is_connected` last changed; `None` if the producer has never been connected.
+    pub(in crate::controller) connection_since: Option<MonoTime>,
+    /// Since when [`Self::is_advertising`] has held.
+    pub(in crate::controller) advertising_since: Option<MonoTime>,
+    /// The producer is not configured, but has advertised itself.
+    pub(in crate::controller) is_advertised: bool,
+    /// The producer has advertised itself, and is waiting to be started.
+    pub(in crate::controller) is_waiting: bool,
+    /// The producer is started, but none of its sets is ready and no updater includes it.
+    pub(in crate::controller) is_idle: bool,
+    /// The number of sets that the producer offers.
+    pub(in crate::controller) offered: usize,
+    /// The number of sets that are ready to be fetched.
+    pub(in crate::controller) ready: usize,
+    /// Since when no set has been ready. Meaningful only while `ready` is 0.
+    pub(in crate::controller) unready_since: MonoTime,
+    /// Since when at least `ready` sets have been ready without interruption.
+    pub(in crate::controller) ready_since: MonoTime,
+    /// When the aggregator last reported this producer; `None` if the only report may predate the latest commands.
+    pub(in crate::controller) seen_at: Option<MonoTime>,
+    /// When the latest temporary updater for this producer had done its job.
+    pub(in crate::controller) boosted_until: Option<MonoTime>,
+    pub(in crate::controller) flow: Flow,
+}
+
+/// Whether new samples of a producer are arriving on an aggregator ([`crate::controller::data_health::sample_flow`]).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::controller) struct Flow {
+    /// The aggregator has fetched a new sample after this time; `None` if no new sample has been seen.
+    pub(in crate::controller) fetched_after: Option<MonoTime>,
+    /// When the newest sample was first seen.
+    pub(in crate::controller) since: MonoTime,
+    /// The age of the newest sample at the last poll; `None` without a sample.
+    pub(in crate::controller) age: Option<Duration>,
+    /// A newer sample should have arrived.
+    pub(in crate::controller) is_late: bool,
+    /// The next poll may show that samples have stopped, or have resumed.
+    pub(in crate::controller) is_suspect: bool,
+    /// The number of consecutive polls that have seen the same fetch in progress, although a fetch takes milliseconds.
+    /// While the newest sample is fresh, the first three polls do not count.
+    pub(in crate::controller) stuck_polls: u32,
+}
+
+/// How far an aggregator is in collecting a producer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum CollectionState {
+    /// The producer is not started.
+    Stopped,
+    /// The producer is started, but no updater includes it.
+    StandsBy,
+    Connecting,
+    /// The producer is connected, and offers no metric sets.
+    NoSets,
+    /// None of the producer's sets can be fetched yet.
+    NotReady,
+    /// New samples are arriving, as far as is known.
+    Fresh,
+    /// A new sample is overdue.
+    Late,
+    /// A fetch hangs, because the producer hangs or the connection is dead. One more poll sets `is_confirmed`.
+    /// Disconnecting needs that confirmation, because disconnecting a healthy producer can crash a storing aggregator.
+    Stuck {
+        is_confirmed: bool,
+    },
+}
+
+impl CollectionState {
+    /// Returns whether the producer offers metric sets that should be collected.
+    pub(in crate::controller) fn has_sets(self) -> bool {
+        self == CollectionState::NotReady || self.is_ready()
+    }
+
+    /// Returns whether at least one set of the producer can be fetched.
+    pub(in crate::controller) fn is_ready(self) -> bool {
+        matches!(self, CollectionState::Fresh | CollectionState::Late | CollectionState::Stuck { .. })
+    }
+}
+
+impl ProducerView {
+    /// Returns whether the daemon of an advertised producer is connected to the aggregator.
+    pub(in crate::controller) fn is_advertising(&self) -> bool {
+        self.is_advertised && (self.is_connected || self.is_waiting)
+    }
+
+    pub(in crate::controller) fn state(&self) -> CollectionState {
+        if !self.is_started {
+            CollectionState::Stopped
+        } else if self.is_idle {
+            CollectionState::StandsBy
+        } else if !self.is_connected {
+            CollectionState::Connecting
+        } else if self.offered == 0 {
+            CollectionState::NoSets
+        } else if self.ready == 0 {
+            CollectionState::NotReady
+        } else if self.flow.stuck_polls >= PRODUCER_STUCK_AFTER_POLLS {
+            CollectionState::Stuck { is_confirmed: self.flow.stuck_polls > PRODUCER_STUCK_AFTER_POLLS }
+        } else if self.flow.is_late {
+            CollectionState::Late
+        } else {
+            CollectionState::Fresh
+        }
+    }
+}
+
+/// Counts the metric sets that all producers offer to an aggregator.
+pub(in crate::controller) fn offered_sets(observed: &Observation) -> usize {
+    observed.producers.values().map(|producer| producer.sets.len()).sum()
+}
+
+/// Returns whether an aggregator reports for each metric set whether it is stored.
+pub(in crate::controller) fn reports_rows_by_set(observed: &Observation) -> bool {
+    observed.is_development_branch && offered_sets(observed) <= MAX_SETS_FOR_STORE_QUERY
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn source_view_keeps_its_published_form() {
+        let json = r#"{"services_since_us":7,"moved_us":9,"unheard":["node-1"]}"#;
+        let source: SourceView = serde_json::from_str(json).unwrap();
+        assert_eq!(source.moved_at, Some(WallTime::from_micros(9)));
+        assert_eq!(serde_json::to_string(&source).unwrap(), json);
+        assert_eq!(serde_json::from_str::<SourceView>(r#"{"moved_us":0}"#).unwrap(), SourceView::default());
+    }
+}

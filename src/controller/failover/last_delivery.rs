@@ -1,0 +1,200 @@
+//! Estimates how many samples are lost between the failure of an aggregator and the takeover of its producers.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, HashMap};
+use std::iter::successors;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::config::model::Ticks;
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::data_health::{GapEstimate, newest_arrived};
+use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::controller::facts::update_schedule::slowest_ticks;
+use crate::controller::state::ClusterState;
+use crate::ldmsd::timing::SETTLING_TIME;
+use crate::report::Gap;
+use crate::util::{MonoTime, Name, Now, WallTime};
+
+/// The time from when maestro sees that a metric set is ready until the set is first fetched.
+///
+/// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the
+/// set about 0.2 s late. The downstream levels look the set up in the meantime.
+pub(in crate::controller) const FIRST_FETCH_DELAY: Duration = SETTLING_TIME.saturating_sub(Duration::from_millis(100));
+/// The maximum spread between the timestamps of samplers that sample on the same tick.
+const SAMPLING_JITTER: Duration = Duration::from_millis(50);
+
+/// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
+#[derive(Debug, Clone)]
+pub(in crate::controller) struct LastDelivery {
+    /// The samples taken up to this time were delivered.
+    delivered_until: WallTime,
+    /// The metric sets that the aggregator held when it failed.
+    copies: Arc<SetCopies>,
+}
+
+impl LastDelivery {
+    /// Describes an aggregator that held `copies`, and has fetched nothing since `since`; `None` if maestro has not
+    /// listed its sets.
+    pub(in crate::controller) fn at_failure(
+        state: &ClusterState,
+        aggregator: &Name,
+        copies: SetCopies,
+        since: MonoTime,
+        now: Now,
+    ) -> Option<LastDelivery> {
+        copies.polled_at?;
+        let schedules = fetch_schedules(state, aggregator);
+        // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was
+        // delivered.
+        let was_unresponsive = since < now.mono;
+        let observed = if was_unresponsive { observed_delivery(state, aggregator, &schedules, now) } else { None };
+        let delivered_until = observed.unwrap_or_else(|| newest_arrived(&schedules, now.wall_at(since)));
+        Some(LastDelivery { delivered_until, copies: Arc::new(copies) })
+    }
+
+    /// Returns the metric sets that the aggregator held when it failed.
+    pub(in crate::controller) fn copies(&self) -> &SetCopies {
+        &self.copies
+    }
+
+    /// Returns the lost samples, or `None` if there are none or they are unknown. `ready_at` has the time at which each
+    /// producer's sets became ready on its new owner.
+    pub(in crate::controller) fn gap(
+        &self,
+        state: &ClusterState,
+        group: &Name,
+        ready_at: &BTreeMap<Name, MonoTime>,
+        now: Now,
+    ) -> Option<Gap> {
+        let fetch_ticks = slowest_ticks(state.group(group)?)?;
+        // An aggregator does not report which sampler a set comes from.
+        let samplers = LazyCell::new(|| samplers_by_set(state));
+
+        let mut estimate = GapEstimate::default();
+        for (producer, ready_at) in ready_at {
+            let Some(source) = state.site.cluster.daemon_behind(group, producer) else { continue };
+            let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
+            // If the producer is an aggregator, its current sets count: it may have taken some over just before.
+            let upstream = state.aggregator(source);
+            let copies = upstream.map_or(self.copies(), |upstream| upstream.copies());
+            for (set, copy) in copies.all() {
+                if !copy.is_ready || copy.sampled_at.is_none() {
+                    continue;
+                }
+                let sampler = if upstream.is_some() {
+                    samplers.get(&**set).copied()
+                } else if copy.producer == *producer {
+                    Some(source)
+                } else {
+                    None
+                };
+                if let Some(sampler) = sampler
+                    && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
+                    && !interval.is_zero()
+                {
+                    let mut since = self.delivered_until;
+                    if state.daemons.report(sampler).is_some_and(|report| report.set(set).is_none()) {
+                        // A job may have begun or ended during the outage.
+                        if upstream.is_none() && !is_offered(state, group, producer, set) {
+                            continue;
+                        }
+                        since = since.max(now.wall_at(copy.first_seen_at)).min(resumed_at);
+                    }
+                    estimate.add(sampler, copy.ticks(interval), fetch_ticks, since..resumed_at);
+                }
+            }
+        }
+        estimate.gap()
+    }
+}
+
+/// Returns whether a producer offers a metric set to an aggregator of a group that is up.
+fn is_offered(state: &ClusterState, group: &Name, producer: &Name, set: &str) -> bool {
+    let up = state.members(group).iter().filter(|member| state.daemons.is_up(member));
+    let found = up.filter_map(|member| state.daemons.observed(member)?.producers.get(producer));
+    found.flat_map(|found| &found.sets).any(|offered| offered.instance == set)
+}
+
+/// Returns the time up to which an aggregator's samples have reached the downstream level, or `None` if maestro has not
+/// seen a sample arrive there.
+fn observed_delivery(state: &ClusterState, aggregator: &Name, schedules: &[Ticks], now: Now) -> Option<WallTime> {
+    state
+        .connections_to(aggregator)
+        .iter()
+        .filter_map(|connection| {
+            let copies = state.daemons.get(&connection.aggregator)?.copies().watched(&connection.producer);
+            copies.filter_map(|(_, copy)| newest_sample_time(copy, schedules, now)).max()
+        })
+        .max()
+}
+
+/// Returns when the newest sample in an aggregator's copy of a set was taken, or `None` if maestro has not seen a
+/// sample arrive. The sampler's clock may be wrong, so the timestamp is limited to what the time of the arrival allows.
+fn newest_sample_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<WallTime> {
+    let earliest = newest_arrived(schedules, now.wall_at(copy.fetched_after?));
+    let latest = now.wall_at(copy.since);
+    Some((copy.sampled_at? + SAMPLING_JITTER).max(earliest).min(latest))
+}
+
+/// Returns the fetch schedule of an aggregator's group, followed by that of each downstream level.
+fn fetch_schedules(state: &ClusterState, aggregator: &Name) -> Vec<Ticks> {
+    let levels = successors(state.site.relations.group_of(aggregator), |group| state.downstream_groups(group).next());
+    // The limit ends the iteration if groups collect from each other in a cycle.
+    levels.take(state.site.cluster.groups.len()).filter_map(|group| slowest_ticks(state.group(group)?)).collect()
+}
+
+/// Maps each metric set that an aggregator collects directly from a sampler to that sampler.
+fn samplers_by_set(state: &ClusterState) -> HashMap<&str, &Name> {
+    let mut samplers = HashMap::new();
+    for group in state.site.cluster.groups.keys() {
+        let aggregators = state.members(group).iter().filter_map(|aggregator| state.daemons.get(aggregator));
+        for (set, copy) in aggregators.flat_map(|aggregator| aggregator.copies().all()) {
+            if let Some(source) = state.site.cluster.daemon_behind(group, &copy.producer)
+                && !state.is_aggregator(source)
+            {
+                samplers.insert(&**set, source);
+            }
+        }
+    }
+    samplers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, collecting, listing, name};
+
+    #[test]
+    fn wrong_clock_of_a_sampler_does_not_move_the_start_of_a_gap() {
+        let schedules = [Ticks { interval_us: 1_000_000, offset_us: 0 }];
+        let time_for = |timestamp_s| {
+            let copy = SetCopy {
+                sampled_at: Some(at(timestamp_s).wall),
+                fetched_after: Some(at(5_000).mono),
+                since: at(5_001).mono,
+                ..SetCopy::default()
+            };
+            newest_sample_time(&copy, &schedules, at(5_003))
+        };
+        assert_eq!(time_for(5_000), Some(at(5_000).wall + SAMPLING_JITTER));
+        assert_eq!(time_for(1), Some(at(4_999).wall));
+        assert_eq!(time_for(9_000), Some(at(5_001).wall));
+    }
+
+    #[test]
+    fn samples_between_the_failure_and_the_takeover_are_counted() {
+        let mut state = collecting();
+        // The configuration gives the interval of a sampler that another instance manages.
+        state.daemons.release(&name("s-1"), &state.site);
+        let mut copies = SetCopies::default();
+        copies.record(listing(&[("s-1/meminfo", "s-1-ep")], 100), at(100).mono);
+        let before = LastDelivery::at_failure(&state, &name("a-1"), copies, at(100).mono, at(100)).unwrap();
+
+        let ready_at = [(name("s-1-ep"), at(105).mono)].into();
+        let gap = before.gap(&state, &name("a-[1-2]"), &ready_at, at(106)).unwrap();
+        // The sample of second 99 was the last to reach `top`, and that of second 105 is fetched late.
+        assert_eq!(gap.samples, 5);
+        assert_eq!(gap.samplers, [name("s-1")].into_iter().collect());
+    }
+}

@@ -1,0 +1,227 @@
+//! Decides which aggregators need a boost after producers have moved.
+//!
+//! A boost is a temporary fast updater, which shortens the gap in the data. It is needed on every aggregator that the
+//! metric sets now reach by a new path: the new owner, and each level downstream of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::config::model::AggregatorGroup;
+use crate::controller::cluster::downstream;
+use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
+use crate::controller::facts::update_schedule::{ASSUMED_SETS_PER_PRODUCER, MAX_FAST_INTERVAL, fetch_interval};
+use crate::controller::facts::view::CollectionState;
+use crate::controller::group::plan::MovePhase;
+use crate::controller::state::ClusterState;
+use crate::report::Moving;
+use crate::util::{Name, WallTime};
+
+/// Returns the boosts (temporary fast updaters) for one move of producers, ordered from upstream to downstream.
+pub(in crate::controller) fn for_move(
+    state: &ClusterState,
+    phase: MovePhase,
+    moving: &Moving,
+    served_until: Option<WallTime>,
+) -> Vec<BoostRequest> {
+    let Some(group) = state.site.group_of(&moving.to) else { return Vec::new() };
+    let mut requests = Vec::new();
+    // A share (part of a split sampler) that stays on the aggregator of its whole producer can be fetched only once the
+    // whole producer has stopped.
+    if matches!(phase, MovePhase::Lost | MovePhase::Starting) || moving.from == moving.to {
+        requests.push(for_new_owner(state, group, phase, moving, served_until));
+    }
+    if phase != MovePhase::Starting {
+        requests.extend(for_downstream(state, &moving.to, &Arc::new(moved_sets(state, group, moving)), served_until));
+    }
+    requests
+}
+
+/// Returns the boosts (temporary fast updaters) for the aggregators that reconnect to a daemon after a deliberate
+/// disconnection.
+pub(in crate::controller) fn for_reconnect(
+    state: &ClusterState,
+    daemon: &Name,
+    served_until: Option<WallTime>,
+) -> Vec<BoostRequest> {
+    let mut requests = Vec::new();
+    for (group, producer) in state.site.relations.collected_by(daemon) {
+        if let Some(owner) = state.owner_of(group, producer) {
+            let producers = [producer.clone()].into_iter().collect();
+            requests.extend(for_move(
+                state,
+                MovePhase::Lost,
+                &Moving { from: owner.clone(), to: owner.clone(), producers },
+                served_until,
+            ));
+        }
+    }
+    requests
+}
+
+/// Returns the boosts (temporary fast updaters) that the failovers in progress could not request, because `placed` had
+/// no plan and their paths to the stores ended there.
+pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRequest> {
+    let failing_over = state.planners.iter().filter(|(_, planner)| planner.is_failing_over());
+    let new_owners = failing_over.flat_map(|(group, _)| state.members(group)).filter(|member| state.has_work(member));
+    let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default(), None));
+    let is_in_placed = |request: &BoostRequest| state.members(placed).contains(&request.aggregator);
+    paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
+}
+
+/// Returns the boosts (temporary fast updaters) that test the connections to an unresponsive aggregator.
+///
+/// Only a fetch that hangs shows that the aggregator has failed, and a slow updater may not fetch for a long time. The
+/// boosts fetch just the sets that are probed.
+pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name) -> Vec<BoostRequest> {
+    let mut requests = Vec::new();
+    for (aggregator, producer) in collectors(&state.site, suspect) {
+        let Some(reconciler) = state.daemons.get(aggregator) else { continue };
+        let Some(view) = state.daemons.running(aggregator, producer) else { continue };
+        let is_slow = state.site.group_of(aggregator).and_then(fetch_interval) > Some(MAX_FAST_INTERVAL);
+        if is_slow && matches!(view.state(), CollectionState::Fresh | CollectionState::Late) {
+            let watched = reconciler.watched_sets(producer);
+            let mut sets = observed_sets(state, aggregator, [producer].into_iter());
+            sets.retain(|set, _| watched.contains(set));
+            if sets.is_empty() {
+                continue;
+            }
+            requests.push(BoostRequest {
+                aggregator: aggregator.clone(),
+                producers: [producer.clone()].into(),
+                sets: Arc::new(sets),
+                offered: Some(view.offered),
+                kind: BoostKind::Probe,
+                served_until: None,
+            });
+        }
+    }
+    requests
+}
+
+/// Returns the boosts (temporary fast updaters) for the sets that `aggregator` releases by stopping `producer`, if that
+/// producer is one of the `replaced` aggregators. The new owners' copies can be looked up only now, and the failover's
+/// boosts may be over.
+pub(in crate::controller) fn for_released_sets(
+    state: &ClusterState,
+    replaced: &BTreeSet<Name>,
+    aggregator: &Name,
+    producer: &Name,
+) -> Vec<BoostRequest> {
+    let Some(config) = state.site.group_of(aggregator).and_then(|group| group.producers.get(producer)) else {
+        return Vec::new();
+    };
+    if !replaced.contains(&config.daemon) || !state.schedule.is_fetched_slowly(&state.site.relations, &config.daemon) {
+        return Vec::new();
+    }
+    // The last report of the replaced aggregator shows which new owner has each set.
+    let (Some(failed), Some(planner)) = (state.daemons.get(&config.daemon), state.planner_of(&config.daemon)) else {
+        return Vec::new();
+    };
+    let mut moves: BTreeMap<&Name, SchemasBySet> = BTreeMap::new();
+    let mut unplaced = observed_sets(state, aggregator, [producer].into_iter());
+    for (moved, owner) in planner.owners().iter().filter(|(moved, _)| failed.observed().producers.contains_key(*moved))
+    {
+        let sets = observed_sets(state, &config.daemon, [moved].into_iter()).into_keys();
+        moves.entry(owner).or_default().extend(sets.filter_map(|set| unplaced.remove_entry(&set)));
+    }
+    let members = state.site.group_of(&config.daemon).into_iter().flat_map(|group| &group.aggregators);
+    let mut requests = Vec::new();
+    for owner in members.filter(|member| state.has_work(member) && !replaced.contains(*member)) {
+        let mut sets = moves.remove(owner).unwrap_or_default();
+        sets.extend(unplaced.clone());
+        if !sets.is_empty() {
+            requests.extend(for_downstream(state, owner, &Arc::new(sets), failed.view().served_until));
+        }
+    }
+    requests
+}
+
+fn for_new_owner(
+    state: &ClusterState,
+    group: &AggregatorGroup,
+    phase: MovePhase,
+    moving: &Moving,
+    served_until: Option<WallTime>,
+) -> BoostRequest {
+    let Moving { from, to, producers } = moving;
+    let is_whole = |producer| sets_of_share(group, producer).is_none();
+    let offered = match observed_sets(state, from, producers.iter()).len() {
+        0 if phase == MovePhase::Starting && from == to && producers.iter().any(is_whole) => None,
+        0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
+        known => Some(known),
+    };
+    let kind = if offered.is_some() { BoostKind::Move } else { BoostKind::Start };
+    let producers = producers.iter().cloned().collect();
+    BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), offered, kind, served_until }
+}
+
+/// Returns a boost (temporary fast updater) of `sets` for each aggregator on the path from `aggregator` to the stores.
+fn for_downstream(
+    state: &ClusterState,
+    aggregator: &Name,
+    sets: &Arc<SchemasBySet>,
+    served_until: Option<WallTime>,
+) -> Vec<BoostRequest> {
+    let request = |Hop { aggregator, producer, .. }| {
+        let offered = state.daemons.observed(aggregator)?.producers.get(producer).map_or(0, |found| found.sets.len());
+        Some(BoostRequest {
+            aggregator: aggregator.clone(),
+            producers: [producer.clone()].into(),
+            sets: Arc::clone(sets),
+            offered: Some(offered),
+            kind: if sets.is_empty() { BoostKind::UnknownSets } else { BoostKind::Move },
+            served_until,
+        })
+    };
+    downstream::walk(&state.site, aggregator, Edges::Planned(state), |_| true).into_iter().filter_map(request).collect()
+}
+
+/// Returns the metric sets that move: those that the previous owner has reported, and those of the moving shares of
+/// split samplers. Returns none, which stands for all, if the previous owner has never reported some producer.
+fn moved_sets(state: &ClusterState, group: &AggregatorGroup, moving: &Moving) -> SchemasBySet {
+    let whole = moving.producers.iter().filter(|producer| sets_of_share(group, producer).is_none());
+    let previous = state.daemons.observed(&moving.from);
+    if whole.clone().any(|producer| previous.is_none_or(|observed| !observed.producers.contains_key(producer))) {
+        return SchemasBySet::new();
+    }
+    let mut sets = observed_sets(state, &moving.from, whole);
+    for share in moving.producers.iter().filter_map(|producer| sets_of_share(group, producer)) {
+        sets.extend(SchemasBySet::clone(share));
+    }
+    sets
+}
+
+fn observed_sets<'a>(
+    state: &ClusterState,
+    aggregator: &Name,
+    producers: impl Iterator<Item = &'a Name>,
+) -> SchemasBySet {
+    let Some(observed) = state.daemons.observed(aggregator) else { return SchemasBySet::new() };
+    let sets = producers.filter_map(|producer| observed.producers.get(producer)).flat_map(|producer| &producer.sets);
+    sets.map(|set| (set.instance.clone(), set.schema.to_string())).collect()
+}
+
+/// Returns the sets of a producer that is a share of a split sampler; `None` for a whole producer.
+fn sets_of_share<'a>(group: &'a AggregatorGroup, producer: &Name) -> Option<&'a Arc<SchemasBySet>> {
+    Some(&group.producers.get(producer)?.share.as_ref()?.sets)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{collecting, name};
+
+    #[test]
+    fn boosts_follow_the_phase_of_a_move() {
+        let state = collecting();
+        let moving = Moving { from: name("a-1"), to: name("a-2"), producers: [name("s-1-ep")].into_iter().collect() };
+        let boosted = |phase| -> Vec<Name> {
+            for_move(&state, phase, &moving, None).into_iter().map(|boost| boost.aggregator).collect()
+        };
+        assert_eq!(boosted(MovePhase::Starting), [name("a-2")]);
+        assert_eq!(boosted(MovePhase::TakenOver), [name("top")]);
+        assert_eq!(boosted(MovePhase::Lost), [name("a-2"), name("top")]);
+    }
+}

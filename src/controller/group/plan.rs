@@ -1,0 +1,268 @@
+//! The input and the output of a group's planner.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::config::model::{AggregatorGroup, Coverage, Daemon, Share};
+use crate::controller::checkpoint::Checkpoint;
+use crate::controller::cluster::downstream;
+use crate::controller::cluster::downstream::{Edges, Hop, collectors};
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::drains::Drains;
+use crate::controller::facts::settings::Settings;
+use crate::controller::facts::update_schedule::{ExactTiming, UpdateSchedule};
+use crate::controller::facts::view::{CollectionState, DaemonView, Health};
+use crate::controller::failure_detector::FailureDetector;
+use crate::desired::{Assignment, IndexedCluster};
+use crate::report::DownReason;
+use crate::report::{ClusterEvent, Moving};
+use crate::util::time::earlier;
+use crate::util::{MonoTime, Name, NameSet, Now};
+
+/// Everything that the planner of one group may read.
+#[derive(Clone, Copy)]
+pub(in crate::controller) struct PlanContext<'a> {
+    /// The name of the group.
+    pub(in crate::controller) name: &'a Name,
+    pub(in crate::controller) group: &'a AggregatorGroup,
+    pub(in crate::controller) site: &'a IndexedCluster,
+    pub(in crate::controller) schedule: &'a UpdateSchedule,
+    pub(in crate::controller) views: &'a dyn DaemonViews,
+    pub(in crate::controller) drains: &'a Drains,
+    pub(in crate::controller) settings: &'a Settings,
+    pub(in crate::controller) failure_detector: &'a FailureDetector,
+    /// The unresponsive aggregators, of any group, whose producers have been taken over.
+    pub(in crate::controller) replaced: &'a BTreeSet<Name>,
+    /// Lists the shares (parts) of the producers that a previous run has split.
+    pub(in crate::controller) checkpoint: &'a Checkpoint,
+    /// The daemons from which all aggregators must currently stay disconnected.
+    pub(in crate::controller) disconnections: &'a BTreeMap<Name, Disconnection>,
+    /// How many producers each aggregator has memory for, if that is fewer than its group has.
+    pub(in crate::controller) producer_limits: &'a BTreeMap<Name, u32>,
+    /// Whether the groups from which this group collects have their metric sets.
+    pub(in crate::controller) is_upstream_ready: bool,
+    /// Whether the group is balanced by the weight of its metric sets.
+    pub(in crate::controller) is_weighed: bool,
+    /// Until when no handover may begin, because a neighboring level is handing producers over.
+    pub(in crate::controller) handovers_blocked_until: Option<MonoTime>,
+    /// Whether the views may be seconds older than their times say.
+    pub(in crate::controller) is_overloaded: bool,
+    pub(in crate::controller) now: Now,
+}
+
+impl<'a> PlanContext<'a> {
+    /// Returns the aggregators of the group that are up.
+    pub(in crate::controller) fn up(self) -> impl Iterator<Item = (&'a Name, &'a DaemonView)> {
+        self.group.aggregators.iter().filter_map(move |name| Some((name, self.views.up(name)?)))
+    }
+
+    /// Returns the subset of `daemons` that is paused.
+    pub(in crate::controller) fn paused_among<'n>(self, daemons: impl IntoIterator<Item = &'n Name>) -> NameSet {
+        daemons.into_iter().filter(|daemon| self.drains.is_paused(daemon)).cloned().collect()
+    }
+
+    /// Returns whether the downstream aggregators are connected to an aggregator, as far as is known. After the
+    /// aggregator restarts, they miss its samples until they reconnect.
+    pub(in crate::controller) fn is_connected_downstream(self, aggregator: &Name) -> bool {
+        collectors(self.site, aggregator).all(|(downstream, producer)| {
+            let view = self.views.running(downstream, producer);
+            !self.replaced.contains(aggregator)
+                && !self.views.is_starting(downstream, producer)
+                && view.is_none_or(|view| view.state() != CollectionState::Connecting)
+                && !self.is_left_stopped(downstream, producer)
+        })
+    }
+
+    /// Returns whether a producer is stopped on an aggregator that may be working, in a group that maestro cannot reach.
+    fn is_left_stopped(self, aggregator: &Name, producer: &Name) -> bool {
+        let reason = self.views.of(aggregator).and_then(|view| view.source.down.as_ref());
+        let found = || self.views.observed(aggregator)?.producers.get(producer);
+        let mut members = self.site.group_of(aggregator).into_iter().flat_map(|group| &group.aggregators);
+        reason.is_some_and(DownReason::may_be_alive)
+            && found().is_some_and(|found| !found.state.is_started())
+            && !members.any(|member| self.views.is_up(member))
+    }
+
+    /// Returns the paused aggregators, on any level, through which the samples of an aggregator flow. They would lose
+    /// samples in a handover, because maestro cannot give them a temporary updater.
+    pub(in crate::controller) fn paused_downstream(self, aggregator: &Name) -> NameSet {
+        // This instance does not know the producers of another maestro instance's aggregator.
+        let may_collect = |hop: &Hop<'_>| match self.views.observed(hop.aggregator) {
+            Some(_) => self.views.running(hop.aggregator, hop.producer).is_some_and(|view| !view.is_idle),
+            None => self.views.is_up(hop.aggregator),
+        };
+        let hops = downstream::walk(self.site, aggregator, Edges::Configured, may_collect);
+        self.paused_among(hops.iter().map(|hop| hop.aggregator))
+    }
+
+    /// Returns when the earliest boost starts, or has started, that awaits the first samples of a producer on
+    /// `aggregator` or downstream of it.
+    pub(in crate::controller) fn first_fetch_start(self, aggregator: &Name, producer: &Name) -> Option<MonoTime> {
+        let observed = self.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+        let sets: Vec<&str> = observed.into_iter().flat_map(|found| &found.sets).map(|set| &*set.instance).collect();
+        let own = self.views.boosts(aggregator).and_then(|boosts| boosts.start_for(producer));
+        let hops = downstream::walk(self.site, aggregator, Edges::Configured, |_| true).into_iter();
+        hops.filter_map(|hop| self.views.boosts(hop.aggregator)?.start_for_sets(hop.producer, &sets)).chain(own).min()
+    }
+
+    /// Returns whether the sets of a producer are deliberately left unready on an aggregator until their missed tick,
+    /// and a boost has yet to finish with them.
+    pub(in crate::controller) fn awaits_missed_tick(self, aggregator: &Name, producer: &Name) -> bool {
+        self.views.boosts(aggregator).is_some_and(|boosts| boosts.is_deferred(producer))
+    }
+
+    /// Returns whether an updater matches any set that a producer offers to an aggregator. Sets that no updater matches
+    /// are expected never to become ready, or never to change.
+    pub(in crate::controller) fn is_matched_by_updater(
+        self,
+        updaters: &[Option<Coverage>],
+        aggregator: &Name,
+        producer: &Name,
+    ) -> bool {
+        let observed = self.views.observed(aggregator).and_then(|daemon| daemon.producers.get(producer));
+        let share = self.share(producer);
+        let matches = |coverage: &Coverage| {
+            let offered = observed.into_iter().flat_map(|observed| &observed.sets);
+            let mut offered = offered.filter(|set| share.is_none_or(|share| share.sets.contains_key(&set.instance)));
+            coverage.has(producer) && offered.any(|set| coverage.fetches(set))
+        };
+        updaters.iter().any(|coverage| coverage.as_ref().is_none_or(matches))
+    }
+
+    pub(in crate::controller) fn exact_timing(self) -> &'a ExactTiming {
+        self.schedule.exact(self.name)
+    }
+
+    pub(in crate::controller) fn daemon_of(self, producer: &Name) -> Option<&'a Name> {
+        Some(&self.group.producers.get(producer)?.daemon)
+    }
+
+    /// Returns the view of the daemon behind a producer.
+    pub(in crate::controller) fn source(self, producer: &Name) -> Option<&'a DaemonView> {
+        self.views.of(self.daemon_of(producer)?)
+    }
+
+    /// Returns whether the daemon behind a producer has periodic plugins, and does not aggregate.
+    pub(in crate::controller) fn is_sampler(self, producer: &Name) -> bool {
+        self.daemon_of(producer).is_some_and(|daemon| {
+            self.site.group_of(daemon).is_none() && self.site.should_sample(daemon) && !self.site.may_be_idle(daemon)
+        })
+    }
+
+    /// Returns whether a producer may be without metric sets, because all samplers behind it wait for jobs, mounts or
+    /// messages.
+    pub(in crate::controller) fn may_be_idle(self, producer: &Name) -> bool {
+        let Some(daemon) = self.daemon_of(producer) else { return false };
+        let Some((group, view)) = self.site.group_of(daemon).zip(self.views.up(daemon)) else {
+            return self.site.may_be_idle(daemon);
+        };
+        let started = view.producers.iter().filter(|(_, view)| view.is_connected && !view.is_idle);
+        let mut sources = started.filter_map(|(name, _)| group.producers.get(name)).peekable();
+        sources.peek().is_some() && sources.all(|source| self.site.may_be_idle(&source.daemon))
+    }
+
+    /// Returns whether the daemon behind a producer is known to be down.
+    pub(in crate::controller) fn is_down(self, producer: &Name) -> bool {
+        self.source(producer).is_some_and(|view| view.health == Health::Down)
+    }
+
+    /// Returns whether the daemon behind a producer authenticates with munge.
+    pub(in crate::controller) fn source_uses_munge(self, producer: &Name) -> bool {
+        let daemon =
+            self.group.producers.get(producer).and_then(|source| self.site.cluster.daemons.get(&source.daemon));
+        daemon.is_some_and(Daemon::uses_munge)
+    }
+
+    /// Returns the subset of a split sampler's sets that a producer collects; `None` for a whole producer.
+    pub(in crate::controller) fn share(self, producer: &Name) -> Option<&'a Share> {
+        self.group.producers.get(producer)?.share.as_ref()
+    }
+}
+
+/// The result of planning a group.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct PlanOutcome {
+    /// The aggregators whose assignment has changed, each with its new assignment.
+    pub(in crate::controller) assignments: Vec<(Name, Arc<Assignment>)>,
+    /// The producers whose sets now reach their aggregator, or the downstream levels, by a new path.
+    pub(in crate::controller) moved: Vec<(MovePhase, Moving)>,
+    /// Events for operators.
+    pub(in crate::controller) events: Vec<ClusterEvent>,
+    pub(in crate::controller) taken_over: Vec<CompletedTakeover>,
+    /// The daemons from which all aggregators must disconnect, each with the aggregator that then gives up producers.
+    pub(in crate::controller) to_disconnect: BTreeSet<(Name, Name)>,
+    /// The downstream aggregators to query at once, each with a producer.
+    pub(in crate::controller) to_poll: BTreeSet<(Name, Name)>,
+    /// Whether the group is waiting for metric sets that its aggregators do not have yet.
+    pub(in crate::controller) awaits_sets: bool,
+    /// When to plan again even if nothing changes.
+    pub(in crate::controller) requeue_at: Option<MonoTime>,
+    /// Whether the preferred aggregator of a producer has changed, which the checkpoint must record.
+    pub(in crate::controller) homes_changed: bool,
+}
+
+impl PlanOutcome {
+    /// Requests another plan no later than `deadline`.
+    pub(in crate::controller) fn requeue_by(&mut self, deadline: impl Into<Option<MonoTime>>) {
+        self.requeue_at = earlier(self.requeue_at, deadline.into());
+    }
+}
+
+/// All producers of a failed aggregator are ready on their new owners. Their samples have yet to arrive downstream.
+#[derive(Debug)]
+pub(in crate::controller) struct CompletedTakeover {
+    pub(in crate::controller) aggregator: Name,
+    pub(in crate::controller) failed_at: MonoTime,
+    /// When each producer's metric sets became ready on its new aggregator, plus their wait for a regular tick.
+    pub(in crate::controller) ready_at: BTreeMap<Name, MonoTime>,
+    /// If `false`, more producers of the same failure may follow.
+    pub(in crate::controller) is_complete: bool,
+}
+
+/// The progress of a move, which decides where its metric sets need a boost, a temporary fast updater
+/// ([`crate::controller::first_fetch::boosting`]).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum MovePhase {
+    /// The previous aggregator has failed. The new aggregator and the downstream levels need a boost.
+    Lost,
+    /// The new aggregator is starting the producers, and needs a boost.
+    Starting,
+    /// The new aggregator has taken over, and the previous one is stopping. The downstream levels need a boost.
+    TakenOver,
+    /// Like `TakenOver`, but the previous aggregator may not have delivered the latest samples.
+    Released,
+}
+
+/// A period in which no aggregator is connected to a daemon, so that metric sets can be deleted safely.
+#[derive(Debug)]
+pub(in crate::controller) struct Disconnection {
+    pub(in crate::controller) since: MonoTime,
+    /// The deadline of the current phase: disconnecting or, once that is complete, deleting.
+    pub(in crate::controller) until: MonoTime,
+    /// Whether all connections have closed.
+    pub(in crate::controller) is_complete: bool,
+    /// The daemons that are waiting to delete sets.
+    pub(in crate::controller) waiting: BTreeMap<Name, Deletion>,
+}
+
+/// How far the deletion is for which a daemon waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum Deletion {
+    /// A handover will ask for it once the disconnection is complete. Any earlier deletion is another one.
+    Deferred,
+    /// The daemon's reconciler has asked for it.
+    Withheld,
+    Sent,
+}
+
+impl Disconnection {
+    /// Returns a disconnection from `aggregator`, or one further downstream for which it waits. An incomplete one comes
+    /// first.
+    pub(in crate::controller) fn downstream_of<'a>(
+        all: &'a BTreeMap<Name, Disconnection>,
+        aggregator: &Name,
+    ) -> Option<&'a Self> {
+        let awaited = all.values().filter(|disconnection| disconnection.waiting.contains_key(aggregator));
+        all.get(aggregator).into_iter().chain(awaited).min_by_key(|disconnection| disconnection.is_complete)
+    }
+}

@@ -1,0 +1,15 @@
+//! Works around faults of ldmsd that involve several daemons.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | [`connection_repair`] | Restarts dead connections between daemons |
+//! | [`advertisements`] | Finds the advertisers that an aggregator has rejected |
+//! | [`subscriptions`] | Finds the connections that were made before a stream or message service was enabled |
+//! | [`deletion_guard`] | Disconnects aggregators before a deletion of metric sets that would harm them |
+//! | [`crash_loops`] | Backs off from a daemon that its configuration keeps crashing |
+
+pub(super) mod advertisements;
+pub(super) mod connection_repair;
+pub(super) mod crash_loops;
+pub(super) mod deletion_guard;
+pub(super) mod subscriptions;

@@ -1,0 +1,83 @@
+//! Builds the status of the groups and daemons that this maestro instance manages.
+
+use std::collections::BTreeMap;
+
+use crate::controller::configuration::Configuration;
+use crate::controller::configuration::exemptions::{drained_samplers, paused_daemons};
+use crate::controller::facts::view::{Health, Outage};
+use crate::controller::planning::plan_context;
+use crate::controller::planning::plan_context::PlanInputs;
+use crate::controller::state::ClusterState;
+use crate::report::StatusReason;
+use crate::report::TOGETHER_MS;
+use crate::report::status::{self, Down, Group, Refusal, Samplers, Status};
+use crate::util::{NameSet, Now};
+
+pub(in crate::controller) fn status(
+    state: &ClusterState,
+    configuration: &Configuration,
+    inputs: PlanInputs<'_>,
+    now: Now,
+) -> Status {
+    let refusals: Vec<Refusal> = state.daemons.names().flat_map(|name| state.refusals_of(name)).collect();
+    Status {
+        at_ms: now.wall.as_millis(),
+        out_of_service: drained_samplers(state),
+        paused: paused_daemons(state),
+        configuration: status::Configuration {
+            since_ms: now.wall_at(configuration.received_at()).as_millis(),
+            daemons: configuration.cluster().daemons.len(),
+            ..status::Configuration::default()
+        },
+        groups: groups(state, inputs, now),
+        samplers: samplers(state),
+        refusals: Refusal::merge(&refusals),
+        ..Status::default()
+    }
+}
+
+/// Returns the status of each group, in the direction of the data flow.
+fn groups(state: &ClusterState, inputs: PlanInputs<'_>, now: Now) -> Vec<Group> {
+    let mut planners: Vec<_> = state.planners.iter().collect();
+    planners.sort_by_key(|(group, _)| state.site.relations.level_of(group));
+    planners
+        .into_iter()
+        .filter_map(|(group, planner)| {
+            let context = plan_context::for_group(state, inputs, group, now)?;
+            Some(planner.status(context, &state.planners))
+        })
+        .collect()
+}
+
+/// Samplers that are down are listed together if they have the same reason, and failed at about the same time.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DownKey {
+    reason: StatusReason,
+    is_since_unknown: bool,
+    /// The time of the failure, in units of [`TOGETHER_MS`].
+    period: u64,
+}
+
+fn samplers(state: &ClusterState) -> Samplers {
+    let mut samplers = Samplers::default();
+    let mut down: BTreeMap<DownKey, Down> = BTreeMap::new();
+    for (name, daemon) in state.daemons.iter().filter(|(name, _)| !state.is_aggregator(name)) {
+        let view = daemon.view();
+        let list = match (view.health, &view.source.down, view.outage) {
+            (Health::Up, _, _) => &mut samplers.up,
+            (Health::Down, Some(reason), Some(Outage { since_ms, is_older })) => {
+                let key = DownKey { reason: reason.into(), is_since_unknown: is_older, period: since_ms / TOGETHER_MS };
+                let entry = down.entry(key).or_insert_with_key(|key| Down {
+                    reason: key.reason.clone(),
+                    since_ms,
+                    is_older: key.is_since_unknown,
+                    daemons: NameSet::default(),
+                });
+                &mut entry.daemons
+            }
+            _ => &mut samplers.unknown,
+        };
+        list.insert(name.clone());
+    }
+    Samplers { down: down.into_values().collect(), ..samplers }
+}
