@@ -1,4 +1,4 @@
-//! Runs temporary fast updaters (boosts), which fetch the first sample of metric sets that arrive by a new path.
+//! Runs the boosts of one daemon ([`crate::controller::first_fetch`]).
 //!
 //! A daemon looks a set up only at an updater's tick, and does not update the set during its first second
 //! ([`crate::ldmsd::operations::ticks`]). The regular updaters alone would therefore miss a sample.
@@ -31,7 +31,7 @@ const PAUSE_PER_LISTED_SET: Duration = Duration::from_micros(100);
 /// Up to this number of sets are queried by name. A daemon scans all its producers for each name.
 const MAX_SETS_BY_NAME: usize = 50;
 
-/// The boosts (temporary fast updaters) of one daemon.
+/// The boosts of one daemon.
 #[derive(Debug, Default)]
 pub(in crate::controller) struct Boosts {
     active: Vec<Boost>,

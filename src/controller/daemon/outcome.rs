@@ -72,7 +72,7 @@ pub(in crate::controller) struct ReconcileOutcome {
     pub(in crate::controller) needs_replan: bool,
     /// Something has changed that the downstream aggregators must know.
     pub(in crate::controller) source_changed: bool,
-    /// The metric sets that have reappeared. The downstream aggregators must fetch them with a temporary fast updater.
+    /// The metric sets that have reappeared. The downstream aggregators must fetch them with a boost.
     pub(in crate::controller) returned_sets: Option<ReturnedSets>,
     /// A temporary updater has timed out. Handovers may have been waiting for it.
     pub(in crate::controller) has_ended_boosts: bool,

@@ -132,7 +132,7 @@ impl Reconciler {
         changes.iter().any(|change| matches!(change.subject, Subject::ProducersStarted(_)))
     }
 
-    /// Requests a temporary fast updater.
+    /// Requests a boost.
     pub(in crate::controller) fn boost(
         &mut self,
         site: &IndexedCluster,

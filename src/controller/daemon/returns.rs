@@ -2,7 +2,7 @@
 //! has restarted.
 //!
 //! Each level looks a new set up at one tick and fetches it at a later one, so the first samples would reach no store
-//! ([`crate::ldmsd::operations::ticks`]). An aggregator therefore runs a temporary fast updater (a boost) for the
+//! ([`crate::ldmsd::operations::ticks`]). An aggregator therefore runs a boost for the
 //! producers whose sets have come back, and passes the names of the sets on to the next level, which does the same.
 //!
 //! Thousands of nodes may boot together, so an aggregator starts these boosts in batches.
@@ -20,13 +20,12 @@ use crate::desired::{Assignment, IndexedCluster};
 use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::{MonoTime, Name, Now, WallTime};
 
-/// The minimum time between two batches of boosts (temporary fast updaters).
+/// The minimum time between two batches of boosts.
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// A daemon that is up again is configured, and its aggregator has connected, within this time.
 const RETURN_TIME: Duration = MAX_RECONNECT_WAIT.saturating_add(CONNECT_TIME);
 
-/// The metric sets that have reappeared, and that one aggregator has yet to fetch with a boost (a temporary fast
-/// updater).
+/// The metric sets that have reappeared, and that one aggregator has yet to fetch with a boost.
 #[derive(Debug, Default)]
 pub(super) struct Returns {
     /// The producers that need a boost as soon as they offer sets.
@@ -78,15 +77,14 @@ impl Returns {
 }
 
 impl Reconciler {
-    /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch of temporary fast
-    /// updaters.
+    /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch of boosts.
     pub(in crate::controller) fn on_upstream_sets_returned(&mut self, producer: &Name, sets: &ReturnedSets) {
         if self.is_up() {
             self.returns.add_named(producer.clone(), sets.clone());
         }
     }
 
-    /// Starts the next batch of boosts (temporary fast updaters) if it is due. Adds its sets to `outcome`, because the
+    /// Starts the next batch of boosts if it is due. Adds its sets to `outcome`, because the
     /// next level must boost them.
     pub(super) fn boost_returned_sets(
         &mut self,

@@ -1,4 +1,4 @@
-//! Requests for boosts (temporary fast updaters): which metric sets an aggregator should fetch, and why.
+//! Requests for boosts: which metric sets an aggregator should fetch, and why.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::util::{Name, WallTime};
 /// The schemas of some metric sets, by set name.
 pub(in crate::controller) type SchemasBySet = BTreeMap<String, String>;
 
-/// A request for a boost: a temporary fast updater on one aggregator.
+/// A request for a boost ([`crate::controller::first_fetch`]) on one aggregator.
 #[derive(Debug)]
 pub(in crate::controller) struct BoostRequest {
     pub(in crate::controller) aggregator: Name,

@@ -1,7 +1,7 @@
 //! Decides which aggregators need a boost after producers have moved.
 //!
-//! A boost is a temporary fast updater, which shortens the gap in the data. It is needed on every aggregator that the
-//! metric sets now reach by a new path: the new owner, and each level downstream of it.
+//! It is needed on every aggregator that the metric sets now reach by a new path: the new owner, and each level
+//! downstream of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::controller::state::ClusterState;
 use crate::report::Moving;
 use crate::util::{Name, WallTime};
 
-/// Returns the boosts (temporary fast updaters) for one move of producers, ordered from upstream to downstream.
+/// Returns the boosts for one move of producers, ordered from upstream to downstream.
 pub(in crate::controller) fn for_move(
     state: &ClusterState,
     phase: MovePhase,
@@ -38,7 +38,7 @@ pub(in crate::controller) fn for_move(
     requests
 }
 
-/// Returns the boosts (temporary fast updaters) for the aggregators that reconnect to a daemon after a deliberate
+/// Returns the boosts for the aggregators that reconnect to a daemon after a deliberate
 /// disconnection.
 pub(in crate::controller) fn for_reconnect(
     state: &ClusterState,
@@ -60,7 +60,7 @@ pub(in crate::controller) fn for_reconnect(
     requests
 }
 
-/// Returns the boosts (temporary fast updaters) that the failovers in progress could not request, because `placed` had
+/// Returns the boosts that the failovers in progress could not request, because `placed` had
 /// no plan and their paths to the stores ended there.
 pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name) -> Vec<BoostRequest> {
     let failing_over = state.planners.iter().filter(|(_, planner)| planner.is_failing_over());
@@ -70,7 +70,7 @@ pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name)
     paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
 }
 
-/// Returns the boosts (temporary fast updaters) that test the connections to an unresponsive aggregator.
+/// Returns the boosts that test the connections to an unresponsive aggregator.
 ///
 /// Only a fetch that hangs shows that the aggregator has failed, and a slow updater may not fetch for a long time. The
 /// boosts fetch just the sets that are probed.
@@ -100,7 +100,7 @@ pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name) -
     requests
 }
 
-/// Returns the boosts (temporary fast updaters) for the sets that `aggregator` releases by stopping `producer`, if that
+/// Returns the boosts for the sets that `aggregator` releases by stopping `producer`, if that
 /// producer is one of the `replaced` aggregators. The new owners' copies can be looked up only now, and the failover's
 /// boosts may be over.
 pub(in crate::controller) fn for_released_sets(
@@ -157,7 +157,7 @@ fn for_new_owner(
     BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), offered, kind, served_until }
 }
 
-/// Returns a boost (temporary fast updater) of `sets` for each aggregator on the path from `aggregator` to the stores.
+/// Returns a boost of `sets` for each aggregator on the path from `aggregator` to the stores.
 fn for_downstream(
     state: &ClusterState,
     aggregator: &Name,

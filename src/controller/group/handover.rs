@@ -133,7 +133,7 @@ pub(super) fn change_owners(
     OwnerChanges { failovers: failovers.into_grouped().collect(), handovers, queued: queued.into_grouped().collect() }
 }
 
-/// Returns whether a new owner first fetches the sets with a temporary fast updater. That is necessary if the group's
+/// Returns whether a new owner first fetches the sets with a boost. That is necessary if the group's
 /// updaters are slow. It also shortens the period in which both owners receive the streams and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
     // On the development branch, a storing aggregator can crash if it stops another producer during a boost.

@@ -219,7 +219,7 @@ pub(in crate::controller) struct CompletedTakeover {
     pub(in crate::controller) is_complete: bool,
 }
 
-/// The progress of a move, which decides where its metric sets need a boost, a temporary fast updater
+/// The progress of a move, which decides where its metric sets need a boost
 /// ([`crate::controller::first_fetch::boosting`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::controller) enum MovePhase {

@@ -151,7 +151,7 @@ impl Attempts {
         moves
     }
 
-    /// Adds the event for a retry, and the move that needs temporary fast updaters, to `outcome`.
+    /// Adds the event for a retry, and the move that needs boosts, to `outcome`.
     fn report(&self, moving: Moving, stall: Stall, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
         // The failed aggregator's last report names the sets that need a boost.
         outcome.moved.push((MovePhase::Lost, Moving { from: self.failed.clone(), ..moving.clone() }));
