@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use maestro::config::model::PluginConfig;
-use maestro::ldmsd::{Attribute, Command, Verb};
+use maestro::ldmsd::{Attribute, Command, LdmsVersion, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::util::Interval;
 
-use crate::harness::clusters::fixture;
+use crate::harness::clusters::{TREE, fixture, read};
 use crate::harness::scenarios::{converged_world, name, sent};
 use crate::harness::variants::{Variant, as_written, not_in};
-use crate::harness::world::SECOND_US;
+use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn reconnect_or_quota_change_re_creates_only_that_producer() {
@@ -125,4 +125,50 @@ fn removed_group_stops_collecting() {
     assert_eq!(world.producers_on(&top).len(), 0);
     assert_eq!(world.plugins_on(&top), [""; 0]);
     world.assert_converges();
+}
+
+#[test]
+fn changed_value_of_any_updater_key_reaches_the_running_updater() {
+    as_written("it names producers");
+    let changes = [
+        ("interval", "interval: 1s", "interval: 2s", "interval=2000000"),
+        ("offset", "offset: 200ms", "offset: 300ms", "offset=300000"),
+        ("mode", "mode: pull", "mode: auto", "auto_interval=true"),
+        ("auto_interval", "auto_interval: false", "auto_interval: true", "auto_interval=true"),
+        ("push", "push: onchange", "push: true", "push=true"),
+        ("perm", "perm: '0600'", "perm: '0640'", "perm=0640"),
+        ("producers", "producers: 'node-[1-3]-ep'", "producers: 'node-[1-6]-ep'", "node-6-ep"),
+        ("sets", "sets: [ loadavg ]", "sets: [ meminfo ]", "regex=meminfo"),
+    ];
+    let section = maestro::guide::YAML_KEYS
+        .split("\n## ")
+        .find(|section| section.lines().next().unwrap().ends_with(": an updater"));
+    let documented = section.unwrap().lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next());
+    assert_eq!(documented.collect::<BTreeSet<_>>(), changes.map(|(key, ..)| key).into(), "each key needs a change");
+
+    for (key, before, after, expected) in changes {
+        let cluster = |setting: &str| {
+            let interval = if key == "interval" { "" } else { "interval: 1s, " };
+            read(&TREE.replacen("interval: 1s, offset: 200ms", &format!("{interval}{setting}"), 1))
+        };
+        let mut world = World::new(1, LdmsVersion::V45, cluster(before));
+        world.skip_convergence_check();
+        world.start_maestro();
+        world.run_for(10 * SECOND_US);
+        let begin_us = world.now_us();
+        world.configure(cluster(after));
+        world.run_for(10 * SECOND_US);
+
+        let aggregator = name("agg-3");
+        let updaters = world.updaters_on(&aggregator);
+        let running: Vec<&str> =
+            updaters.values().filter(|found| found.running).map(|found| found.name.as_str()).collect();
+        assert_eq!(running.len(), 1, "{key}: {updaters:?}");
+        let commands = world.history.commands_since(begin_us).filter(|sent| sent.daemon == aggregator && !sent.refused);
+        let to_running: Vec<String> = commands
+            .filter(|sent| sent.command.get(Attribute::Name) == Some(running[0]))
+            .map(|sent| sent.command.to_string())
+            .collect();
+        assert!(to_running.iter().any(|command| command.contains(expected)), "{key}: {to_running:?}");
+    }
 }
