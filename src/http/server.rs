@@ -148,12 +148,25 @@ mod tests {
         let (sender, queries) = mpsc::channel(1);
         tokio::spawn(serve(
             listener,
-            paths::router(&[], ConfigSource::File { copy: None }, sender, Metrics::default(), EventRecorder::default()),
+            paths::router(
+                &[],
+                ConfigSource::File { copy: None },
+                sender.clone(),
+                Metrics::default(),
+                EventRecorder::default(),
+            ),
         ));
         let times = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&times);
         tokio::spawn(async move {
-            let mut port = HttpServer { queries, metrics: Metrics::default(), _tasks: JoinSet::new() };
+            let (_, until_bind_attempted) = watch::channel(());
+            let mut port = HttpServer {
+                sender,
+                queries,
+                until_bind_attempted,
+                metrics: Metrics::default(),
+                _tasks: JoinSet::new(),
+            };
             loop {
                 let overview = || {
                     counter.fetch_add(1, Ordering::Relaxed);

@@ -10,7 +10,6 @@ use crate::agent::Collected;
 use crate::config::model::{Cluster, MatchField, Relations, Routes, SetMatch};
 use crate::config::parse;
 use crate::controller::facts::copies::SetCopies;
-use crate::controller::sampling::SamplingFault;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SetMemory, SetState, StoredSet};
 use crate::report::catalog::metric_sets::{AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPulled};

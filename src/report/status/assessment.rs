@@ -139,6 +139,7 @@ mod tests {
     use crate::report::catalog::daemon_settings::CommandIneffective;
     use crate::report::catalog::daemons::{AggregatorDown, AggregatorDrained, Failover, SamplerDown};
     use crate::report::catalog::instances::NoLeader;
+    use crate::report::compatibility::StatusReason;
     use crate::report::status::{
         Aggregator, Configuration, DaemonState, Down, Drained, Exempted, Maestro, Refusal, Verdict,
     };
@@ -172,7 +173,7 @@ mod tests {
     }
 
     fn down() -> DaemonState {
-        DaemonState::Down { reason: "connection lost".to_owned() }
+        DaemonState::Down { reason: "connection lost".to_owned().into() }
     }
 
     /// Returns the severity, the sentence, and the code and severity of each condition in the order shown.
@@ -280,7 +281,7 @@ mod tests {
     #[test]
     fn sampler_that_is_down_has_one_condition() {
         let mut status = healthy();
-        let reason = "connection refused".to_owned();
+        let reason = StatusReason::from("connection refused".to_owned());
         let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
         status.samplers.down =
@@ -312,7 +313,7 @@ mod tests {
     #[test]
     fn aggregator_and_sampler_with_the_same_reason_have_separate_conditions() {
         let mut status = healthy();
-        let reason = "connection refused".to_owned();
+        let reason = StatusReason::from("connection refused".to_owned());
         let why = UncollectedReason::DaemonDown { reason: reason.clone() };
         status.groups[0].producers = 10;
         status.groups[0].uncollected = vec![missing(why.clone(), LONG_AGO_MS, &["node-1-ep"])];

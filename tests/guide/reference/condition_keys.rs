@@ -166,7 +166,7 @@ impl Examples {
                 daemons: nodes(),
                 subject: subject(),
                 command: command(),
-                reply: "2 (does not exist)".into(),
+                reply: "2 (does not exist)".to_owned().into(),
                 is_withheld: false,
                 disables_store: false,
                 since_ms: 1_000,

@@ -149,7 +149,7 @@ async fn check_commands(types: &mut Types) {
 /// The notifications for a problem that starts, spreads to a second sampler, and clears.
 fn notifications() -> Vec<Value> {
     // The private type that wraps a notification adds these fields.
-    let source = include_str!("../../../src/http/notify_command.rs");
+    let source = include_str!("../../../src/push/notify_command.rs");
     let wrapper = Vec::from_iter(captures(r"(?s)struct ProgramInput<'n> \{(.*?)\}", source)).concat();
     assert_eq!(Vec::from_iter(captures(r"(?m)^ +(\w+): ", &wrapper)), ["cluster", "notification"]);
     let mut state = NotificationState::default();
@@ -159,7 +159,7 @@ fn notifications() -> Vec<Value> {
         let mut status = Status { at_ms: now_ms, ..Status::default() };
         if !names.is_empty() {
             let samplers = vec![(1, names.iter().map(|name| Name::from(*name)).collect())];
-            let down = SamplerDown { samplers, reason: "refused".to_owned(), is_widespread: false, now_ms };
+            let down = SamplerDown { samplers, reason: "refused".to_owned().into(), is_widespread: false, now_ms };
             status.assessment.matters.push(Condition { group: Some("agg-[1-2]".into()), ..down.into() });
         }
         for pending in state.poll(&Snapshot::of(&status), Duration::from_secs(1)) {

@@ -49,7 +49,6 @@ impl Server {
             &[],
             ConfigSource::File { copy: Some(std::env::temp_dir().join("small.json")) },
             recorder,
-            None,
         );
         let overviews = Arc::<AtomicUsize>::default();
         let server = Server {

@@ -40,7 +40,7 @@ async fn until_settled(site: &Site, maestro: &Maestro, transcript: &Transcript<'
         // The reason why a killed aggregator is down soon changes to "connection refused".
         let mut aggregators = status.groups.iter().flat_map(|group| &group.aggregators);
         let has_final_reasons = aggregators.all(|aggregator| match &aggregator.state {
-            DaemonState::Down { reason } => reason.contains("connection refused"),
+            DaemonState::Down { reason } => reason.to_string().contains("connection refused"),
             _ => true,
         });
         let is_settled = knows_all && has_final_reasons && condition(&status, "WAITING_FOR_SAMPLES").is_none();

@@ -23,7 +23,7 @@ const WALL: (u32, u32) = (1920, 1080);
 async fn open() -> (HttpServer, FreePort, Browser) {
     let free = FreePort::reserve();
     let port =
-        HttpServer::open(Some(free.endpoint()), &[], ConfigSource::File { copy: None }, EventRecorder::default(), None);
+        HttpServer::open(Some(free.endpoint()), &[], ConfigSource::File { copy: None }, EventRecorder::default());
     eventually("maestro listens", Duration::from_secs(40), async || {
         tokio::net::TcpStream::connect(free.endpoint()).await.ok()
     })

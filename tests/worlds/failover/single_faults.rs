@@ -272,7 +272,7 @@ fn failed_listen_address_is_not_reported_as_working_until_it_works() {
     assert_eq!(counts(&world), (1, 0));
     let rejected = world.history.reported::<CommandRejected>()[0];
     assert_eq!((rejected.daemons.first(), &rejected.subject), (Some(&daemon), &subject));
-    assert!(rejected.reply.starts_with("8 "), "{rejected:?}");
+    assert_eq!(rejected.reply.code(), Some(8), "{rejected:?}");
     // The port is free again, but the daemon can listen on it only after a restart.
     world.network.taken_ports.clear();
     world.run_for(100 * SECOND_US);

@@ -389,7 +389,7 @@ impl World {
     pub(crate) fn check_event(&mut self, event: &ClusterEvent) {
         let Some(daemon) = event.daemons.first().cloned() else { return };
         if let Some(rejected) = event.details.get::<daemon_settings::CommandRejected>() {
-            let error = format!("{} by {}", rejected.reply.split(' ').next().unwrap(), self.instance);
+            let error = format!("{:?} by {}", rejected.reply.code(), self.instance);
             if self.history.refused.insert((daemon, rejected.subject.clone()), error.clone()) == Some(error) {
                 self.violation(format!("told again: {}", event.line()));
             }

@@ -65,7 +65,7 @@ fn sampler_without_set_memory_is_not_taken_for_one_without_the_device() {
     world.run_for(90 * SECOND_US);
     assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Critical));
     let rejections = world.history.reported::<CommandRejected>();
-    assert!(matches!(rejections[..], [rejection] if rejection.reply.starts_with("12 ")), "{rejections:?}");
+    assert!(matches!(rejections[..], [rejection] if rejection.reply.code() == Some(12)), "{rejections:?}");
     world.skip_convergence_check();
 }
 

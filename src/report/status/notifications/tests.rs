@@ -104,7 +104,7 @@ fn rejected(list: &str) -> Condition {
         daemons: names(list),
         subject: "plugin nosuch".into(),
         command: "load name=nosuch".into(),
-        reply: "2 (does not exist)".into(),
+        reply: "2 (does not exist)".to_owned().into(),
         is_withheld: false,
         disables_store: false,
         since_ms: 0,
