@@ -50,6 +50,11 @@ impl Holds {
         }
     }
 
+    /// Returns the most lasting reason for which producers stay on an aggregator.
+    pub(super) fn on(&self, aggregator: &Name) -> Option<Hold> {
+        self.by_origin.get(aggregator)?.first().copied()
+    }
+
     /// Returns the paused downstream aggregators for which moves wait.
     pub(super) fn awaited_pauses(&self) -> &NameSet {
         &self.paused_downstream

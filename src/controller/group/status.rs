@@ -123,6 +123,7 @@ impl GroupPlanner {
             is_configured: matches!(drain.cause, DrainCause::Configuration | DrainCause::Removal),
             is_unable: drain.cause == DrainCause::StoreFailure,
             left: self.state.remaining_on(aggregator),
+            waits_for: self.state.holds.on(aggregator),
         })
     }
 

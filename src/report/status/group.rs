@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::Status;
+use super::hold::Hold;
 use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
@@ -206,6 +207,9 @@ pub struct Drained {
     pub is_unable: bool,
     /// The number of producers that remain to be handed over.
     pub left: usize,
+    /// Why they have not been handed over yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<Hold>,
 }
 
 /// Producers that are not collected.

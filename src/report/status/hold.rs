@@ -34,4 +34,29 @@ pub enum Hold {
     Stop,
     /// The most handovers that may run at a time are in progress.
     BatchFull,
+    /// A reason of a later release.
+    #[serde(other)]
+    Other,
+}
+
+impl Hold {
+    /// Returns what the move is waiting for, as the words that follow "waiting for".
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Hold::Paused => "`maestro_ctrl resume`, because the aggregator is paused",
+            Hold::DownstreamPaused => "`maestro_ctrl resume`, because an aggregator downstream is paused",
+            Hold::Pinned | Hold::Avoided => "the retry of a failed handover, which takes up to 5 minutes",
+            Hold::NeighborMoves => "the handovers on a neighboring level",
+            Hold::Disconnection => "a downstream aggregator to disconnect",
+            Hold::NewOwner => "the new aggregator to have the metric sets and its downstream connection",
+            Hold::Report => "a current report from an aggregator",
+            Hold::JustStarted => "the first metric sets of a producer that has just been started",
+            Hold::EarlierHandover => "the end of an earlier handover",
+            Hold::FirstFetch => "the first fetch of metric sets that have just moved",
+            Hold::Tick => "a safe moment between two updates",
+            Hold::Stop => "the aggregator to stop the producers",
+            Hold::BatchFull => "other handovers to finish",
+            Hold::Other => "the handover",
+        }
+    }
 }

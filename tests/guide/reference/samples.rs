@@ -11,7 +11,7 @@ use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weig
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::status::{
     AgeBucket, Aggregator, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail, DaemonState,
-    DataPath, Down, Drained, Exempted, Gaps, Group, Maestro, Newest, Node, NodeRun, Refusal, Samplers, Status,
+    DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal, Samplers, Status,
     StatusText, Uncollected, UncollectedReason,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
@@ -102,7 +102,13 @@ fn aggregator(state: DaemonState) -> Aggregator {
         name: "agg-1".into(),
         state,
         since_ms: Some(1),
-        drained: Some(Drained { terms: terms(), is_configured: true, is_unable: true, left: 1 }),
+        drained: Some(Drained {
+            terms: terms(),
+            is_configured: true,
+            is_unable: true,
+            left: 1,
+            waits_for: Some(Hold::Tick),
+        }),
         weight_percent: 100,
         producers: names(),
         sets: 1,
@@ -295,6 +301,10 @@ fn forecast() -> Forecast {
 
 /// The samples, each with its type name in `http_api.md`.
 pub(crate) fn all() -> Vec<(&'static str, Value)> {
+    let holds = variants!(
+        Hold: Paused, DownstreamPaused, Pinned, Avoided, NeighborMoves, Disconnection, NewOwner, Report, JustStarted,
+        EarlierHandover, FirstFetch, Tick, Stop, BatchFull, Other
+    );
     let causes = variants!(
         UncollectedReason: NotPlanned, Unknown, NoAggregator, AggregatorSilent, DaemonDown { reason: text().into() }, NotConnected, NoSets,
         NotReady, Stale
@@ -310,6 +320,7 @@ pub(crate) fn all() -> Vec<(&'static str, Value)> {
         ("array of Why", json!(causes)),
         ("array of Severity", json!(variants!(Severity: Alarm, Warning, Moving, Drained, Well, Unknown))),
         ("array of Planned state", json!(variants!(State: Up, Returning, New, Drained, Paused, Down, Gone))),
+        ("array of Hold", json!(holds)),
         ("array of Move reason", json!(variants!(dry_run::MoveReason: Down, Drained, Gone, Home, Balance, New))),
         // Empty values show which fields can be null or omitted.
         ("Status", json!(Status::default())),

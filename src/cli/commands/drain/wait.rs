@@ -136,7 +136,10 @@ pub(super) fn pending_handover(
         match drained.left {
             0 => {}
             _ if !group.awaited_pauses.is_empty() => return Some(Awaited::Resume(group.awaited_pauses.clone())),
-            _ if group.aggregators.iter().any(can_take_over) => left.push(still),
+            _ if group.aggregators.iter().any(can_take_over) => left.push(match drained.waits_for {
+                Some(hold) => format!("{still}, waiting for {}", hold.describe()),
+                None => still,
+            }),
             _ => left.push(format!("{still}, and no other aggregator of group {} can take over", group.name)),
         }
     }

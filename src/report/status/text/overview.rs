@@ -336,6 +336,7 @@ mod tests {
             is_configured: true,
             is_unable: false,
             left: 0,
+            waits_for: None,
         });
         let text = text(status, 160);
         assert!(text.contains("\nagg-1 is drained (for 12 min) ") && text.contains(" by the configuration."), "{text}");
@@ -373,7 +374,7 @@ mod tests {
         for number in 1..=7 {
             let daemons = names("orion", 1_000 * number..=1_000 * number + 1);
             status.samplers.down.push(Down {
-                reason: format!("error {number}"),
+                reason: format!("error {number}").into(),
                 since_ms: 1_000,
                 is_older: false,
                 daemons,
