@@ -40,112 +40,136 @@ Examples:
 #[derive(Debug, Parser)]
 #[command(name = "maestro", version, after_help = EXAMPLES)]
 struct Arguments {
+    /// Run without etcd: read the cluster configuration from this YAML file, and watch the file for changes
+    #[arg(long = "ldms_config", value_name = "FILE")]
+    #[arg(help_heading = "Configuration")]
+    ldms_config: Option<PathBuf>,
+
     /// The etcd.yaml file that lists the etcd members [default: etcd at 127.0.0.1:2379]
     #[arg(long, value_name = "FILE", conflicts_with = "ldms_config")]
+    #[arg(help_heading = "Configuration")]
     cluster: Option<PathBuf>,
 
     /// The name of the LDMS cluster in etcd [default: the only cluster in etcd]
     #[arg(long, value_name = "NAME", conflicts_with = "ldms_config")]
+    #[arg(help_heading = "Configuration")]
     prefix: Option<String>,
 
-    /// The entry of `maestro_members` that identifies this instance [default: the entry for this host]
-    #[arg(long, value_name = "HOST:PORT", conflicts_with = "ldms_config")]
-    member: Option<String>,
+    /// The directory for a copy of the configuration. Without etcd, it also holds drains, pauses and the record of sent
+    /// settings [default: $STATE_DIRECTORY, $XDG_STATE_HOME/maestro or ~/.local/state/maestro]
+    #[arg(long, value_name = "DIR")]
+    #[arg(help_heading = "Configuration")]
+    state_dir: Option<PathBuf>,
 
-    /// Time without a heartbeat from this instance before another instance takes over (2s to 10m)
-    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = duration_between("2s", "10m"))]
-    member_lease: Duration,
-
-    /// Run without etcd: read the cluster configuration from this YAML file, and watch the file for changes
-    #[arg(long = "ldms_config", value_name = "FILE")]
-    ldms_config: Option<PathBuf>,
+    /// Hold back a new configuration that removes more than this percentage of the producers, daemons, plugins or
+    /// storage policies, until you confirm it
+    #[arg(long, value_name = "PERCENT", default_value_t = DEFAULT_MAX_REMOVED_PERCENT)]
+    #[arg(value_parser = clap::value_parser!(u8).range(0..=100))]
+    #[arg(help_heading = "Configuration")]
+    max_removed: u8,
 
     /// Serve status, metrics and the web UI over HTTP at HOST:PORT; `off` disables HTTP [default: 127.0.0.1:4411, or
     /// the entry of this instance in `maestro_members`]
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
+    #[arg(help_heading = "Status and alerts")]
     listen: Option<String>,
 
     /// Also accept HTTP requests for this host name, such as that of a Kubernetes Service or a reverse proxy. Repeat
     /// the option, or separate names with commas
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = parse_allowed_host)]
+    #[arg(help_heading = "Status and alerts")]
     allow_host: Vec<String>,
 
     /// Run this program when a problem starts, changes or clears. The notification is passed as JSON on standard input
     #[arg(long, value_name = "COMMAND")]
+    #[arg(help_heading = "Status and alerts")]
     notify: Option<PathBuf>,
 
     /// With --notify, how long a problem must last before it is reported, and stay clear before it is reported as
     /// resolved (1s to 1day)
     #[arg(long, value_name = "TIME", default_value = "30s", requires = "notify")]
     #[arg(value_parser = duration_between("1s", "1day"))]
+    #[arg(help_heading = "Status and alerts")]
     notify_after: Duration,
-
-    /// Hold back a new configuration that removes more than this percentage of the producers, daemons, plugins or
-    /// storage policies, until you confirm it
-    #[arg(long, value_name = "PERCENT", default_value_t = DEFAULT_MAX_REMOVED_PERCENT)]
-    #[arg(value_parser = clap::value_parser!(u8).range(0..=100))]
-    max_removed: u8,
-
-    /// The directory for a copy of the configuration. Without etcd, it also holds drains, pauses and the record of sent
-    /// settings [default: $STATE_DIRECTORY, $XDG_STATE_HOME/maestro or ~/.local/state/maestro]
-    #[arg(long, value_name = "DIR")]
-    state_dir: Option<PathBuf>,
 
     /// What to balance across the first-level aggregators
     #[arg(long, value_name = "WHAT", default_value = "producers")]
+    #[arg(help_heading = "Balancing")]
     rebalance: Rebalance,
 
     /// With `--rebalance sets`, move producers only if the load of the busiest aggregator exceeds the best achievable
     /// load by more than this percentage
     #[arg(long, value_name = "PERCENT", default_value = "10", value_parser = clap::value_parser!(u64).range(0..=1000))]
+    #[arg(help_heading = "Balancing")]
     band: u64,
 
-    /// Timeout for connecting to a daemon, and for each command that configures a plugin or store
-    #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds)]
-    timeout: Duration,
+    /// Keep each producer connected to the aggregator that would take it over. A failover then loses fewer samples, but
+    /// each sampler has a second connection
+    #[arg(long)]
+    #[arg(help_heading = "Balancing")]
+    standby: bool,
 
     /// Time between health probes of an aggregator (100ms to 1h). Samplers are probed at ten times this interval
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration_between("100ms", "1h"))]
+    #[arg(help_heading = "Failure detection")]
     probe_interval: Duration,
 
     /// Mark a daemon as down after this long without a response (100ms to 1h). Connecting and configuring use --timeout
     /// instead
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = duration_between("100ms", "1h"))]
+    #[arg(help_heading = "Failure detection")]
     probe_deadline: Duration,
+
+    /// Timeout for connecting to a daemon, and for each command that configures a plugin or store
+    #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds)]
+    #[arg(help_heading = "Failure detection")]
+    timeout: Duration,
 
     /// How long a recovered aggregator must stay up before it gets its producers back (0s to 1day). The delay grows if
     /// the aggregator flaps
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration_between("0s", "1day"))]
+    #[arg(help_heading = "Failure detection")]
     return_delay: Duration,
 
-    /// Keep each producer connected to the aggregator that would take it over. A failover then loses fewer samples, but
-    /// each sampler has a second connection
-    #[arg(long)]
-    standby: bool,
+    /// The entry of `maestro_members` that identifies this instance [default: the entry for this host]
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "ldms_config")]
+    #[arg(help_heading = "Several instances")]
+    member: Option<String>,
+
+    /// Time without a heartbeat from this instance before another instance takes over (2s to 10m)
+    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = duration_between("2s", "10m"))]
+    #[arg(help_heading = "Several instances")]
+    member_lease: Duration,
 
     /// Start the aggregators that are configured for this host, and restart them if they exit. maestro does not stop
     /// them when it exits
     #[arg(long)]
+    #[arg(help_heading = "Local aggregators")]
     start_aggregators: bool,
 
     /// With --start-aggregators, the directory for their log and PID files [default: the home directory]
     #[arg(long = "local_path", value_name = "DIR", requires = "start_aggregators")]
+    #[arg(help_heading = "Local aggregators")]
     local_path: Option<PathBuf>,
 
     /// With --start-aggregators, the ldmsd program to run [default: the first ldmsd in PATH]
     #[arg(long, value_name = "FILE", requires = "start_aggregators")]
+    #[arg(help_heading = "Local aggregators")]
     ldmsd: Option<PathBuf>,
 
     /// The lowest severity to log
     #[arg(long, value_name = "LEVEL", default_value = "info", ignore_case = true)]
+    #[arg(help_heading = "Logging")]
     log_level: LogLevel,
 
     /// The format of the log [default: `journal` if the systemd journal receives the log, otherwise `text`]
     #[arg(long, value_name = "FORMAT", ignore_case = true)]
+    #[arg(help_heading = "Logging")]
     log_format: Option<LogFormat>,
 
     /// Short for `--log-level debug`
     #[arg(long)]
+    #[arg(help_heading = "Logging")]
     debug: bool,
 }
 

@@ -6,7 +6,6 @@ pub mod commands;
 mod daemon_main;
 mod discovery;
 mod files;
-mod generate_options;
 mod instance;
 mod log;
 mod maestro;
@@ -23,7 +22,7 @@ use std::path::PathBuf;
 use std::process;
 
 use clap::error::ContextValue;
-use clap::{Arg, ArgMatches, Command, Parser};
+use clap::{Arg, Command, Parser};
 pub(crate) use instance::own_member;
 pub(crate) use log::log_to_stderr;
 pub use log::{LogFormat, LogLevel, Logging};
@@ -43,31 +42,33 @@ use crate::util::excerpt;
 
 /// Parses the command line. Exits after a usage error, `--help`, `--version` or `--manual`.
 pub fn arguments<A: Parser>(version: &'static str) -> A {
-    try_arguments(version).map_or_else(|error| exit_with(&error), |(arguments, _)| arguments)
+    let (command, words) = command_line(A::command().version(version));
+    let parsed = command.try_get_matches_from(words).and_then(|matches| A::from_arg_matches(&matches));
+    parsed.unwrap_or_else(|error| exit_with(&error))
 }
 
-/// Parses the command line, and also returns the matches, which give the source of each value. Exits after `--manual`.
-///
-/// # Errors
-/// The arguments are invalid, or request the help or the version.
-pub(crate) fn try_arguments<A: Parser>(version: &'static str) -> Result<(A, ArgMatches), clap::Error> {
-    let command = manual::with_option(A::command().version(version));
-    let arguments = normalize_option_spelling(&command, without_output_syntax(std::env::args_os()).into_iter());
+/// Returns the arguments of this process in the spelling of `program`, and the definition with which to parse them.
+/// Exits after `--manual`.
+fn command_line(program: Command) -> (Command, Vec<OsString>) {
+    let command = manual::with_option(program.clone());
+    let words = normalize_option_spelling(&command, without_output_syntax(std::env::args_os()).into_iter());
     // An empty variable counts as unset. `--manual` excludes all other options, and variables must not count as such.
-    let wants_manual = arguments.iter().any(|word| word.to_string_lossy().split('=').next() == Some("--manual"));
+    let wants_manual = words.iter().any(|word| word.to_string_lossy().split('=').next() == Some("--manual"));
     let is_ignored =
         |variable: &OsStr| wants_manual || std::env::var_os(variable).is_some_and(|value| value.is_empty());
     let command =
         command.mut_args(|option| if option.get_env().is_some_and(is_ignored) { option.env(None) } else { option });
-    let matches = command.try_get_matches_from(arguments)?;
-    if let Some(directory) = matches.get_one::<PathBuf>(manual::OPTION) {
-        if let Err(error) = manual::write(&A::command().version(version), directory) {
-            errln!("cannot write the manual to {}: {error}", directory.display());
-            process::exit(1);
+    if wants_manual {
+        let matches = command.clone().try_get_matches_from(&words).unwrap_or_else(|error| exit_with(&error));
+        if let Some(directory) = matches.get_one::<PathBuf>(manual::OPTION) {
+            if let Err(error) = manual::write(&program, directory) {
+                errln!("cannot write the manual to {}: {error}", directory.display());
+                process::exit(1);
+            }
+            process::exit(0);
         }
-        process::exit(0);
     }
-    Ok((A::from_arg_matches(&matches)?, matches))
+    (command, words)
 }
 
 /// Prints a usage error, the help or the version, and exits.

@@ -19,7 +19,7 @@ async fn main() {
     let selection = Selection { ldms_config: Some(yaml), ..Selection::default() };
     for what in ["written", "unchanged"] {
         let start = Instant::now();
-        commands::generate(&selection, &files, None, FileOptions { version: None, shows_warnings: true })
+        commands::write_files(&selection, &files, None, FileOptions { version: None, shows_warnings: true })
             .await
             .unwrap();
         println!("{samplers} samplers, {aggregators} + 1 aggregators, {what}: {:.2} s", start.elapsed().as_secs_f64());

@@ -1,9 +1,10 @@
-//! `--check`: checks the YAML of a cluster.
+//! `check`: checks the YAML of a cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::bail;
+use clap::Args;
 
 use super::Selection;
 use crate::cli;
@@ -17,18 +18,26 @@ use crate::ldmsd::Verb;
 use crate::util::words::pluralize;
 use crate::util::{Name, NameSet};
 
+/// The options of `maestro_ctrl check`.
+#[derive(Debug, Clone, Args)]
+pub struct CheckArguments {
+    /// Exit with status 1 if the file has any warning. Notes are allowed
+    #[arg(long)]
+    strict: bool,
+}
+
 /// Validates a cluster YAML file and prints a summary. Warnings go to standard error.
 ///
 /// # Errors
 /// - The file cannot be read or is invalid. The message lists each error with its line and column.
-/// - The file has a warning, and `is_strict` is set.
-pub fn check(selection: &Selection, is_strict: bool) -> anyhow::Result<()> {
+/// - The file has a warning, and `--strict` is given.
+pub fn check(selection: &Selection, arguments: &CheckArguments) -> anyhow::Result<()> {
     let path = selection.yaml()?;
     let purpose = Purpose::Check(|cluster| [startup_warnings(cluster), pairing_warnings(cluster)].concat());
     let file = cli::read_cluster_file(path, purpose)?;
     cli::print_warnings(path, &file);
     let warnings = file.warnings.iter().filter(|found| found.severity == DiagnosticLevel::Warning).count();
-    if is_strict && warnings > 0 {
+    if arguments.strict && warnings > 0 {
         bail!("{} has {}, which --strict does not allow", path.display(), pluralize(warnings, "warning"));
     }
     outln!("{} is valid: {}", path.display(), describe_size(&file.cluster));

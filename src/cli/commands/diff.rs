@@ -1,14 +1,16 @@
-//! `--diff`: shows what a load would do to the running daemons, and which keys it would change in etcd.
+//! `diff`: shows what a load would do to the running daemons, and which keys it would change in etcd.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use anstyle::{AnsiColor, Style};
+use clap::Args;
 use serde::Serialize;
 
 use super::Selection;
-use super::load::{LARGE_REMOVAL_ADVICE, large_removal_message};
+use super::diff_live::diff_live;
+use super::load::{LARGE_REMOVAL_ADVICE, LARGE_ROLLBACK_ADVICE, large_removal_message};
 use super::printing::{Bar, json, print};
 use crate::cli;
 use crate::cli::output::errln;
@@ -26,15 +28,36 @@ use crate::util::{Name, printable};
 /// The exit status with `--exit-code` if anything would change.
 const EXIT_WOULD_CHANGE: u8 = 2;
 
-/// The options that modify `--diff`.
-#[derive(Debug, Clone, Copy)]
-pub struct DiffOptions {
-    /// Also list each etcd key that would change.
-    pub verbose: bool,
-    pub json: bool,
-    pub exit_code: bool,
-    /// The `--max-removed` of the load to preview.
-    pub max_removed: Option<u8>,
+/// The options of `maestro_ctrl diff`.
+#[derive(Debug, Clone, Args)]
+pub struct DiffArguments {
+    /// Query the running daemons, and show what a maestro that starts now would change on them. Needs neither etcd nor
+    /// a running maestro
+    #[arg(long, conflicts_with_all = ["verbose", "max_removed"])]
+    pub live: bool,
+
+    #[command(flatten)]
+    options: DiffOptions,
+}
+
+/// The options of a preview.
+#[derive(Debug, Clone, Copy, Args)]
+pub(super) struct DiffOptions {
+    /// Also list every etcd key that would change
+    #[arg(long)]
+    pub(super) verbose: bool,
+
+    /// Print JSON
+    #[arg(long)]
+    pub(super) json: bool,
+
+    /// Exit with status 2 if anything would change
+    #[arg(long)]
+    pub(super) exit_code: bool,
+
+    /// Preview a load with this --max-removed [default: 25]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
+    pub(super) max_removed: Option<u8>,
 }
 
 impl DiffOptions {
@@ -50,8 +73,8 @@ struct ActiveConfiguration {
     tree: Arc<Tree>,
     /// The current placement by group. Empty if maestro does not respond, and `None` if no maestro is running.
     running: Option<BTreeMap<Name, PlacementInput>>,
-    /// The advice on how to confirm a large removal. `None` if the safeguard against large removals does not apply.
-    advice: Option<&'static str>,
+    /// The advice on how to confirm a large removal.
+    advice: &'static str,
     /// The largest removal, in percent, that takes effect without a confirmation.
     max_removed: u8,
 }
@@ -101,13 +124,17 @@ enum KeyEdit {
 /// - The YAML file cannot be read or is invalid, or its cluster in etcd is ambiguous.
 /// - etcd cannot be read, or holds an incomplete configuration.
 /// - maestro runs without etcd, and its copy of the configuration cannot be read.
-pub async fn diff(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
+pub async fn diff(selection: &Selection, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
+    let options = arguments.options;
+    if arguments.live {
+        return diff_live(selection, options).await;
+    }
     let cluster = cli::read_cluster(selection.yaml()?)?;
     let active = match Bar::new().show_if_slow(target::for_comparing(selection, &cluster)).await? {
         Target::Etcd(target) => read_active(&target).await?,
         Target::File(FileTarget { name, tree, maestro, .. }) => {
             let running = Some(maestro.query("/placement").await.unwrap_or_default());
-            let advice = Some("wait until maestro reports the change as held back, and then send maestro SIGHUP");
+            let advice = "wait until maestro reports the change as held back, and then send maestro SIGHUP";
             let max_removed = running_limit(&maestro).await.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
             ActiveConfiguration { cluster: name, tree: Arc::new(tree), running, advice, max_removed }
         }
@@ -125,7 +152,8 @@ pub(super) async fn diff_in_etcd(
     cluster: &Cluster,
     options: DiffOptions,
 ) -> anyhow::Result<ExitCode> {
-    let active = ActiveConfiguration { advice: None, ..read_active(target).await? };
+    let (advice, max_removed) = (LARGE_ROLLBACK_ADVICE, options.max_removed.unwrap_or(100));
+    let active = ActiveConfiguration { advice, max_removed, ..read_active(target).await? };
     print_report(&active, cluster, options)
 }
 
@@ -136,10 +164,10 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     let KeyCounts { changed, added, removed } = report.keys;
     errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
     if active.running.is_none() && report.has_changes && report.changes.as_ref().is_some_and(Vec::is_empty) {
-        errln!("{name}: no maestro is registered, so the daemons may differ from etcd. Check them with --diff --live");
+        errln!("{name}: no maestro is registered, so the daemons may differ from etcd. Check them with `diff --live`");
     }
-    if let (Some(removal), Some(advice)) = (&report.large_removal, active.advice) {
-        errln!("{name}: {}", large_removal_message(removal, active.max_removed, advice));
+    if let Some(removal) = &report.large_removal {
+        errln!("{name}: {}", large_removal_message(removal, active.max_removed, active.advice));
     }
     Ok(options.exit_status(report.has_changes))
 }
@@ -155,7 +183,7 @@ async fn read_active(EtcdTarget { store, prefix, maestro }: &EtcdTarget) -> anyh
     // A load applies the default limit, and then maestro applies its own.
     let limit = if is_running { running_limit(maestro).await } else { None };
     let max_removed = limit.unwrap_or(u8::MAX).min(DEFAULT_MAX_REMOVED_PERCENT);
-    Ok(ActiveConfiguration { cluster: prefix.clone(), tree, running, advice: Some(LARGE_REMOVAL_ADVICE), max_removed })
+    Ok(ActiveConfiguration { cluster: prefix.clone(), tree, running, advice: LARGE_REMOVAL_ADVICE, max_removed })
 }
 
 /// Returns the `--max-removed` of the running maestro, if it responds and reports it.
@@ -188,7 +216,7 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
     match clusters {
         (Ok(before), Ok(after)) => {
             let removal = Removal::between(&before, cluster);
-            report.large_removal = (active.advice.is_some() && removal.exceeds(active.max_removed)).then_some(removal);
+            report.large_removal = removal.exceeds(active.max_removed).then_some(removal);
             report.changes = Some(predict_changes(
                 Arc::unwrap_or_clone(before),
                 Arc::unwrap_or_clone(after),

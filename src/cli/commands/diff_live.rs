@@ -1,4 +1,4 @@
-//! `--diff --live`: shows what a maestro that starts now would do to the running daemons.
+//! `diff --live`: shows what a maestro that starts now would do to the running daemons.
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ struct Report {
 ///
 /// # Errors
 /// The YAML file cannot be read or is invalid, or none of its daemons responds.
-pub async fn diff_live(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
+pub(super) async fn diff_live(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
     let path = selection.yaml()?;
     let clock = Clock::new();
     let mut rehearsal = Rehearsal::new(Arc::new(cli::read_cluster(path)?), clock.now());

@@ -1,14 +1,15 @@
-//! `--generate-config-path` and `--daemon_name`: generate v4 configuration files, with which ldmsd runs without
-//! maestro.
+//! `generate`: generates v4 configuration files, with which ldmsd runs without maestro.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{panic, thread};
 
 use anyhow::{Context, bail};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{ArgGroup, Args};
 
 use super::{Selection, printing};
 use crate::cli;
@@ -25,6 +26,28 @@ use crate::util::{Name, NameSet, excerpt, hostlist};
 /// How many file names the warning about stale files lists.
 const MAX_NAMES_IN_WARNING: usize = 5;
 
+/// The options of `maestro_ctrl generate`.
+#[derive(Debug, Clone, Args)]
+#[command(group = ArgGroup::new("what").required(true).multiple(true).args(["output", "daemon_name"]))]
+pub struct GenerateArguments {
+    /// Write the file of each daemon to DIR/DAEMON.conf
+    #[arg(short = 'p', long, aliases = ["generate-config-path", "output_path"], value_name = "DIR")]
+    output: Option<PathBuf>,
+
+    /// Print the file of this daemon. With --output, write only the file of this daemon
+    #[arg(short = 'n', long = "daemon_name", value_name = "NAME")]
+    daemon_name: Option<String>,
+
+    /// The LDMS version to generate files for. Use 4.5 for later versions too [default: the version of the ldmsd that
+    /// runs this program through `ldmsd -y`, otherwise 4.5]
+    #[arg(long, value_name = "VERSION", value_parser = ldms_version())]
+    ldms_version: Option<Numbering>,
+}
+
+fn ldms_version() -> impl TypedValueParser<Value = Numbering> {
+    PossibleValuesParser::new(["4.4", "4.5"]).map(|text| if text == "4.4" { Numbering::V44 } else { Numbering::V45 })
+}
+
 /// How configuration files are generated.
 #[derive(Debug, Clone, Copy)]
 pub struct FileOptions {
@@ -34,11 +57,27 @@ pub struct FileOptions {
     pub shows_warnings: bool,
 }
 
+/// Writes or prints configuration files.
+///
+/// # Errors
+/// See [`write_files`].
+pub async fn generate(
+    selection: &Selection,
+    arguments: &GenerateArguments,
+    shows_warnings: bool,
+) -> anyhow::Result<()> {
+    let options = FileOptions { version: arguments.ldms_version, shows_warnings };
+    match (&arguments.output, arguments.daemon_name.as_deref()) {
+        (Some(directory), daemon) => write_files(selection, directory, daemon, options).await,
+        (None, daemon) => print(selection, daemon.context("give --output or --daemon_name")?, options).await,
+    }
+}
+
 /// Prints the configuration file of one daemon.
 ///
 /// # Errors
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
-pub async fn print(selection: &Selection, daemon: &str, options: FileOptions) -> anyhow::Result<()> {
+async fn print(selection: &Selection, daemon: &str, options: FileOptions) -> anyhow::Result<()> {
     let (cluster, files) = prepare(selection, options).await?;
     let name = find_daemon_name(&cluster, daemon)?;
     let file = files.generate(name)?;
@@ -57,7 +96,7 @@ pub async fn print(selection: &Selection, daemon: &str, options: FileOptions) ->
 /// # Errors
 /// - The cluster cannot be read, or a file cannot be written.
 /// - A v4 file cannot express a daemon's configuration. The files of the other daemons are written first.
-pub async fn generate(
+pub async fn write_files(
     selection: &Selection,
     directory: &Path,
     daemon: Option<&str>,

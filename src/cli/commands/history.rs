@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::Selection;
 use super::diff::{DiffOptions, diff_in_etcd};
-use super::load::{origin, save};
+use super::load::{LARGE_ROLLBACK_ADVICE, origin, removal_objection, save};
 use super::printing::{json, print};
 use crate::cli::output::outln;
 use crate::cli::target::{self, EtcdTarget};
@@ -110,8 +110,17 @@ pub(crate) struct RollbackArguments {
     number: Option<u32>,
 
     /// Show how the rollback would affect the running daemons. Nothing is changed
-    #[arg(long)]
+    #[arg(long, alias = "dry-run")]
     diff: bool,
+
+    /// Refuse a rollback that removes more than this percentage of the producers, daemons, plugins or storage policies
+    /// [default: no limit]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
+    max_removed: Option<u8>,
+
+    /// With --diff, also list every etcd key that would change
+    #[arg(long, requires = "diff")]
+    verbose: bool,
 
     /// With --diff, print JSON
     #[arg(long, requires = "diff")]
@@ -122,10 +131,11 @@ pub(crate) struct RollbackArguments {
     exit_code: bool,
 }
 
-/// Restores an earlier configuration. The limit on removals does not apply, because that configuration has been in use.
+/// Restores an earlier configuration. By default, removals have no limit, because that configuration has been in use.
 ///
 /// # Errors
-/// The configuration is not in the history, its YAML is missing or no longer valid, or it cannot be saved.
+/// The configuration is not in the history, its YAML is missing or no longer valid, it removes more than
+/// `--max-removed` allows, or it cannot be saved.
 pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     let target = target::for_rollback_or_delete(selection).await?;
     let EtcdTarget { store, prefix, .. } = &target;
@@ -138,16 +148,18 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
         )
     })?;
     let cluster = parse_stored_yaml(edition, &yaml)?;
+    let RollbackArguments { verbose, json, exit_code, max_removed, .. } = *arguments;
     if arguments.diff {
-        let options =
-            DiffOptions { verbose: false, json: arguments.json, exit_code: arguments.exit_code, max_removed: None };
-        return diff_in_etcd(&target, &cluster, options).await;
+        return diff_in_etcd(&target, &cluster, DiffOptions { verbose, json, exit_code, max_removed }).await;
     }
     outln!("{prefix}: rolling back to configuration {}, loaded {}", edition.number, describe_origin(&edition.origin));
     let origin = Origin { file: edition.origin.file.clone(), back_to: Some(edition.number), ..origin() };
     let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
-    // A limit of 100% also keeps the running maestro from holding back the rollback.
-    let terms = SaveOptions { objection: None, max_removed: Some(100), draft: Some(&draft) };
+    // The limit also replaces that of the running maestro, which would otherwise hold back the rollback.
+    let limit = max_removed.unwrap_or(100);
+    let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_ROLLBACK_ADVICE);
+    let objection = max_removed.map(|_| &objection as _);
+    let terms = SaveOptions { objection, max_removed: Some(limit), draft: Some(&draft) };
     save(store, prefix, &layout::write(&cluster), terms).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,5 +1,6 @@
 //! Loads a cluster into etcd, the main job of `maestro_ctrl`.
 
+use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::Selection;
@@ -13,6 +14,15 @@ use crate::config_store::{Edition, EditionDraft, EtcdStore, Origin, SaveOptions,
 use crate::report::now_ms;
 use crate::util::words::pluralize;
 
+/// The options of `maestro_ctrl load`.
+#[derive(Debug, Clone, Args)]
+pub struct LoadArguments {
+    /// Refuse a load that removes more than this percentage of the producers, daemons, plugins or storage policies. A
+    /// value that you give also overrides the limit of the running maestro for this load [default: 25]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100))]
+    max_removed: Option<u8>,
+}
+
 /// Reads a cluster YAML file, and writes the etcd keys that have changed. The prefix defaults to the name of the
 /// file.
 ///
@@ -22,17 +32,15 @@ use crate::util::words::pluralize;
 /// # Errors
 /// The YAML file is unreadable or invalid, it removes too much, it duplicates a cluster that etcd has under another
 /// name, the write fails, or a signal interrupts it. Readers of etcd then still see the previous configuration.
-pub async fn load(selection: &Selection, max_removed: Option<u8>) -> anyhow::Result<()> {
+pub async fn load(selection: &Selection, arguments: &LoadArguments) -> anyhow::Result<()> {
+    let max_removed = arguments.max_removed;
     let ldms_config = selection.yaml()?;
     let file = cli::read_cluster_file(ldms_config, Purpose::Run)?;
     cli::print_warnings(ldms_config, &file);
     let ClusterFile { cluster, text: yaml, .. } = file;
     let tree = layout::write(&cluster);
     let limit = max_removed.unwrap_or(DEFAULT_MAX_REMOVED_PERCENT);
-    let objection = |before: &Cluster| {
-        let removal = Removal::between(before, &cluster);
-        removal.exceeds(limit).then(|| large_removal_message(&removal, limit, LARGE_REMOVAL_ADVICE))
-    };
+    let objection = |before: &Cluster| removal_objection(before, &cluster, limit, LARGE_REMOVAL_ADVICE);
     let path = std::path::absolute(ldms_config).unwrap_or_else(|_| ldms_config.to_owned());
     let origin = Origin { file: Some(path.display().to_string()), ..origin() };
     let draft = EditionDraft { origin, yaml: &yaml, cluster: &cluster };
@@ -47,6 +55,15 @@ pub(super) fn origin() -> Origin {
 
 /// The advice on how to confirm a load that exceeds the limit on removals.
 pub(super) const LARGE_REMOVAL_ADVICE: &str = "load the file with --max-removed 100";
+
+/// The same advice for a rollback, which has no limit by default.
+pub(super) const LARGE_ROLLBACK_ADVICE: &str = "roll back without --max-removed";
+
+/// Returns why a change from `before` to `after` is refused, if it removes more than `limit` percent.
+pub(super) fn removal_objection(before: &Cluster, after: &Cluster, limit: u8, advice: &str) -> Option<String> {
+    let removal = Removal::between(before, after);
+    removal.exceeds(limit).then(|| large_removal_message(&removal, limit, advice))
+}
 
 /// Returns the message for a removal that exceeds the limit. `advice` explains how to confirm the removal.
 pub(super) fn large_removal_message(removal: &Removal, max_removed: u8, advice: &str) -> String {

@@ -1,11 +1,12 @@
-//! `--local`: starts and supervises the daemons that are configured for this host.
+//! `local`: starts and supervises the daemons that are configured for this host.
 
 use std::env;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
+use clap::Args;
 use sd_notify::NotifyState;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
@@ -26,15 +27,26 @@ use crate::util::words::pluralize;
 /// The maximum number of host names in an error message.
 const MAX_HOSTS_SHOWN: usize = 5;
 
+/// The options of `maestro_ctrl local`.
+#[derive(Debug, Clone, Args)]
+pub struct LocalArguments {
+    /// The directory for the configuration, log and PID files of the daemons [default: the home directory]
+    #[arg(long = "local_path", value_name = "DIR")]
+    local_path: Option<PathBuf>,
+
+    /// The ldmsd program to run [default: the first ldmsd in PATH]
+    #[arg(long, value_name = "FILE")]
+    ldmsd: Option<PathBuf>,
+}
+
 /// Starts the daemons of this host, each with its v4 configuration file, and restarts any that exit. Runs until
 /// SIGTERM, SIGINT or SIGHUP (which is ignored under nohup), and stops the daemons before it returns.
-///
-/// `directory` holds the files, and defaults to the user's home directory. `ldmsd` defaults to the first in `PATH`.
 ///
 /// # Errors
 /// ldmsd is not found, the cluster cannot be read and has no copy, no daemon is configured for this host, a v4 file
 /// cannot express a daemon's configuration, or the files cannot be written. No daemon has been started in these cases.
-pub async fn local(selection: &Selection, directory: Option<&Path>, ldmsd: Option<&Path>) -> anyhow::Result<()> {
+pub async fn local(selection: &Selection, arguments: &LocalArguments) -> anyhow::Result<()> {
+    let (directory, ldmsd) = (arguments.local_path.as_deref(), arguments.ldmsd.as_deref());
     let program = &LdmsdProgram::inspect(find_ldmsd(ldmsd, env::var_os("PATH").as_deref())?).await;
     let directory = cli::directory_or_home(directory)?;
     let configuration = LocalConfiguration::read(selection, &directory).await?;

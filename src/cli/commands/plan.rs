@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::bail;
@@ -37,10 +37,6 @@ pub struct PlanArguments {
     #[arg(long, alias = "lost", value_name = "AGGREGATOR")]
     down: Vec<String>,
 
-    /// Assume that this YAML file is loaded
-    #[arg(long = "ldms_config", value_name = "FILE")]
-    ldms_config: Option<PathBuf>,
-
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -51,8 +47,8 @@ pub struct PlanArguments {
 ///
 /// # Errors
 /// No maestro responds, no group has a plan yet, the YAML file is invalid, or an aggregator is unknown.
-pub async fn plan(selection: &Selection, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
-    let cluster = arguments.ldms_config.as_deref().map(cli::read_cluster).transpose()?;
+pub async fn plan(selection: &Selection, yaml: Option<&Path>, arguments: &PlanArguments) -> anyhow::Result<ExitCode> {
+    let cluster = yaml.map(cli::read_cluster).transpose()?;
     let now: BTreeMap<Name, PlacementInput> = selection.finder().query("/placement").await?;
     if now.is_empty() {
         bail!("maestro reports no aggregator groups, so there is nothing to plan. Check `maestro_ctrl status`");

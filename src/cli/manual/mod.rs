@@ -20,18 +20,17 @@ pub(super) const OPTION: &str = "manual";
 /// The date of a man page. roff drops an empty argument, which would shift the following ones.
 const NO_DATE: &str = " ";
 
-/// Adds `--manual`, which cannot be combined with other options.
+/// Adds `--manual`, which cannot be combined with other options. Only packaging needs it, so the help omits it.
 pub(super) fn with_option(command: Command) -> Command {
     let directory = Arg::new(OPTION).long(OPTION).value_name("DIR").value_parser(value_parser!(PathBuf));
-    let help = "Write this program's man pages, shell completions and Markdown reference to DIR, then exit";
-    command.arg(directory.help(help).exclusive(true))
+    command.arg(directory.hide(true).exclusive(true))
 }
 
 /// Writes a man page for the program, each subcommand and the YAML file, then the Markdown reference and the
 /// completions.
 pub(super) fn write(program: &Command, directory: &Path) -> io::Result<()> {
     fs::create_dir_all(directory)?;
-    let mut program = with_option(program.clone()).disable_help_subcommand(true);
+    let mut program = program.clone().disable_help_subcommand(true);
     program.build();
     for command in subcommands(&program).chain([&program]) {
         let (file, text) = man::page(command)?;

@@ -15,7 +15,7 @@ type DefinitionList = &'static [(&'static str, &'static str)];
 
 const FAILED: (&str, &str) = ("1", "The command failed. The reason is printed to standard error.");
 const USAGE: (&str, &str) = ("2", "The command line is invalid.");
-const USAGE_OR_CHANGES: (&str, &str) = ("2", "The command line is invalid, or `--diff --exit-code` found changes.");
+const USAGE_OR_CHANGES: (&str, &str) = ("2", "The command line is invalid, or `--exit-code` found changes.");
 
 const USUAL_EXIT_STATUSES: DefinitionList = &[("0", "Success."), FAILED, USAGE];
 
@@ -32,11 +32,7 @@ fn exit_statuses(command: &str) -> DefinitionList {
             USAGE,
             ("101", "maestro stopped because of an internal error. Restart it and report the last log message."),
         ],
-        "maestro_ctrl" => &[
-            ("0", "Success. With `--check`, the file has no errors, but it may have warnings."),
-            FAILED,
-            USAGE_OR_CHANGES,
-        ],
+        "check" => &[("0", "The file has no errors. Without `--strict`, it may have warnings."), FAILED, USAGE],
         "status" => &[
             ("0", "OK."),
             ("1", "WARNING."),
@@ -51,7 +47,7 @@ fn exit_statuses(command: &str) -> DefinitionList {
             FAILED,
             ("2", "A producer would move or would be left without an aggregator, or the command line is invalid."),
         ],
-        "rollback" => &[("0", "Success."), FAILED, USAGE_OR_CHANGES],
+        "maestro_ctrl" | "diff" | "rollback" => &[("0", "Success."), FAILED, USAGE_OR_CHANGES],
         "import" => &[
             ("0", "The YAML includes every daemon, producer, updater, storage policy and subscription of the input."),
             ("1", "The command failed, or the YAML is incomplete. The reason is printed to standard error."),
@@ -80,10 +76,8 @@ fn environment(command: &str) -> DefinitionList {
             ("PATH", "Searched for the `--notify` program, and for `ldmsd` unless `--ldmsd` is given."),
             AUTH_FILE,
         ],
-        "maestro_ctrl" => &[
-            ("PATH", "With `--local`, searched for `ldmsd` unless `--ldmsd` is given."),
-            ("SUDO_USER", "Under sudo, the user name that is recorded for a load, drain or pause."),
-        ],
+        "maestro_ctrl" => &[("SUDO_USER", "Under sudo, the user name that is recorded for a load, drain or pause.")],
+        "local" => &[("PATH", "Searched for `ldmsd` unless `--ldmsd` is given.")],
         "import" => &[AUTH_FILE],
         _ => &[],
     }

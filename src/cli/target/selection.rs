@@ -57,7 +57,7 @@ impl fmt::Display for SeveralClusters {
 
 impl Selection {
     pub(in crate::cli) fn yaml(&self) -> anyhow::Result<&Path> {
-        self.ldms_config.as_deref().context("--ldms_config FILE is required")
+        self.ldms_config.as_deref().context("a YAML file is required")
     }
 
     /// Returns the cluster name for a load without `--prefix`: the name of the YAML file, without the extension.
