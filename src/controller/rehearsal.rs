@@ -1,4 +1,4 @@
-//! Runs a new controller up to its first decisions, and discards its commands. `--diff --live` describes the result.
+//! Runs a new controller up to its first decisions, and discards its commands. `diff --live` describes the result.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
