@@ -53,46 +53,46 @@ is_complete() { maestro_ctrl --cluster etcd.yaml status >/dev/null 2>&1; }
 
 # ------------------------------------------------------------------------------------------------------------- the demo
 
-heading "3 000 nodes, 16 aggregators that share them, and one that stores everything"
+heading "Start 3,000 nodes, 16 aggregators that share them, and one storing aggregator"
 start_daemons orion.yaml
 start_etcd
-run maestro_ctrl --cluster etcd.yaml --ldms_config orion.yaml
+run maestro_ctrl --cluster etcd.yaml load orion.yaml
 listen=$(free_address)
 show_command maestro --cluster etcd.yaml --listen "$listen"
 start maestro maestro --cluster etcd.yaml --listen "$listen"
-wait_until "everything is collected" is_complete
+wait_until "all producers to be collected" is_complete
 
-heading "At night, an aggregator hangs, and a node dies"
+heading "An aggregator hangs, and a node fails"
 run ldmsd_sim pause --dir sim agg-07
 run ldmsd_sim kill --dir sim node-1234
-wait_until "maestro misses the node" grep -q ' node-1234 ' maestro.log
-wait_until "the others have taken over" grep -q ' agg-07 .*\[FAILOVER_COMPLETE\]' maestro.log
+wait_until "maestro to report the node" grep -q ' node-1234 ' maestro.log
+wait_until "the failover" grep -q ' agg-07 .*\[FAILOVER_COMPLETE\]' maestro.log
 
-heading "Is everything collected? Which samplers are down?"
+heading "Show the health of the cluster"
 ask status
-heading "Which aggregator collects node 3?"
+heading "Show which aggregator collects a node"
 ask status node-0003
-heading "What happened in the last hour, and why?"
+heading "Show the events of the last hour"
 ask events --since 1h
 
-heading "In the morning: may I take aggregator 1 out for maintenance?"
+heading "Repair both failures, and then service another aggregator"
 run ldmsd_sim resume --dir sim agg-07
 run ldmsd_sim start --dir sim node-1234
-wait_until "everything is collected again" is_complete
+wait_until "all producers to be collected again" is_complete
 ask plan --drain agg-01
 from=$(date +%s.%N)
 ask drain agg-01 --wait
 run ldmsd_sim restart --dir sim agg-01
 ask undrain agg-01 --wait
-heading "What the maintenance has cost"
+heading "Count the samples that the maintenance has lost"
 # The last samples reach the store within 8 s.
 sleep 8
 run ldmsd_sim gaps --dir sim --since "$from" --margin 8s | grep '^\$\|^level'
 
 if $keep; then
-    heading "The cluster goes on running: see http://$listen/"
+    heading "The cluster keeps running. Its web UI is at http://$listen/"
     ln -s "$built"/{maestro,maestro_ctrl,examples/ldmsd_sim} .
     say "cd $dir"
     say "./maestro_ctrl --cluster etcd.yaml status"
-    say "./stop          # ends everything and removes the directory"
+    say "./stop          # stop all processes and delete this directory"
 fi

@@ -48,7 +48,7 @@ all_is_collected() {
 
 # What maestro tells, once it has seen the first samples itself.
 show_status() {
-    wait_until "maestro has seen that all is well" is_well
+    wait_until "the status to be OK" is_well
     run maestro_ctrl --cluster etcd.yaml status
 }
 is_well() { maestro_ctrl --cluster etcd.yaml status >/dev/null; }
@@ -86,21 +86,21 @@ have_passed() { updates_since "$1" | awk -v wanted="$2" 'NR > 1 && $2 < wanted {
 
 # --------------------------------------------------------------------------------------------------------------- the demo
 
-heading "Twelve ldmsds, simulated on loopback; none is configured"
+heading "Start 12 simulated ldmsds without a configuration"
 start_daemons orion.yaml
 
-heading "Load the configuration into an etcd of its own"
+heading "Start a temporary etcd, and load the configuration"
 start_etcd
-run maestro_ctrl --cluster etcd.yaml --ldms_config orion.yaml
+run maestro_ctrl --cluster etcd.yaml load orion.yaml
 
-heading "Start maestro: it configures the ldmsds and shares out the work"
+heading "Start maestro, which configures the ldmsds and distributes the samplers"
 began=$(now_ms)
 listen=$(free_address)
 show_command maestro --cluster etcd.yaml --rebalance $balanced_by --listen "$listen"
 start maestro maestro --cluster etcd.yaml --rebalance $balanced_by --listen "$listen"
-wait_until "everything is collected" all_is_collected
+wait_until "all metric sets to be collected" all_is_collected
 took=$(time_since "$began")
-wait_until "maestro says so" grep -q ' orion-top .*\[GROUP_BALANCED\]' maestro.log
+wait_until "maestro to log that the groups are balanced" grep -q ' orion-top .*\[GROUP_BALANCED\]' maestro.log
 show_log
 show_status
 show_loads
@@ -109,42 +109,42 @@ placement_before=$(placement)
 
 heading "Kill an aggregator"
 from=$(date +%s.%N)
-wait_until "there are updates to compare with" have_passed "$from" 3
+wait_until "the samples before the failure" have_passed "$from" 3
 began=$(now_ms)
 run ldmsd_sim kill --dir sim orion-agg-2
-wait_until "the others have taken over" all_is_ready
+wait_until "the failover" all_is_ready
 took=$(time_since "$began")
-wait_until "the first updates after the takeover" have_passed "$from" 10
+wait_until "the samples after the failover" have_passed "$from" 10
 show_log
 show_status
 show_loads
-say "$bold=> The others had all metric sets ready $took after the kill.$plain The updates before and after it:"
+say "$bold=> The other aggregators had all metric sets ready $took after the kill.$plain Samples before and after the failover:"
 updates_since "$from"
 
-heading "Bring it back: it gets its work back when it has stayed up for 5 s"
+heading "Restart the aggregator, which gets its producers back after 5 s"
 began=$(now_ms) from=$(date +%s.%N)
 run ldmsd_sim start --dir sim orion-agg-2
-wait_until "its work is home" work_is_home
+wait_until "the producers to return" work_is_home
 took=$(time_since "$began")
-wait_until "the first updates after the return" have_passed "$from" 14
+wait_until "the samples after the return" have_passed "$from" 14
 show_log
 show_status
 show_loads
-say "$bold=> Everything was in its place $took after the start.$plain The updates meanwhile, in short:"
+say "$bold=> The group was balanced again $took after the restart.$plain Samples during the move:"
 summary_since "$from"
 
 if ! $keep; then
-    heading "That was it: everything is stopped"
+    heading "The demo is complete. Stopping all processes"
     exit
 fi
-heading "The cluster goes on running: see http://$listen/"
+heading "The cluster keeps running. Its web UI is at http://$listen/"
 ln -s "$built"/{maestro,maestro_ctrl,examples/ldmsd_sim} .
 cat <<COMMANDS
 cd $dir
 ./ldmsd_sim kill --dir sim orion-agg-1      # or start, restart, pause, resume
-./maestro_ctrl --cluster etcd.yaml status   # who collects what; also events, plan and drain
-./ldmsd_sim gaps --dir sim --since 1m       # what nobody collected
-tail maestro.log                            # what maestro says
-./maestro_ctrl --cluster etcd.yaml --ldms_config orion.yaml     # after you have changed orion.yaml
-./stop                                      # ends everything and removes the directory
+./maestro_ctrl --cluster etcd.yaml status   # the health of the cluster; also try events, plan and drain
+./ldmsd_sim gaps --dir sim --since 1m       # the lost samples
+tail maestro.log                            # maestro's log
+./maestro_ctrl --cluster etcd.yaml load orion.yaml     # apply your changes to orion.yaml
+./stop                                      # stop all processes and delete this directory
 COMMANDS

@@ -68,11 +68,11 @@ finish() {
     exit "$status"
 }
 trap finish EXIT
-trap 'trap "" INT TERM; ./stop; trap - EXIT; echo; echo "interrupted; everything is stopped"; exit 130' INT TERM
+trap 'trap "" INT TERM; ./stop; trap - EXIT; echo; echo "Interrupted. All processes are stopped."; exit 130' INT TERM
 
 fail() {
     {
-        say "$(basename "$0"): $1; the last lines of the logs:"
+        say "$(basename "$0"): $1. The logs end with:"
         tail -n 5 ./*.log
     } >&2
     exit 1
@@ -93,9 +93,9 @@ wait_until() {
     local give_up=$((SECONDS + patience_s)) what=$1
     shift
     until "$@"; do
-        [ "$SECONDS" -le "$give_up" ] || fail "it takes too long until $what"
+        [ "$SECONDS" -le "$give_up" ] || fail "timed out waiting for $what"
         while read -r pid; do
-            kill -0 "$pid" 2>/dev/null || fail "a program has ended before $what"
+            kill -0 "$pid" 2>/dev/null || fail "a process exited while the demo was waiting for $what"
         done <pids
         sleep 0.02
     done
@@ -119,7 +119,7 @@ time_since() { printf '%d.%03d s' $((($(now_ms) - $1) / 1000)) $((($(now_ms) - $
 start_daemons() {
     show_command ldmsd_sim up --ldms_config "$1" --dir sim
     start sim ldmsd_sim up --ldms_config "$1" --dir sim
-    wait_until "the simulated cluster is up" test -e sim/ready
+    wait_until "the simulated cluster to start" test -e sim/ready
     cat sim.log
 }
 
@@ -132,5 +132,5 @@ start_etcd() {
         --listen-peer-urls "http://127.0.0.1:$peer_port" --initial-advertise-peer-urls "http://127.0.0.1:$peer_port" \
         --initial-cluster "show=http://127.0.0.1:$peer_port"
     printf 'cluster: orion\nmembers:\n  - { host: 127.0.0.1, port: %s }\n' "$client_port" >etcd.yaml
-    wait_until "etcd is ready" grep -qs 'ready to serve client requests' etcd.log
+    wait_until "etcd to start" grep -qs 'ready to serve client requests' etcd.log
 }

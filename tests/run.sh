@@ -95,6 +95,7 @@ if unshare --user --time true 2>/dev/null; then
 else
     skip "the lease clock" "no time namespaces"
 fi
+check examples/quickstart.sh
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 check cargo test --locked --doc
 # tests/long_run.sh runs the scale benchmark, which needs an optimized build.
