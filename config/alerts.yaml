@@ -173,9 +173,8 @@ groups:
             The newest configuration has an error (`CONFIG_INVALID`), or removes more than `--max-removed` allows
             (`CONFIG_HELD_BACK`). The previous configuration remains active.
 
-            Run `maestro_ctrl status` to see the reason. To locate an error, run `maestro_ctrl --ldms_config FILE
-            --check`. If the removal is intended, load the file with `maestro_ctrl --ldms_config FILE --max-removed
-            PERCENT`. Without etcd, confirm the removal with `systemctl reload maestro`.
+            Run `maestro_ctrl status` to see the reason. To locate an error, run `maestro_ctrl check FILE`. If the
+            removal is intended, run `maestro_ctrl load FILE --max-removed PERCENT`. Without etcd, confirm the removal with `systemctl reload maestro`.
 
       - alert: EtcdOutOfSpace
         expr: max by (job) (maestro_etcd_out_of_space) == 1
@@ -233,7 +232,7 @@ groups:
           description: >-
             The result is `CRITICAL`, because maestro is running without a configuration. It manages no daemon.
 
-            Load the configuration with `maestro_ctrl --ldms_config FILE`.
+            Load the configuration with `maestro_ctrl load FILE`.
 
       - alert: LdmsSamplesLost
         # A pending alert can restart its timer forever, so it delays this one only for the longest `for` of a page.

@@ -41,7 +41,7 @@ pub enum QueryError {
     #[error("{0}")]
     Refused(String),
     /// The instance manages a different cluster.
-    #[error("the maestro at {address} keeps `{found}`, not `{expected}`")]
+    #[error("the maestro at {address} manages the cluster `{found}`, not `{expected}`")]
     OtherCluster {
         address: String,
         /// The requested cluster.
@@ -50,10 +50,10 @@ pub enum QueryError {
         found: String,
     },
     /// The instance has no data, because it is waiting to take over from another one.
-    #[error("the maestro at {address} only waits to take over from another one, which is the one to ask")]
+    #[error("the maestro at {address} is a spare that is waiting to take over. Query the working instance instead")]
     Waiting { address: String },
     /// The response is not from maestro, or is from an incompatible version.
-    #[error("{address} does not answer like this version of maestro: {reason}")]
+    #[error("{address} is not a maestro of a compatible version: {reason}")]
     InvalidResponse {
         address: String,
         /// Why the response could not be parsed.

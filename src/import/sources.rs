@@ -104,7 +104,7 @@ fn sources_of_file(
     if script.started.is_empty() && script.not_followed.is_empty() {
         let is_yaml = file.text.lines().any(|line| line.starts_with("daemons:"));
         let hint = if is_yaml {
-            ". A cluster configuration in YAML needs no import; pass the file to --ldms_config"
+            ". A cluster configuration in YAML needs no import; validate the file with `maestro_ctrl check`"
         } else {
             ""
         };
@@ -195,7 +195,7 @@ fn generate_from_yaml(yaml: &ConfigurationFile, name: Option<&str>) -> Result<Co
             let first = error.map_or_else(String::new, |error| {
                 format!("; the first is on line {}: {}", error.position.line, error.message)
             });
-            format!("{} has errors, which `maestro_ctrl --check` lists{first}", yaml.path)
+            format!("{} has errors, which `maestro_ctrl check` lists{first}", yaml.path)
         })?;
     let text = StartupFiles::of(&Arc::new(file.cluster)).file(&name).map_err(|error| error.to_string())?;
     Ok(ConfigurationFile { path: yaml.path.clone(), text })

@@ -1,6 +1,6 @@
 //! The plugins, storage policies and producers that must not be created, because they would crash ldmsd or cannot work.
 //!
-//! `--check` warns about these objects, and both a running maestro and generated files leave them out
+//! `maestro_ctrl check` warns about these objects, and both a running maestro and generated files leave them out
 //! ([`crate::desired::DaemonConfig::withhold_hazards`]). [`super::hazards`] has the commands that are harmful whatever
 //! the configuration.
 

@@ -1,4 +1,4 @@
-//! Reports the effects of a new configuration on the daemons, with the same texts as `maestro_ctrl --diff`.
+//! Reports the effects of a new configuration on the daemons, with the same texts as `maestro_ctrl diff`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

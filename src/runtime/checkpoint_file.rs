@@ -37,7 +37,7 @@ pub(super) fn open(
     (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, queue, recorder)))
 }
 
-/// Creates the checkpoint for a state directory of release 4461001, which kept only a copy of the configuration. Returns
+/// Creates the checkpoint for an early state directory, which has only a copy of the configuration. Returns
 /// its entries, which are empty for a new state directory.
 fn first_checkpoint(copies: &LocalCopies, cluster: &str) -> BTreeMap<StateKey, String> {
     let previous = copies.read(cluster).and_then(|tree| layout::read(&tree).ok()).unwrap_or_default();

@@ -85,7 +85,7 @@ impl NoCluster {
         let hint = if others.is_empty() { String::new() } else { format!(" (available: {})", others.join(", ")) };
         let quoted = shell_quoted(prefix);
         NoCluster(format!(
-            "etcd has no cluster named `{prefix}`{hint}. Load it with `maestro_ctrl --ldms_config FILE \
+            "etcd has no cluster named `{prefix}`{hint}. Load it with `maestro_ctrl load FILE \
              --prefix {quoted}`"
         ))
     }
@@ -117,7 +117,7 @@ pub(crate) async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> a
     match clusters.len() {
         1 => Ok(clusters.remove(0)),
         0 => {
-            let fix = "Load one with `maestro_ctrl --ldms_config FILE --prefix NAME`";
+            let fix = "Load one with `maestro_ctrl load FILE --prefix NAME`";
             Err(NoCluster(format!("etcd has no cluster configuration. {fix}")).into())
         }
         _ => bail!(

@@ -1,5 +1,5 @@
 //! Identifies secret options and redacts their values. All code that shows a configuration uses this module, such as
-//! `maestro_ctrl --diff` and the log.
+//! `maestro_ctrl diff` and the log.
 
 use std::ops::Range;
 

@@ -12,6 +12,9 @@ use crate::util::words::wrap;
 /// Text is wrapped at this width, or at that of a narrower terminal.
 const MAX_WIDTH: usize = 100;
 
+/// Where the packages install the pages.
+const INSTALLED_MANUAL: &str = "/usr/share/doc/maestro/html/src/guide";
+
 /// The arguments of `maestro_ctrl explain`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ExplainArguments {
@@ -89,7 +92,7 @@ fn plain_text(markdown: &str) -> String {
     pages.sort();
     pages.dedup();
     if !pages.is_empty() {
-        text += &format!("More in the manual:\n- {}\n", pages.join("\n- "));
+        text += &format!("More in the manual, in {INSTALLED_MANUAL}:\n- {}\n", pages.join("\n- "));
     }
     text
 }
@@ -110,11 +113,9 @@ fn column_titles<'m>(events: impl Iterator<Item = Event<'m>>) -> Vec<String> {
 /// Names the page and the section of a link. Returns `None` for a link to another code, which its text names.
 fn describe_link(target: &str) -> Option<String> {
     let (page, anchor) = target.split_once('#').unwrap_or((target, ""));
-    match page {
-        "" | "conditions.md" | "events.md" => None,
-        _ if anchor.is_empty() => Some(page.to_owned()),
-        _ => Some(format!("{page}, section \"{}\"", anchor.replace('-', " "))),
-    }
+    let page = page.strip_suffix(".md").filter(|page| !["conditions", "events"].contains(page))?;
+    let section = if anchor.is_empty() { String::new() } else { format!(", section \"{}\"", anchor.replace('-', " ")) };
+    Some(format!("{page}.html{section}"))
 }
 
 #[cfg(test)]
@@ -134,7 +135,8 @@ mod tests {
     #[test]
     fn links_and_tables_become_text() {
         let markdown = "See [a](b.md#c-e) and\n[`D`](#d).\n\n| Reason | Fix |\n|---|---|\n| One | Two |\n";
-        let text = "See a and `D`.\n\n- Reason: One\n  Fix: Two\n\nMore in the manual:\n- b.md, section \"c e\"\n";
+        let pages = format!("More in the manual, in {INSTALLED_MANUAL}:\n- b.html, section \"c e\"\n");
+        let text = format!("See a and `D`.\n\n- Reason: One\n  Fix: Two\n\n{pages}");
         assert_eq!(plain_text(markdown), text);
     }
 

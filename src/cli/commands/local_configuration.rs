@@ -1,4 +1,4 @@
-//! Reads the configuration for `--local`, and keeps a copy from which the ldmsds can start when its source fails.
+//! Reads the configuration for `local`, and keeps a copy from which the ldmsds can start when its source fails.
 
 use std::path::Path;
 

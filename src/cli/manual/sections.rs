@@ -88,7 +88,7 @@ const FILES: DefinitionList = &[
     ("/etc/maestro/maestro.yaml", "Cluster configuration that the services read by default. See maestro.yaml(5)."),
     ("/etc/maestro/etcd.yaml", "Connection settings for etcd, and the list of maestro instances."),
     ("/var/lib/maestro", "State directory of `maestro.service`. See `--state-dir` in maestro(8)."),
-    ("/usr/share/doc/maestro", "The full manual. Open `html/index.html`, or start with `README.md`."),
+    ("/usr/share/doc/maestro", "The full manual. Open `html/index.html`."),
 ];
 
 /// Returns the non-empty sections of a program or subcommand.

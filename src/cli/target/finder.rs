@@ -156,7 +156,7 @@ impl Finder {
                     return Ok(response);
                 }
                 reasons.push(format!(
-                    "no maestro runs for `{cluster}`: every ldmsd goes on as it was, but no lost aggregator is replaced"
+                    "no maestro runs for `{cluster}`: the ldmsds keep their configuration, but there is no failover"
                 ));
                 Err(Vec::new())
             }

@@ -96,7 +96,7 @@ pub(in crate::cli) async fn for_loading(selection: &Selection, cluster: &Cluster
     Ok(target)
 }
 
-/// Resolves the cluster that `--diff` compares with: that of a maestro without etcd, or the target of a load.
+/// Resolves the cluster that `diff` compares with: that of a maestro without etcd, or the target of a load.
 pub(in crate::cli) async fn for_comparing(selection: &Selection, cluster: &Cluster) -> anyhow::Result<Target> {
     let finder = selection.finder();
     if !selection.specifies_etcd()

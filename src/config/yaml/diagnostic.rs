@@ -23,7 +23,7 @@ pub enum DiagnosticLevel {
     Error,
     /// The file can be used, but probably does not do what the operator intends.
     Warning,
-    /// Advice about a file that works. Only `--check` gives it, and `--strict` allows it.
+    /// Advice about a file that works. Only `maestro_ctrl check` gives it, and `--strict` allows it.
     Note,
 }
 

@@ -85,7 +85,7 @@ pub(crate) fn log_rotation_interval(options: &BTreeMap<String, String>) -> Optio
     if interval.us()? >= SHORTEST_ROTATION_US { interval.duration() } else { None }
 }
 
-/// Returns the requests for the options that a running ldmsd accepts. Skips invalid options, which `--check` reports.
+/// Returns the requests for the options that a running ldmsd accepts. Skips invalid options, which `check` reports.
 pub(in crate::desired) fn runtime_commands(options: &BTreeMap<String, String>) -> Vec<Command> {
     let commands = options.iter().filter_map(|(option, value)| commands_of(option, value).ok()).flatten();
     let taken = commands.filter(|command| {

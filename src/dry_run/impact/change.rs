@@ -1,6 +1,6 @@
 //! One effect of a new configuration on the running daemons, as typed fields and as text.
 //!
-//! `--diff --json` prints these types, so their field and variant names are a stable interface.
+//! `diff --json` prints these types, so their field and variant names are a stable interface.
 
 use std::fmt;
 
@@ -270,9 +270,11 @@ impl Consequence {
             Self::RestartRequiredOnLdms44 => "On LDMS 4.4, the change waits for a restart of ldmsd.",
             Self::PluginStaysLoaded => "On LDMS versions that cannot unload it, the plugin stays until ldmsd restarts.",
             Self::JobSetRecreated => "The plugin would otherwise keep reading the job set that is deleted.",
-            Self::Withheld => "maestro withholds this change. `--check` gives the reason.",
+            Self::Withheld => "maestro withholds this change. `maestro_ctrl check` gives the reason.",
             Self::WithheldOnLdms44 => "On LDMS 4.4, maestro withholds this change.",
-            Self::WithheldOnLdms45 => "On LDMS 4.5, maestro withholds this change. `--check` gives the reason.",
+            Self::WithheldOnLdms45 => {
+                "On LDMS 4.5, maestro withholds this change. `maestro_ctrl check` gives the reason."
+            }
             Self::PathMustBeCreatable => {
                 "Make sure that the aggregator can create the new path. Otherwise ldmsd can crash and lose samples."
             }

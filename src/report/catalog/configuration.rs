@@ -33,7 +33,7 @@ conditions! {
     /// maestro is running, but has no cluster configuration.
     CONFIG_MISSING = ConfigMissing {} => {
         Condition::new(Impact::Unmanaged, "maestro is waiting for a configuration")
-            .advice("Load one with `maestro_ctrl --ldms_config FILE`.")
+            .advice("Load one with `maestro_ctrl load FILE`.")
     }
 
     /// The YAML file has errors, and maestro has an earlier configuration from it. Only the log shows the errors
@@ -43,7 +43,7 @@ conditions! {
         let errors = if *errors == 1 { "an error".to_owned() } else { format!("{errors} errors, the first") };
         Condition::warning(format!("{path} has {errors} at line {first_line}"))
             .advice(format!(
-                "{PREVIOUS_STAYS} Run `maestro_ctrl --check --ldms_config {}` for details, and fix the file.",
+                "{PREVIOUS_STAYS} Run `maestro_ctrl check {}` for details, and fix the file.",
                 shell_quoted(&path)
             ))
             .resolution(format!("{path} is valid again"))
@@ -53,7 +53,7 @@ conditions! {
     CONFIG_INVALID = StoredConfigInvalid { prefix: String, error: String } => {
         let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
         Condition::warning(format!("{origin} is invalid: {error}"))
-            .advice(format!("{PREVIOUS_STAYS} Load a valid YAML file with `maestro_ctrl --ldms_config FILE`."))
+            .advice(format!("{PREVIOUS_STAYS} Load a valid YAML file with `maestro_ctrl load FILE`."))
             .resolution(format!("{origin} is valid again"))
     }
 
@@ -82,7 +82,7 @@ conditions! {
         let confirm = match origin {
             ConfigOrigin::File(_) => format!("run `kill -HUP {pid}` on maestro's host"),
             ConfigOrigin::Etcd { prefix } => {
-                format!("run `maestro_ctrl --ldms_config FILE --prefix {} --max-removed 100`", shell_quoted(prefix))
+                format!("run `maestro_ctrl load FILE --prefix {} --max-removed 100`", shell_quoted(prefix))
             }
         };
         Condition::warning(format!("a change to {origin} is held back because it would remove {removal}"))

@@ -21,7 +21,7 @@ pub enum Fallback {
     LastRead,
     /// maestro has started during the outage, from the copy in its state directory.
     LocalCopy { prefix: String },
-    /// `maestro_ctrl --local` has started during the outage, from its copy. It reads the configuration only once.
+    /// `maestro_ctrl local` has started during the outage, from its copy. It reads the configuration only once.
     Supervising { prefix: String },
     /// maestro has started during the outage, and has no copy that it may use.
     Nothing,

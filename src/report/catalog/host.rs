@@ -96,7 +96,7 @@ conditions! {
         let effect = if *uses_etcd {
             "If maestro restarts while etcd is down, it will not have the current configuration"
         } else {
-            "`maestro_ctrl drain`, `pause` and `--diff` do not see the current configuration"
+            "`maestro_ctrl drain`, `pause` and `diff` do not see the current configuration"
         };
         Condition::advisory(format!("cannot save a copy of the configuration {place}: {error}"))
             .advice(format!("{effect}. Make the directory writable, or choose another with `--state-dir`."))

@@ -157,7 +157,7 @@ conditions! {
         let condition = Condition::advisory(format!("the SOS rows of {places} may not identify their node"))
             .advice(format!(
                 "These rows have no producer name, and the configuration gives {} the same `component_id`. Give each \
-                 node its own, as `maestro_ctrl --check` explains.",
+                 node its own, as `maestro_ctrl check` explains.",
                 list(samplers)
             ))
             .resolution("each node has its own `component_id`");

@@ -9,4 +9,4 @@ pub(super) fn list(names: &NameSet) -> String {
     compact_hostlist(names, Some(NAMES_WIDTH))
 }
 
-pub(super) const SEE_UNLOCK: &str = "See \"Unlock a SOS container\" in the manual (stores.md).";
+pub(super) const SEE_UNLOCK: &str = "See \"Unlock a SOS container\" in the manual (stores.html).";

@@ -116,7 +116,7 @@ pub struct Configuration {
     pub revision: Option<i64>,
     /// The number of configured daemons.
     pub daemons: usize,
-    /// The path of maestro's copy of the active configuration, which `maestro_ctrl --diff` reads if there is no etcd.
+    /// The path of maestro's copy of the active configuration, which `maestro_ctrl diff` reads if there is no etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
     /// The value of `--max-removed`, in percent. Earlier releases do not send it.

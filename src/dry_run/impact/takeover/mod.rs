@@ -15,7 +15,7 @@ use crate::controller::Rehearsal;
 use crate::desired::untouched_objects;
 use crate::dry_run::configured;
 
-/// The result of `--diff --live`. Its JSON is a stable interface.
+/// The result of `diff --live`. Its JSON is a stable interface.
 #[derive(Debug, Serialize)]
 pub struct Takeover {
     /// The greatest loss comes first.

@@ -1,4 +1,4 @@
-//! Describes the edits that a takeover makes to the objects of one daemon, in the words of `--diff`.
+//! Describes the edits that a takeover makes to the objects of one daemon, in the words of `diff`.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;

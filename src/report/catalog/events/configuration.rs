@@ -18,7 +18,7 @@ fn with_quoted_lines(text: &str, event: ClusterEvent) -> ClusterEvent {
 events! {
     /// A new configuration has been applied. The leader reports up to 20 of its effects, the most serious first.
     CONFIG_CHANGE = ConfigChangeEffect {
-        /// A line of `maestro_ctrl --diff`.
+        /// A line of `maestro_ctrl diff`.
         description: String,
         /// Whether data is no longer collected or stored.
         loses_data: bool,

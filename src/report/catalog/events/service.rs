@@ -10,7 +10,7 @@ events! {
         ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")
     }
 
-    /// maestro or `maestro_ctrl --local` has panicked, and exits with status 101.
+    /// maestro or `maestro_ctrl local` has panicked, and exits with status 101.
     INTERNAL_ERROR = Panicked { location: String, message: String } => {
         ClusterEvent::warning(format!("exiting because of an internal error at {location}: {message}"))
             .advice(

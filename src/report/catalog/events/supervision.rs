@@ -1,4 +1,4 @@
-//! Events about the ldmsds that `maestro --start-aggregators` or `maestro_ctrl --local` starts.
+//! Events about the ldmsds that `maestro --start-aggregators` or `maestro_ctrl local` starts.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -51,7 +51,7 @@ fn format_rounded_duration(time: Duration) -> String {
 }
 
 events! {
-    /// `maestro_ctrl --local` has found the daemons of its host, and is about to start them.
+    /// `maestro_ctrl local` has found the daemons of its host, and is about to start them.
     SUPERVISION_STARTED = SupervisionStarted { local: usize, all: usize, directory: PathBuf } => {
         let all = pluralize(*all, "daemon");
         let directory = directory.display();
@@ -63,12 +63,12 @@ events! {
         ClusterEvent::info(format!("there is no aggregator to start on this host, {host}"))
     }
 
-    /// `maestro_ctrl --local` has received a signal to stop.
+    /// `maestro_ctrl local` has received a signal to stop.
     SUPERVISION_STOPPING = SupervisionStopping { daemons: usize } => {
         ClusterEvent::info(format!("stopping {}", pluralize(*daemons, "daemon")))
     }
 
-    /// `maestro_ctrl --local` has stopped its daemons, and exits.
+    /// `maestro_ctrl local` has stopped its daemons, and exits.
     SUPERVISION_STOPPED = SupervisionStopped {} => {
         ClusterEvent::info("all daemons on this host have stopped")
     }
