@@ -324,7 +324,7 @@ mod tests {
             cluster: "orion".into(),
             tree: Arc::new(layout::write(&read(YAML))),
             running: None,
-            advice: Some(LARGE_REMOVAL_ADVICE),
+            advice: LARGE_REMOVAL_ADVICE,
         }
     }
 
@@ -379,7 +379,7 @@ mod tests {
             "storage_policies": { "removed": 0, "total": 2 },
         });
         assert_eq!(report(&active(), &mistyped, false)["large_removal"], removal);
-        let rollback = ActiveConfiguration { advice: None, ..active() };
+        let rollback = ActiveConfiguration { max_removed: 100, ..active() };
         assert_eq!(report(&rollback, &mistyped, false)["large_removal"], Value::Null);
     }
 
