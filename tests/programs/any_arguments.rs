@@ -16,7 +16,7 @@ use crate::site::{Site, WITH_ETCD, WITH_FILE, ran_in_own_network};
 
 const CASES_PER_COMMAND: usize = 16;
 
-/// Options that keep a command running until something else happens.
+/// Options and commands that keep running until something else happens.
 const ENDLESS: [&str; 5] = ["watch", "follow", "wait", "local", "start_aggregators"];
 
 /// A value for an option: valid, at or beyond a limit, or hostile. No value contains a slash or a host name to look up.
@@ -82,7 +82,7 @@ async fn no_argument_of_maestro_ctrl_crashes_it_or_the_running_maestro() {
         maestro.until_healthy().await;
         let program = maestro_ctrl_definition();
         let subcommands = program.get_subcommands().map(|command| (command.get_name(), command));
-        for (name, command) in subcommands.chain([("", &program)]) {
+        for (name, command) in subcommands.filter(|(name, _)| !ENDLESS.contains(name)).chain([("", &program)]) {
             let strategy = arguments(command);
             for _ in 0..CASES_PER_COMMAND {
                 assert_harmless(site.ctrl_command(name).args(draw(&strategy, &mut runner)));

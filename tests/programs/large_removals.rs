@@ -52,6 +52,23 @@ async fn external_removal_in_etcd_is_held_back_across_restart() {
 }
 
 #[tokio::test]
+async fn limit_applies_to_a_rollback_wherever_it_stands() {
+    let site = Site::without_daemons();
+    let _etcd = site.start_etcd().await;
+    for edits in [&MISTYPED[..], &[]] {
+        site.write("cluster.yaml", edits);
+        site.ctrl_ok("load cluster.yaml --cluster etcd.yaml");
+    }
+    let is_unchanged = || site.ctrl("diff cluster.yaml --cluster etcd.yaml --exit-code").code == Some(0);
+    for line in ["--max-removed 10 rollback", "rollback --max-removed 10"] {
+        site.ctrl(&format!("--cluster etcd.yaml {line}")).assert(1, &["10%"]);
+        assert!(is_unchanged(), "{line}");
+    }
+    site.ctrl_ok("--cluster etcd.yaml rollback");
+    assert!(!is_unchanged());
+}
+
+#[tokio::test]
 async fn mistyped_ports_remove_nothing_and_rest_of_file_is_applied() {
     let (site, mut maestro) = Site::with_maestro().await;
     site.write("cluster.yaml", &[("ports: 10001", "ports: 10009"), SLOWER]);

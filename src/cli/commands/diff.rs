@@ -9,7 +9,6 @@ use clap::Args;
 use serde::Serialize;
 
 use super::Selection;
-use super::diff_live::diff_live;
 use super::load::{LARGE_REMOVAL_ADVICE, LARGE_ROLLBACK_ADVICE, large_removal_message};
 use super::printing::{Bar, json, print};
 use crate::cli;
@@ -37,7 +36,7 @@ pub struct DiffArguments {
     pub live: bool,
 
     #[command(flatten)]
-    options: DiffOptions,
+    pub(super) options: DiffOptions,
 }
 
 /// The options of a preview.
@@ -126,9 +125,6 @@ enum KeyEdit {
 /// - maestro runs without etcd, and its copy of the configuration cannot be read.
 pub async fn diff(selection: &Selection, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
     let options = arguments.options;
-    if arguments.live {
-        return diff_live(selection, options).await;
-    }
     let cluster = cli::read_cluster(selection.yaml()?)?;
     let active = match Bar::new().show_if_slow(target::for_comparing(selection, &cluster)).await? {
         Target::Etcd(target) => read_active(&target).await?,

@@ -9,7 +9,7 @@ use futures_util::{StreamExt, stream};
 use serde::Serialize;
 
 use super::Selection;
-use super::diff::{DiffOptions, style_for_loss, styled};
+use super::diff::{DiffArguments, style_for_loss, styled};
 use super::printing::{Bar, json, print};
 use crate::agent::snapshot::first_report;
 use crate::cli::{self, output::errln};
@@ -34,7 +34,8 @@ struct Report {
 ///
 /// # Errors
 /// The YAML file cannot be read or is invalid, or none of its daemons responds.
-pub(super) async fn diff_live(selection: &Selection, options: DiffOptions) -> anyhow::Result<ExitCode> {
+pub async fn diff_live(selection: &Selection, arguments: &DiffArguments) -> anyhow::Result<ExitCode> {
+    let options = arguments.options;
     let path = selection.yaml()?;
     let clock = Clock::new();
     let mut rehearsal = Rehearsal::new(Arc::new(cli::read_cluster(path)?), clock.now());

@@ -26,6 +26,7 @@ mod status;
 pub use check::{CheckArguments, check};
 pub use delete::{DeleteArguments, delete};
 pub use diff::{DiffArguments, diff};
+pub use diff_live::diff_live;
 pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
 pub use dump::dump;
 pub use events::{EventsArguments, events};

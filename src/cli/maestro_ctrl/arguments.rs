@@ -53,7 +53,7 @@ Examples:
 #[command(name = "maestro_ctrl", version, after_help = EXAMPLES)]
 #[command(override_usage = "maestro_ctrl COMMAND [OPTIONS]")]
 #[command(subcommand_negates_reqs = true, arg_required_else_help = true)]
-#[command(mut_subcommands = |command| command.arg(ldms_config_after_command()))]
+#[command(mut_subcommands = with_ldms_config)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     pub(super) command: Option<Command>,
@@ -88,14 +88,15 @@ pub(super) struct Arguments {
     pub(super) flags: ActionFlags,
 }
 
-/// The option is not global, because `--ldms_config A plan --ldms_config B` selects with A and previews B.
-fn ldms_config_after_command() -> Arg {
-    Arg::new(LDMS_CONFIG)
-        .short('y')
-        .long(LDMS_CONFIG)
-        .value_name("FILE")
-        .value_parser(value_parser!(PathBuf))
-        .hide(true)
+/// Adds `--ldms_config` to a command. The option is not global, because `--ldms_config A plan --ldms_config B` selects
+/// with A and previews B.
+fn with_ldms_config(command: clap::Command) -> clap::Command {
+    let option = Arg::new(LDMS_CONFIG).short('y').long(LDMS_CONFIG).value_name("FILE");
+    let option = match command.get_name() {
+        "plan" => option.help("Assume that this YAML file is loaded"),
+        _ => option.hide(true),
+    };
+    command.arg(option.value_parser(value_parser!(PathBuf)))
 }
 
 fn parse_address(text: &str) -> Result<String, &'static str> {
@@ -131,9 +132,8 @@ pub(super) enum Command {
     Diff(WithFile<commands::DiffArguments>),
     /// Preview which producers a drain, a failure or a change would move
     ///
-    /// With --ldms_config FILE, assume that this YAML file is loaded. `maestro_ctrl diff FILE` shows its other effects.
-    ///
-    /// The command changes nothing. The exit status is 0 if no producer would move, and 2 if any would.
+    /// The command changes nothing. The exit status is 0 if no producer would move, and 2 if any would. For the other
+    /// effects of a new file, use `maestro_ctrl diff FILE`.
     #[command(after_help = PLAN_EXAMPLES)]
     Plan(commands::PlanArguments),
     /// Load a YAML file into etcd, where maestro reads it

@@ -42,6 +42,8 @@ struct LeadingOption<'a> {
     words: &'a [OsString],
     /// The option as it was typed, without its value.
     name: &'a str,
+    /// Whether the program or the command defines the option.
+    is_known: bool,
 }
 
 /// Parses `words`, which begin with the name of the program.
@@ -56,7 +58,9 @@ pub(super) fn parse(program: &clap::Command, words: &[OsString]) -> Result<Invoc
         let (word, trailing) = rest.split_first()?;
         (program.find_subcommand(word)?.get_name() == command.get_name()).then_some((command, leading, trailing))
     });
-    let (command, leading, trailing) = match named.max_by_key(|(_, _, trailing)| trailing.len()) {
+    // In `--reason status drain`, the command is the one that knows the option.
+    let named = named.max_by_key(|(_, leading, trailing)| (leading.iter().all(|it| it.is_known), trailing.len()));
+    let (command, leading, trailing) = match named {
         Some(found) => found,
         None => {
             let command = command_of_flags(program, &matches_of(words)?)?;
@@ -115,7 +119,7 @@ fn split_options<'a>(
         let arg = find_option(command, name).or_else(|| find_option(program, name));
         let takes_next = !has_value && arg.is_some_and(|arg| arg.get_action().takes_values());
         let (own, rest) = words.split_at(words.len().min(1 + usize::from(takes_next)));
-        options.push(LeadingOption { words: own, name });
+        options.push(LeadingOption { words: own, name, is_known: arg.is_some() });
         words = rest;
     }
     (options, words)

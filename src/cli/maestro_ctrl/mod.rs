@@ -125,6 +125,9 @@ async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCo
         Command::Events(arguments) => return commands::events(selection, arguments).await,
         Command::Explain(arguments) => commands::explain(arguments)?,
         Command::Check(arguments) => commands::check(selection, &arguments.options)?,
+        Command::Diff(arguments) if arguments.options.live => {
+            return commands::diff_live(selection, &arguments.options).await;
+        }
         Command::Diff(arguments) => return commands::diff(selection, &arguments.options).await,
         Command::Plan(arguments) => return commands::plan(selection, previewed.as_deref(), arguments).await,
         Command::Load(arguments) => commands::load(selection, &arguments.options).await?,

@@ -260,7 +260,7 @@ aggregators:
     assert!(written.contains("interval: 7s\n") && written.contains("reconnect: 5s\n"), "{remarks:?}\n{written}");
     let (_, remarks) = imported_from(&files, &["nameless.sh"]);
     assert_has_remark(&remarks, "nameless.sh:1", Omitted, &["`-n NAME`"]);
-    assert_remarks(&imported_from(&files, &["c.yaml"]).1, &[("c.yaml", Omitted, &["--ldms_config"])]);
+    assert_remarks(&imported_from(&files, &["c.yaml"]).1, &[("c.yaml", Omitted, &["maestro_ctrl check"])]);
 }
 
 /// The configuration file of an aggregator that writes to a store.

@@ -51,6 +51,8 @@ fn output_without_etcd() {
         "--ldms_config cluster.yaml --verbose",
         "--ldms_config cluster.yaml --local_path x",
         "--local --generate-config-path x",
+        "--ldms_config cluster.yaml --check history",
+        "check",
         "stauts",
         "status --watch --json",
         "drain",

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use maestro::cli::maestro_ctrl_definition;
 use maestro::simulation::testbed::golden::compare;
 
 /// Returns the `--help` output of a program that is not on a terminal.
@@ -16,14 +17,10 @@ fn help_of_every_command() {
     let (maestro, ctrl) = (env!("CARGO_BIN_EXE_maestro"), env!("CARGO_BIN_EXE_maestro_ctrl"));
     let of_ctrl = help(ctrl, &[]);
     let mut transcript = format!("$ maestro --help\n{}\n\n$ maestro_ctrl --help\n{of_ctrl}", help(maestro, &[]));
-    let (_, commands) = of_ctrl.split_once("\nCommands:\n").unwrap();
-    for line in commands.lines().take_while(|line| !line.is_empty()) {
-        // Skip the continuation lines of a description, which are indented further.
-        let Some(name) = line.strip_prefix("  ").filter(|rest| !rest.starts_with(' ')) else { continue };
-        let name = name.split(' ').next().unwrap();
-        if name != "help" {
-            transcript += &format!("\n\n$ maestro_ctrl {name} --help\n{}", help(ctrl, &[name]));
-        }
+    for command in maestro_ctrl_definition().get_subcommands().filter(|command| !command.is_hide_set()) {
+        let name = command.get_name();
+        assert!(of_ctrl.contains(&format!("\n  {name} ")), "the help omits {name}");
+        transcript += &format!("\n\n$ maestro_ctrl {name} --help\n{}", help(ctrl, &[name]));
     }
     compare("programs/help.txt", &transcript);
 }
