@@ -20,9 +20,14 @@ need_mdbook
 # The book keeps the layout of the repository, so that the links to config/ work in both.
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
-find README.md LICENSE config src/guide -type f ! -name '*.rs' ! -name SUMMARY.md \
-    -exec install -D --mode=644 {} "$stage/src/{}" \;
+pages=$(sed -n 's|.*](\(.*\))$|src/guide/\1|p' src/guide/SUMMARY.md | xargs realpath --relative-to=.)
+# The examples that the pages link to.
+examples=$(xargs grep -ohE '\.\./config/[a-z]+\.[a-z]+' <<<"$pages" | cut -d/ -f2- | sort -u)
+for file in $pages $examples LICENSE src/guide/page.png; do
+    install -D --mode=644 "$file" "$stage/src/$file"
+done
 sed -e 's|](|](src/guide/|' -e 's|src/guide/\.\./\.\./||' src/guide/SUMMARY.md >"$stage/src/SUMMARY.md"
-sed -i 's|](src/guide/SUMMARY.md)|](toc.html)|' "$stage/src/README.md"
+# The pages for contributors are not part of the book.
+sed -i -e 's|](src/guide/SUMMARY.md)|](toc.html)|' -e '/contributing\.md/d' "$stage/src/README.md"
 cp config/book.toml "$stage"
 mdbook build "$stage" --dest-dir "$destination"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the packages and tests each one in a minimal Debian container. Runs the commands of src/guide/service.md, and
-# checks what that page says about upgrades, stopping the services and removing the package.
+# Builds the packages and tests each one in a minimal Debian container. Runs the commands of config/README.md, and
+# checks what src/guide/service.md says about upgrades, stopping the services and removing the package.
 #
 #   LDMS=/opt/ovis [PREVIOUS=DIR] tests/packages.sh [deb|rpm]
 #
@@ -66,6 +66,13 @@ check_parser_link() {
     expect "target of $parser" "$(readlink --canonicalize $parser)" /usr/bin/maestro_ctrl
     $parser --ldms_config /etc/maestro/maestro.yaml --daemon_name node-1 | grep meminfo
     expect "files that would conflict with LDMS" "$(find /usr -xdev -name 'ldmsd_yaml_parser*')" $parser
+}
+
+check_licenses_and_manual() {
+    echo "--- licenses and manual"
+    for text in '^  ring ' '^  tokio ' 'Apache License'; do grep --quiet "$text" /usr/share/licenses/maestro/LICENSE.crates; done
+    test -e /usr/share/doc/maestro/html/src/guide/conditions.html
+    expect "sources in the manual" "$(find /usr/share/doc/maestro -name '*.md' -o -name '*.rs' -o -name 'package*')" ""
 }
 
 check_killed_ldmsd() {
@@ -167,12 +174,13 @@ on_the_machine() {
     mkdir page && cd page
     cp ../first/* .
     set -v
-    . <(sed -n '/^```sh/,/^```/{/^```/d;p}' ../guide/service.md)
+    . <(sed -n '/^```sh/,/^```/{/^```/d;p}' ../README.md)
     set +v
     for page in maestro maestro_ctrl maestro.yaml; do man "$page" | sed -n 1,4p; done
 
     check_upgrade
     check_parser_link
+    check_licenses_and_manual
     check_killed_ldmsd
     if [ "$kind" = deb ]; then
         check_policy
@@ -221,7 +229,7 @@ for kind in ${1:-deb rpm}; do
     mkdir -p "$trial"/{first,second}
     cp "${previous:-target/packages}"/*."$kind" "$trial/first"
     cp target/trial-upgrade/*."$kind" "$trial/second"
-    cp -r src/guide tests/packages.sh "$trial"
+    cp config/README.md tests/packages.sh "$trial"
     cat >"$trial/trial.service" <<UNIT
 [Unit]
 SuccessAction=exit
