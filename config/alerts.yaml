@@ -1,4 +1,4 @@
-# Prometheus alerting rules for maestro. Add this file to `rule_files`. "Monitoring" in the manual has the scrape job.
+# Prometheus alerting rules for maestro. Add this file to `rule_files`. "Watch the cluster" in the manual has the scrape job.
 #
 # `severity: page` needs immediate attention, even at night. `severity: ticket` can wait until working hours.
 # The label `code` names the condition. The last rules cover every condition for which no other rule is raising an alert.

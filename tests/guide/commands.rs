@@ -101,39 +101,40 @@ fn quick_start_with_real_daemons() {
 
 #[test]
 fn configuration() {
-    run_page("configuration", "loaded", "");
+    let page = root().join("src/guide/configuration.md");
+    let example = format!("sed -n '/^```yaml/,/^```$/{{/^```/!p}}' {} >site.yaml", page.display());
+    run_page("configuration", &example, "maestro_ctrl check --strict site.yaml | grep '131 daemons'");
 }
 
 #[test]
-fn configuration_changes() {
-    let changed = "at_work; sed -i 's/interval: 5s/interval: 10s/' orion.yaml";
-    run_page("configuration_changes", changed, "until_collected");
+fn configuration_rules() {
+    run_page("configuration_rules", "nothing", "test -s out/orion-agg-1.conf");
 }
 
-fn run_migrate_from_files(ldmsd: Ldmsd) {
+fn run_import(ldmsd: Ldmsd) {
     let files = "maestro_ctrl --ldms_config orion.yaml --generate-config-path . && rm *.yaml";
     let hosts = r#"pdsh() { for f in *.conf; do echo "${f%.conf}: ldmsd -x sock:411 -c /etc/ldms/$f"; done; }"#;
     // The hosts of `--live` do not exist here, so a local daemon stands in for them.
     let live = r#"ldmsd -x sock:411:127.0.0.1 -m 16M &
         until (: </dev/tcp/127.0.0.1/411) 2>/dev/null; do sleep 0.1; done
         maestro_ctrl() { command maestro_ctrl "${@/#agg-*:411/127.0.0.1:411}"; }"#;
-    run_page_with(ldmsd, "migrate_from_files", &format!("{files}\n{hosts}\n{live}"), "");
+    run_page_with(ldmsd, "import", &format!("{files}\n{hosts}\n{live}"), "");
 }
 
 #[test]
-fn migrate_from_files() {
-    run_migrate_from_files(Ldmsd::Simulated);
+fn import() {
+    run_import(Ldmsd::Simulated);
 }
 
 #[test]
 #[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
-fn migrate_from_files_with_real_daemons() {
-    run_migrate_from_files(Ldmsd::Real);
+fn import_with_real_daemons() {
+    run_import(Ldmsd::Real);
 }
 
 #[test]
-fn migrate_from_python() {
-    run_page("migrate_from_python", "at_work", "");
+fn takeover() {
+    run_page("takeover", "at_work", "");
 }
 
 #[test]
@@ -147,8 +148,8 @@ fn routine_operations() {
 }
 
 #[test]
-fn maintenance() {
-    run_page("maintenance", "loaded", "maestro_ctrl --ldms_config backup.yaml --check");
+fn high_availability() {
+    run_page("high_availability", "loaded", "maestro_ctrl check backup.yaml");
 }
 
 #[test]

@@ -12,9 +12,8 @@ fn page(name: &str) -> String {
 }
 
 #[test]
-fn quick_start_and_readme_show_the_small_example_unchanged() {
+fn readme_shows_the_small_example_unchanged() {
     let small = fs::read_to_string(root().join("config/small.yaml")).unwrap();
-    assert!(page("quick_start").contains(&format!("```yaml\n{small}```")));
     assert!(include_str!("../../README.md").contains(&format!("```yaml\n{small}```")));
 }
 
@@ -33,9 +32,9 @@ fn source_paths_in_the_contributor_pages_exist() {
     assert!(missing.is_empty(), "{missing:#?}");
 }
 
-/// The messages in the first column of the table under "Messages without a code" in the troubleshooting page.
+/// The messages in the first column of the table under "Messages without a code".
 fn messages() -> Vec<String> {
-    let text = page("troubleshooting");
+    let text = page("command_conventions");
     let (_, table) = text.split_once("\n## Messages without a code\n").unwrap();
     let mut messages = Vec::new();
     let mut is_first_cell = false;

@@ -73,7 +73,8 @@ fn every_page_is_listed_in_the_summary_and_in_rustdoc() {
     let module = fs::read_to_string(root().join("src/guide/mod.rs")).unwrap();
     for (path, _) in pages().iter().filter(|(path, _)| !path.ends_with("README.md") && !path.ends_with("SUMMARY.md")) {
         let name = path.file_stem().unwrap().to_str().unwrap();
-        assert!(summary.contains(&format!("{name}.md")), "SUMMARY.md does not link to {name}");
+        let is_for_contributors = ["architecture", "contributing"].contains(&name);
+        assert_ne!(summary.contains(&format!("{name}.md")), is_for_contributors, "{name} in SUMMARY.md");
         assert!(module.contains(&format!("\n    {name},\n")), "src/guide/mod.rs does not declare {name}");
     }
 }

@@ -31,7 +31,7 @@ fn annotation(rule: &Value, name: &str) -> String {
 
 #[test]
 fn every_alert_links_to_a_heading_of_the_installed_guide() {
-    assert!(include_str!("../../../config/package.sh").contains("put_docs $root/usr/share/doc/maestro\n"));
+    assert!(include_str!("../../../config/package.sh").contains("config/book.sh $root/usr/share/doc/maestro/html\n"));
     for rule in &rules() {
         let (page, anchor) = runbook(rule);
         // Every code has a heading, which `codes.rs` checks.

@@ -5,10 +5,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use pulldown_cmark::{Event, Options, Parser, Tag};
 use regex::Regex;
 
 use crate::root;
+
+/// Links that sites have copied from the alerts and messages of 0.4.0. The anchors of codes are tested with the codes.
+const RELEASED_LINKS: [&str; 5] = [
+    "src/guide/alerts.html#etcdfullsoon",
+    "src/guide/alerts.html#maestrogone",
+    "src/guide/failover.html#expected-data-loss",
+    "src/guide/stores.html#unlock-a-sos-container",
+    "src/guide/troubleshooting.html#restart-a-hung-ldmsd",
+];
 
 fn files_with(extension: &str, directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
@@ -24,33 +32,21 @@ fn files_with(extension: &str, directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn installed_documentation_has_the_readme_and_no_broken_link() {
-    let directory = tempfile::tempdir().unwrap();
-    let docs = directory.path().canonicalize().unwrap();
-    assert!(Command::new(root().join("config/package.sh")).arg("docs").arg(&docs).status().unwrap().success());
-    let pages = files_with("md", &docs);
-    assert!(pages.contains(&docs.join("README.md")), "{pages:?}");
-    let mut broken = Vec::new();
-    for page in pages {
-        for event in Parser::new_ext(&fs::read_to_string(&page).unwrap(), Options::ENABLE_TABLES) {
-            let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event else { continue };
-            let target = page.parent().unwrap().join(dest_url.split('#').next().unwrap());
-            if !dest_url.contains("://") && !target.canonicalize().is_ok_and(|target| target.starts_with(&docs)) {
-                broken.push(format!("{}: {dest_url}", page.strip_prefix(&docs).unwrap().display()));
-            }
-        }
-    }
-    assert!(broken.is_empty(), "these links lead to files that config/package.sh does not install: {broken:#?}");
-}
-
-#[test]
 fn book_has_every_page_a_search_index_and_the_targets_of_all_links_and_runbooks() {
     let directory = tempfile::tempdir().unwrap();
     let book = directory.path().canonicalize().unwrap();
     assert!(Command::new(root().join("config/book.sh")).arg(&book).status().unwrap().success());
     let read = |path: PathBuf| (path.clone(), fs::read_to_string(path).unwrap());
     let pages: BTreeMap<PathBuf, String> = files_with("html", &book).into_iter().map(read).collect();
-    assert_eq!(files_with("html", &book.join("src")).len() + 1, files_with("md", &root().join("src/guide")).len());
+    let is_missing = |page: &PathBuf| !book.join(page.strip_prefix(root()).unwrap()).with_extension("html").exists();
+    let mut missing: Vec<PathBuf> =
+        files_with("md", &root().join("src/guide")).into_iter().filter(is_missing).collect();
+    missing.sort();
+    assert_eq!(
+        missing,
+        ["SUMMARY.md", "architecture.md", "contributing.md"].map(|it| root().join("src/guide").join(it))
+    );
+    assert!(!book.join("config/package.sh").exists() && files_with("rs", &book).is_empty());
     let mut scripts = files_with("js", &book).into_iter().map(read);
     assert!(scripts.any(|(_, text)| text.contains("conditions.html#aggregator_down")), "there is no search index");
 
@@ -62,6 +58,7 @@ fn book_has_every_page_a_search_index_and_the_targets_of_all_links_and_runbooks(
     let runbook = Regex::new(r#"file:///usr/share/doc/maestro/html/([^"{]+)""#).unwrap();
     let (rules, index) = (include_str!("../../../config/alerts.yaml"), book.join("index.html"));
     links.extend(runbook.captures_iter(rules).map(|found| (index.as_path(), found.get(1).unwrap().as_str())));
+    links.extend(RELEASED_LINKS.map(|link| (index.as_path(), link)));
     assert!(links.len() > 400, "only {} links were found", links.len());
     links.retain(|(page, link)| {
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
