@@ -8,12 +8,14 @@
 //! | Stops a producer whose sets are being stored | The end of all updates ([`super::stops`]) |
 //! | Stops a producer that is confirmed to be stuck | No gap |
 //! | Removes an updater that is being replaced | The tick that the new updater misses |
+//! | Removes an updater whose producers are all waiting to be stopped, such as that of a share | These stops |
 //!
 //! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
 //! ([`crate::ldmsd::operations::deadly`]). That is why deletions wait until no fetch is under way. A stuck
 //! producer is the exception: its fetch hangs, so none of its samples is on the way to a store, and every moment
 //! of waiting loses samples.
 
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use super::drift::stops_something;
@@ -71,8 +73,15 @@ impl Reconciler {
         };
         let reverts_drift = self.view.in_sync && self.conflicts.is_reverting(now.mono);
         let mut due = DueChanges { reverts_drift, ..DueChanges::default() };
+        let stop_delays: HashMap<Name, Duration> = needed
+            .iter()
+            .filter_map(|change| {
+                Some((stopped_producer(change)?.clone(), self.tick_delay(change, config, &delays, now)))
+            })
+            .collect();
         for change in needed {
-            let tick_delay = self.tick_delay(&change, config, &delays, now);
+            let tick_delay =
+                self.tick_delay(&change, config, &delays, now).max(self.until_unused(&change, config, &stop_delays));
             if let Some(retry_at) = self.retries.postponed_until(&change, now.mono) {
                 due.is_backing_off = true;
                 outcome.requeue_by(retry_at);
@@ -106,6 +115,14 @@ impl Reconciler {
         } else {
             updater_removal_delay(change, config, &self.last_applied, now)
         }
+    }
+
+    /// Returns how long the configured updater that a change removes still has to fetch from producers that are waiting
+    /// to be stopped. Until they are, the next level gets their sets only from this daemon.
+    fn until_unused(&self, change: &Change, config: &DaemonConfig, stop_delays: &HashMap<Name, Duration>) -> Duration {
+        let removed = removed_updater(change).filter(|name| implemented_by(name, config, &self.last_applied).is_some());
+        let Some(updater) = removed.and_then(|name| self.observed.updaters.get(&name)) else { return Duration::ZERO };
+        until_first_stop(&updater.producers, stop_delays)
     }
 
     fn stops_stuck_producer(&self, change: &Change) -> bool {
@@ -171,6 +188,16 @@ pub(in crate::controller) fn deletes_sets(change: &Change) -> bool {
     change.steps.iter().any(|step| matches!(step.command.verb, Verb::PrdcrStop | Verb::Term))
 }
 
+/// Returns the time until the first of `producers` is stopped, or zero unless all of them are waiting for their stop.
+fn until_first_stop(producers: &BTreeSet<Name>, stop_delays: &HashMap<Name, Duration>) -> Duration {
+    producers.iter().map(|producer| stop_delays.get(producer).copied().unwrap_or_default()).min().unwrap_or_default()
+}
+
+fn stopped_producer(change: &Change) -> Option<&Name> {
+    let (Subject::ProducerStopped(name) | Subject::Producer(name)) = &change.subject else { return None };
+    deletes_sets(change).then_some(name)
+}
+
 /// Returns the updater that a change removes, if any.
 fn removed_updater(change: &Change) -> Option<Name> {
     let first = change.steps.first().filter(|step| step.command.verb == Verb::UpdtrStop)?;
@@ -204,6 +231,15 @@ mod tests {
             producers: vec![".*".into()],
             sets: Vec::new(),
         }
+    }
+
+    #[test]
+    fn updater_stays_only_while_all_its_producers_await_their_stop() {
+        let stop_delays = HashMap::from([("node-1~2".into(), Duration::from_secs(9))]);
+        let delay = |names: &[&str]| until_first_stop(&names.iter().map(|&name| name.into()).collect(), &stop_delays);
+        assert_eq!(delay(&["node-1~2"]), Duration::from_secs(9));
+        assert_eq!(delay(&["node-1~2", "node-2"]), Duration::ZERO);
+        assert_eq!(delay(&[]), Duration::ZERO);
     }
 
     #[test]
