@@ -18,11 +18,10 @@ release=${2:-1}
 . tests/prerequisites.sh
 need_all
 PATH="$PATH:$PWD/target/tools/bin"
-declare -A tools=([deb]=cargo-deb@3.8.0 [rpm]=cargo-generate-rpm@0.21.1)
-for kind in "${kinds[@]}"; do
+declare -A tools=([deb]=cargo-deb@3.8.0 [rpm]=cargo-generate-rpm@0.21.1 [licenses]=cargo-bundle-licenses@5.0.0)
+for kind in "${kinds[@]}" licenses; do
     command -v "${tools[$kind]%@*}" >/dev/null || cargo install --locked --debug --root target/tools "${tools[$kind]}"
 done
-command -v cargo-about >/dev/null || cargo install --locked --debug --root target/tools cargo-about@0.9.3 --features cli
 
 # Link against the glibc version of Red Hat 8, so that the packages run there and on all newer systems.
 libc=2.28
@@ -55,9 +54,8 @@ put 644 config/ldmsd.service usr/share/maestro/ldmsd.service
 put 755 config/mail.sh usr/share/maestro/mail.sh
 put 755 config/chat.sh usr/share/maestro/chat.sh
 put 644 LICENSE usr/share/licenses/maestro/LICENSE
-cargo about generate --locked --fail --target "$target" --config config/package/about.toml \
-    --output-file target/crate-licenses config/package/about.hbs
-put 644 target/crate-licenses usr/share/licenses/maestro/LICENSE.crates
+RUST_LOG=error cargo bundle-licenses --format yaml --output target/crates.yaml
+put 644 target/crates.yaml usr/share/licenses/maestro/crates.yaml
 config/book.sh $root/usr/share/doc/maestro/html
 for file in options etcd.yaml small.yaml orion.yaml advertise.yaml; do
     put 644 config/$file etc/maestro/$file

@@ -70,7 +70,9 @@ check_parser_link() {
 
 check_licenses_and_manual() {
     echo "--- licenses and manual"
-    for text in '^  ring ' '^  tokio ' 'Apache License'; do grep --quiet "$text" /usr/share/licenses/maestro/LICENSE.crates; done
+    for text in 'name: ring$' 'name: tokio$' 'Apache License'; do
+        grep --quiet "$text" /usr/share/licenses/maestro/crates.yaml
+    done
     test -e /usr/share/doc/maestro/html/src/guide/conditions.html
     expect "sources in the manual" "$(find /usr/share/doc/maestro -name '*.md' -o -name '*.rs' -o -name 'package*')" ""
 }
