@@ -175,7 +175,7 @@
 //! [`Session::next_batch`]: crate::agent::Session::next_batch
 //! [`Session::on_response`]: crate::agent::Session::on_response
 //! [`Session::on_timeout`]: crate::agent::Session::on_timeout
-//! [`SetCopies`]: crate::controller::facts::copies::SetCopies
+//! [`SetCopies`]: ../../controller/facts/copies/struct.SetCopies.html
 //! [`Silence::Late`]: crate::agent::Silence::Late
 //! [`Status::join`]: crate::report::status::Status::join
 //! [`Status::verdict`]: crate::report::status::Status::verdict
@@ -202,7 +202,7 @@
 //! [`query_and_format`]: ../../cli/commands/status/fn.query_and_format.html
 //! [`producers::changes`]: ../../desired/producers/fn.changes.html
 //! [`read_cluster`]: crate::config::parse::read_cluster
-//! [`run`]: crate::runtime::run
+//! [`run`]: ../../runtime/fn.run.html
 //! [`sentence`]: ../../report/status/assessment/fn.sentence.html
 //! [`status::groups`]: ../../controller/reporting/status/fn.groups.html
 //! [`status`]: ../../http/paths/fn.status.html

@@ -5,7 +5,12 @@
 //! never compared. A missing set is reported only at the first place where it is lost ([`group_by_cause`]). On
 //! samplers, [`SamplingTracker`] detects plugins that have stopped or hang.
 //!
-//! [`crate::ldmsd::operations::arrival`] describes the symptoms of each [`Cause`].
+//! [`crate::ldmsd::operations::arrival`] describes the symptoms of each [`Cause`]. [`arrival_monitor`] runs the
+//! surveys, [`group_audit`] finds the policies and updaters that match nothing, and [`sample_flow`] tells the failure
+//! detector whether samples still flow.
+//!
+//! [`SetCopies`]: super::facts::copies::SetCopies
+//! [`SamplingTracker`]: super::sampling::SamplingTracker
 
 mod acceptance;
 pub(super) mod arrival_monitor;

@@ -64,8 +64,7 @@ fn sampler_event(state: &ClusterState, sampler: Name, change: HealthChange) -> C
     match change {
         HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
             let is_drained = state.is_drained_sampler(&sampler);
-            SamplerWentDown { sampler, reason: reason.clone(), is_local_fault: kind.is_local_fault(), is_drained }
-                .into()
+            SamplerWentDown { sampler, reason, is_local_fault: kind.is_local_fault(), is_drained }.into()
         }
         HealthChange::Returned => SamplerReturned { sampler }.into(),
         HealthChange::Restarted => {
@@ -83,7 +82,7 @@ fn aggregator_event(state: &ClusterState, aggregator: Name, change: HealthChange
         }
         HealthChange::Down(..) | HealthChange::Returned | HealthChange::Restarted if is_planned => return None,
         HealthChange::Down(reason, kind) | HealthChange::Rejecting(reason, kind) => {
-            AggregatorUnreachable { aggregator, reason: reason.clone(), is_local_fault: kind.is_local_fault() }.into()
+            AggregatorUnreachable { aggregator, reason, is_local_fault: kind.is_local_fault() }.into()
         }
         HealthChange::Returned => AggregatorReachable { aggregator }.into(),
         HealthChange::Restarted => {

@@ -38,7 +38,7 @@ fn names() -> NameSet {
 }
 
 fn terms() -> Exemption {
-    Exemption { since_ms: Some(1), until_ms: Some(2), until_up: true, by: text(), reason: text().into() }
+    Exemption { since_ms: Some(1), until_ms: Some(2), until_up: true, by: text(), reason: text() }
 }
 
 fn moving() -> Moving {
