@@ -58,6 +58,9 @@ static QUEUE: Queue = Queue::new();
 
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
+/// The log level of a short-lived command.
+static COMMAND_LEVEL: OnceLock<LevelFilter> = OnceLock::new();
+
 #[derive(Debug, Clone, Copy)]
 pub struct Logging {
     pub level: LogLevel,
@@ -66,6 +69,7 @@ pub struct Logging {
 
 /// Installs a blocking logger for standard error. Intended for short-lived commands.
 pub(crate) fn log_to_stderr(level: LogLevel) {
+    COMMAND_LEVEL.get_or_init(|| level.into());
     install(Logging { level, format: LogFormat::Text }, io::stderr, None);
 }
 
@@ -82,13 +86,15 @@ pub(super) fn log_without_waiting(logging: Logging, recorder: Option<EventRecord
     Ok(())
 }
 
-/// Writes a message to standard error regardless of the log level, in order with the queued log lines.
+/// Writes a message to standard error, in order with the queued log lines. A daemon writes it at every log level,
+/// because its event log does not get the message.
 pub(super) fn print_message(level: Level, message: impl Display) {
     match FORMAT.get() {
         Some(format) => {
             let fields = Fields { message: message.to_string(), ..Fields::default() };
             QUEUE.add(format.render(level, &fields).as_bytes());
         }
+        None if COMMAND_LEVEL.get().is_some_and(|shown| level > *shown) => {}
         None => errln!("{message}"),
     }
 }

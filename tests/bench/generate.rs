@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use maestro::cli::commands::{self, FileOptions, Selection};
+use maestro::cli::commands::{self, Selection};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
@@ -19,9 +19,7 @@ async fn main() {
     let selection = Selection { ldms_config: Some(yaml), ..Selection::default() };
     for what in ["written", "unchanged"] {
         let start = Instant::now();
-        commands::write_files(&selection, &files, None, FileOptions { version: None, shows_warnings: true })
-            .await
-            .unwrap();
+        commands::write_files(&selection, &files, None, None).await.unwrap();
         println!("{samplers} samplers, {aggregators} + 1 aggregators, {what}: {:.2} s", start.elapsed().as_secs_f64());
     }
     println!("at most {} kB of memory", peak_memory_kb());

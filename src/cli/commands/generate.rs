@@ -48,28 +48,15 @@ fn ldms_version() -> impl TypedValueParser<Value = Numbering> {
     PossibleValuesParser::new(["4.4", "4.5"]).map(|text| if text == "4.4" { Numbering::V44 } else { Numbering::V45 })
 }
 
-/// How configuration files are generated.
-#[derive(Debug, Clone, Copy)]
-pub struct FileOptions {
-    /// The LDMS version that the operator has selected.
-    pub version: Option<Numbering>,
-    /// Whether to print the warnings about the YAML file.
-    pub shows_warnings: bool,
-}
-
 /// Writes or prints configuration files.
 ///
 /// # Errors
 /// See [`write_files`].
-pub async fn generate(
-    selection: &Selection,
-    arguments: &GenerateArguments,
-    shows_warnings: bool,
-) -> anyhow::Result<()> {
-    let options = FileOptions { version: arguments.ldms_version, shows_warnings };
+pub async fn generate(selection: &Selection, arguments: &GenerateArguments) -> anyhow::Result<()> {
+    let version = arguments.ldms_version;
     match (&arguments.output, arguments.daemon_name.as_deref()) {
-        (Some(directory), daemon) => write_files(selection, directory, daemon, options).await,
-        (None, daemon) => print(selection, daemon.context("give --output or --daemon_name")?, options).await,
+        (Some(directory), daemon) => write_files(selection, directory, daemon, version).await,
+        (None, daemon) => print(selection, daemon.context("give --output or --daemon_name")?, version).await,
     }
 }
 
@@ -77,8 +64,8 @@ pub async fn generate(
 ///
 /// # Errors
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
-async fn print(selection: &Selection, daemon: &str, options: FileOptions) -> anyhow::Result<()> {
-    let (cluster, files) = prepare(selection, options).await?;
+async fn print(selection: &Selection, daemon: &str, version: Option<Numbering>) -> anyhow::Result<()> {
+    let (cluster, files) = prepare(selection, version).await?;
     let name = find_daemon_name(&cluster, daemon)?;
     let file = files.generate(name)?;
     warn_about_omissions(&[(name, file.omitted)]);
@@ -100,9 +87,9 @@ pub async fn write_files(
     selection: &Selection,
     directory: &Path,
     daemon: Option<&str>,
-    options: FileOptions,
+    version: Option<Numbering>,
 ) -> anyhow::Result<()> {
-    let (cluster, files) = prepare(selection, options).await?;
+    let (cluster, files) = prepare(selection, version).await?;
     let names: Vec<&Name> = match daemon {
         Some(daemon) => vec![find_daemon_name(&cluster, daemon)?],
         None => cluster.daemons.keys().collect(),
@@ -144,18 +131,16 @@ pub async fn write_files(
     Ok(())
 }
 
-async fn prepare(selection: &Selection, options: FileOptions) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
+async fn prepare(selection: &Selection, version: Option<Numbering>) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
     let cluster = match &selection.ldms_config {
         Some(path) => {
             let file = cli::read_cluster_file(path, Purpose::GenerateFiles)?;
-            if options.shows_warnings {
-                cli::print_warnings(path, &file);
-            }
+            cli::print_warnings(path, &file);
             file.cluster
         }
         None => read_cluster(selection).await?,
     };
-    let version = match options.version {
+    let version = match version {
         Some(version) => version,
         None => LdmsdProgram::of_caller().await.and_then(|ldmsd| ldmsd.version).unwrap_or(Numbering::V45),
     };

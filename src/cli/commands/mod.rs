@@ -31,7 +31,7 @@ pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
 pub use dump::dump;
 pub use events::{EventsArguments, events};
 pub(crate) use explain::{ExplainArguments, explain};
-pub use generate::{FileOptions, GenerateArguments, generate, write_files};
+pub use generate::{GenerateArguments, generate, write_files};
 pub use import::{ImportArguments, import};
 pub use load::{LoadArguments, load};
 pub use local::{LocalArguments, local};

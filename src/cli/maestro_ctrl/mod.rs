@@ -118,7 +118,7 @@ async fn discover_and_run(mut invocation: Invocation, started: Instant) -> anyho
 }
 
 async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCode> {
-    let Invocation { command, selection, previewed, messages, .. } = invocation;
+    let Invocation { command, selection, previewed, .. } = invocation;
     match command {
         Command::Status(arguments) => return commands::status(selection, arguments, started).await,
         Command::Nodes(arguments) => return commands::nodes(selection, arguments).await,
@@ -137,10 +137,7 @@ async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCo
         Command::Undrain(arguments) => return commands::undrain(selection, arguments).await,
         Command::Pause(arguments) => return commands::pause(selection, arguments).await,
         Command::Resume(arguments) => return commands::resume(selection, arguments).await,
-        Command::Generate(arguments) => {
-            let shows_warnings = messages.level(LogLevel::Warning) != LogLevel::Error;
-            commands::generate(selection, &arguments.options, shows_warnings).await?;
-        }
+        Command::Generate(arguments) => commands::generate(selection, &arguments.options).await?,
         Command::Local(_) => unreachable!("`local` runs as a daemon"),
         Command::Import(arguments) => commands::import(arguments).await?,
         Command::Dump => commands::dump(selection).await?,

@@ -53,6 +53,14 @@ fn unwritable_setting_affects_only_its_daemons_and_fails_a_strict_check() {
 }
 
 #[test]
+fn log_level_hides_the_warnings_about_the_file() {
+    let sandbox = with_parser(&CLUSTER.replace("RACK: r1", "RACK: rack one"));
+    sandbox.run("maestro_ctrl check c.yaml -l warning").assert(0, &["warning: "]);
+    let outcome = sandbox.run("maestro_ctrl check c.yaml -l error");
+    assert_eq!((outcome.code, outcome.stderr.as_str()), (Some(0), ""));
+}
+
+#[test]
 fn check_names_a_daemon_that_the_python_programs_put_on_another_host() {
     let yaml = CLUSTER.replace("node-[1-4]", "node-[1-12]").replace("host-[1-4]", "host-[01-12]");
     Sandbox::new().check(&yaml).assert(0, &["`node-10` on `host-10`", "`host-02`"]);
