@@ -31,7 +31,8 @@ pub(super) enum Refusal {
     Usage(#[from] clap::Error),
     /// A preview flag beside a command that writes. Scripts rely on the exit status 1.
     #[error(
-        "{flag} does not apply to `{command}`, so nothing was changed. To preview a drain, run `maestro_ctrl plan`"
+        "{flag} does not apply to `{command}`, so nothing was changed. To preview a drain, run `maestro_ctrl plan`, and \
+         to preview a rollback, run `maestro_ctrl rollback --diff`"
     )]
     NoPreview { flag: String, command: String },
 }
@@ -161,11 +162,6 @@ fn invocation(program: &clap::Command, matches: &ArgMatches, mut warnings: Vec<S
         let message = format!("`{name}` needs a YAML file, as in `maestro_ctrl {name} site.yaml`");
         return Err(usage_error(program, ErrorKind::MissingRequiredArgument, message));
     }
-    if matches!(command, Command::Explain(_) | Command::Import(_)) {
-        let given = ["cluster", "prefix", "address"].into_iter().filter(|id| is_given(matches, id));
-        let given = given.chain(selected.is_some().then_some(LDMS_CONFIG));
-        warnings.extend(given.map(|id| no_effect(&format!("--{id}"), name)));
-    }
     let selection = Selection {
         ldms_config: selected.clone(),
         etcd_file: cluster,
@@ -174,7 +170,30 @@ fn invocation(program: &clap::Command, matches: &ArgMatches, mut warnings: Vec<S
         address,
         ..Selection::default()
     };
+    for &id in unused_selection(&command, &selection) {
+        if is_given(matches, id) || (id == LDMS_CONFIG && selected.is_some()) {
+            warnings.push(no_effect(&format!("--{id}"), name));
+        }
+    }
     Ok(Invocation { command, selection, previewed: other.or(selected), messages, warnings })
+}
+
+/// Returns the IDs of the options that select a cluster, but have no effect on `command`.
+fn unused_selection(command: &Command, selection: &Selection) -> &'static [&'static str] {
+    const RUNNING_CLUSTER: &[&str] = &["cluster", "prefix", "address"];
+    match command {
+        Command::Explain(_) | Command::Import(_) => &["cluster", "prefix", "address", LDMS_CONFIG],
+        Command::Check(_) => RUNNING_CLUSTER,
+        Command::Diff(arguments) if arguments.options.live => RUNNING_CLUSTER,
+        Command::Generate(_) | Command::Local(_) if selection.ldms_config.is_some() => RUNNING_CLUSTER,
+        // For a query, the file only chooses among the clusters that discovery finds.
+        Command::Status(_) | Command::Nodes(_) | Command::Events(_) | Command::History(_) | Command::Dump
+            if selection.specifies_etcd() || selection.address.is_some() =>
+        {
+            &[LDMS_CONFIG]
+        }
+        _ => &[],
+    }
 }
 
 fn is_given(matches: &ArgMatches, id: &str) -> bool {
@@ -253,7 +272,22 @@ mod tests {
             assert_eq!(effect(line), effect(usual), "{line}");
             assert!(matches!(&parsed(line).unwrap().warnings[..], [only] if only.starts_with(option)), "{line}");
         }
-        assert_eq!(parsed("--prefix p explain").unwrap().warnings, [no_effect("--prefix", "explain")]);
+    }
+
+    #[test]
+    fn selection_that_a_command_does_not_use_gets_a_warning() {
+        for (line, option, command) in [
+            ("--prefix p explain", "--prefix", "explain"),
+            ("check c.yaml --cluster e", "--cluster", "check"),
+            ("diff --live c.yaml --address a:1", "--address", "diff"),
+            ("--prefix p -y c.yaml -n a", "--prefix", "generate"),
+            ("status -y c.yaml --address a:1", "--ldms_config", "status"),
+        ] {
+            assert_eq!(parsed(line).unwrap().warnings, [no_effect(option, command)], "{line}");
+        }
+        for line in ["diff c.yaml --address a:1", "generate --prefix p -n a", "status -y c.yaml"] {
+            assert!(parsed(line).unwrap().warnings.is_empty(), "{line}");
+        }
     }
 
     #[test]
