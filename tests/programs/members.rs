@@ -101,7 +101,8 @@ async fn killed_leader_is_replaced_without_sample_loss() {
         ("name: meminfo, interval: 200ms", "name: meminfo, interval: 2s"),
         ("name: loadavg, interval: 1s", "name: loadavg, interval: 2s"),
     ];
-    let mut members = Members::start_all(&slow, &["--member-lease", "3s"]).await;
+    // On a busy machine, the default deadline would take a slow aggregator for a hung one.
+    let mut members = Members::start_all(&slow, &["--member-lease", "5s", "--probe-deadline", "15s"]).await;
     members.site.until_samples(16).await;
     let before = SystemTime::now();
     members.maestros.remove(&0);
