@@ -52,8 +52,8 @@ check_upgrade() {
     [ "$(main_pid maestro)" != "$maestro" ] || fail "the upgrade did not restart maestro"
     expect "ldmsds after the upgrade" "$(ldmsds)" "$daemons"
     expect "units after the upgrade" "$(states is-enabled)" "enabled enabled"
-    # Each producer has one sample per second.
-    tail -n "+$rows" /tmp/ldms/small/meminfo | awk -F, '
+    # Each producer has one sample per second. The store's buffer can end in the middle of the last row.
+    tail -n "+$rows" /tmp/ldms/small/meminfo | head -n -1 | awk -F, '
         $3 in last && $1 - last[$3] > 1.5 { print "lost: " $3 " from " last[$3] " to " $1; lost = 1 }
         { last[$3] = $1; samples++ }
         END { print samples " samples of " length(last) " producers"; exit lost || length(last) != 4 }'
