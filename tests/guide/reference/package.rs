@@ -73,7 +73,14 @@ fn book_has_every_page_a_search_index_and_the_targets_of_all_links_and_runbooks(
 fn purge_deletes_the_state_and_keeps_collected_data() {
     let directory = tempfile::tempdir().unwrap();
     let lib = directory.path();
-    let state = ["maestro/orion.json", "maestro/files/a.checkpoint", "maestro-local/top.pid"];
+    let state = [
+        "maestro/orion.json",
+        "maestro/orion.marked",
+        "maestro/orion.revision",
+        "maestro/files/a.checked",
+        "maestro/files/a.checkpoint",
+        "maestro-local/top.pid",
+    ];
     let data = ["maestro/meminfo", "maestro/csv/site/meminfo", "maestro/csv/rows.json"];
     for file in state.iter().chain(&data).chain(&["maestro-local/.maestro-local/a.json"]) {
         fs::create_dir_all(lib.join(file).parent().unwrap()).unwrap();
@@ -83,7 +90,7 @@ fn purge_deletes_the_state_and_keeps_collected_data() {
     let script = script.replace("deb-systemd-helper", "true").replace("systemctl", "true");
     assert!(Command::new("sh").args(["-c", &script, "postrm", "purge"]).output().unwrap().status.success());
     assert_eq!(data.map(|file| lib.join(file).exists()), [true; 3]);
-    assert_eq!(state.map(|file| lib.join(file).exists()), [false; 3]);
+    assert_eq!(state.map(|file| lib.join(file).exists()), [false; 6]);
     assert!(!lib.join("maestro-local").exists());
 }
 
