@@ -144,6 +144,7 @@ check_removal() {
     echo "--- removal"
     expect "mode of the secrets" "$(stat --format %a /etc/maestro/secrets)" 600
     expect "mode of chat.sh" "$(stat --format %a /usr/share/maestro/chat.sh)" 755
+    expect "files that a group can write" "$(find /etc /usr -xdev -path '*maestro*' -type f -perm -g+w)" ""
     touch /usr/share/maestro/leftover
     mkdir /var/lib/maestro/csv
     touch /var/lib/maestro/csv/meminfo
