@@ -37,6 +37,18 @@ async fn diff_prints_only_json_whether_or_not_anything_changes() {
 }
 
 #[tokio::test]
+async fn diff_names_the_keys_of_a_change_that_affects_no_daemon() {
+    let site = Site::without_daemons();
+    let _etcd = site.start_etcd().await;
+    site.write("cluster.yaml", &[("maestro_comm: true", "maestro_comm: true\n        auth: none")]);
+    site.load();
+    site.write("cluster.yaml", &[]);
+    let finished = site.ctrl("diff cluster.yaml --cluster etcd.yaml");
+    assert_eq!(finished.stdout, "the running daemons are not affected\n");
+    assert!(finished.stderr.lines().any(|line| line.contains("/auth/") && line.ends_with(": none")), "{finished:?}");
+}
+
+#[tokio::test]
 async fn diff_without_etcd_prints_json_without_secrets() {
     let site = Site::without_daemons();
     let maestro = site.configured_maestro(&WITH_FILE).await;

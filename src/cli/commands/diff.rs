@@ -27,6 +27,9 @@ use crate::util::{Name, printable};
 /// The exit status with `--exit-code` if anything would change.
 const EXIT_WOULD_CHANGE: u8 = 2;
 
+/// How many keys are shown for a change that affects no daemon.
+const MAX_EXAMPLE_KEYS: usize = 4;
+
 /// The options of `maestro_ctrl diff`.
 #[derive(Debug, Clone, Args)]
 pub struct DiffArguments {
@@ -91,6 +94,9 @@ struct Report {
     /// Each etcd key that would change. Only with `--verbose`.
     #[serde(skip_serializing_if = "Option::is_none")]
     key_changes: Option<Vec<KeyChange>>,
+    /// The first keys that would change, if nothing else in the report says what differs.
+    #[serde(skip)]
+    example_keys: Vec<KeyChange>,
 }
 
 #[derive(Serialize)]
@@ -159,6 +165,12 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     let name = &report.cluster;
     let KeyCounts { changed, added, removed } = report.keys;
     errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
+    if !report.example_keys.is_empty() {
+        errln!("{name}: these are the first keys that differ. `--verbose` lists all");
+        for key in &report.example_keys {
+            errln!("  {}", printable(&key.line().1));
+        }
+    }
     if active.running.is_none() && report.has_changes && report.changes.as_ref().is_some_and(Vec::is_empty) {
         errln!("{name}: no maestro is registered, so the daemons may differ from etcd. Check them with `diff --live`");
     }
@@ -201,6 +213,7 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
             removed: difference.removed.len(),
         },
         key_changes: lists_keys.then(|| key_changes(&difference)),
+        example_keys: Vec::new(),
     };
     if !report.has_changes {
         return report;
@@ -223,6 +236,9 @@ fn compare(active: &ActiveConfiguration, cluster: &Cluster, lists_keys: bool) ->
             errln!("the effect on the daemons is unknown, because the active configuration cannot be read: {error}");
             report.changes = None;
         }
+    }
+    if !lists_keys && report.changes.as_ref().is_some_and(Vec::is_empty) {
+        report.example_keys = key_changes(&difference).into_iter().take(MAX_EXAMPLE_KEYS).collect();
     }
     report
 }
