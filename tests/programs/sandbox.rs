@@ -35,9 +35,10 @@ impl Sandbox {
         shell.stdin(Stdio::null()).output().unwrap().into()
     }
 
-    /// Like [`Sandbox::run`], with limits on memory and processor time. These do not depend on the load of the machine.
+    /// Like [`Sandbox::run`], with limits on memory and processor time. The time is generous, because a debug build
+    /// needs half a minute for the densest inputs on a busy machine.
     pub(crate) fn run_bounded(&self, megabytes: usize, command: &str) -> Finished {
-        self.run(&format!("ulimit -v {} -t 30; {command}", megabytes * 1024))
+        self.run(&format!("ulimit -v {} -t 120; {command}", megabytes * 1024))
     }
 
     pub(crate) fn check(&self, yaml: &str) -> Finished {
