@@ -49,9 +49,22 @@ pub struct CoordinatorActions {
     pub events: Vec<Event>,
     /// The record about this maestro instance to publish in etcd, under its current registration.
     pub statement: Option<MemberRecord>,
-    /// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::adopt_checkpoint`].
-    pub arrivals: Option<BTreeSet<Name>>,
+    /// Replaces any earlier read of the checkpoint that has not ended.
+    pub arrivals: Option<Arrivals>,
 }
+
+/// Newly assigned daemons, whose checkpoint must be read and passed to [`Coordinator::adopt_checkpoint`].
+#[derive(Debug)]
+pub struct Arrivals {
+    pub daemons: BTreeSet<Name>,
+    /// How long to wait before the read.
+    pub delay: Duration,
+}
+
+/// How long an instance that has joined waits for its daemons. Their previous owners are alive, and need this time to
+/// write their last batch of checkpoint entries. Instances that start together also find each other meanwhile, so that
+/// no daemon changes its owner while it is being configured.
+pub const JOIN_DELAY: Duration = Duration::from_millis(1500);
 
 /// The number of consecutive successful probes after which a maestro instance counts as reaching its daemons again.
 const REQUIRED_PROBE_SUCCESSES: u32 = 3;
@@ -72,9 +85,13 @@ pub struct Coordinator {
     pub(super) daemons: BTreeSet<Name>,
     /// The [`Liveness::since_revision`] to which this role and these daemons belong.
     since_revision: i64,
-    /// The daemons that this instance should manage. `shard_computed_for` lists the members they were split among.
+    /// The daemons that this instance should manage.
     shard: BTreeSet<Name>,
-    shard_computed_for: Option<Vec<Name>>,
+    /// The members among which the daemons were last split, under the current registration.
+    eligible: Vec<Name>,
+    is_shard_outdated: bool,
+    /// Whether this instance has become eligible, and has not received its daemons yet.
+    is_joining: bool,
     /// Whether the checkpoint of newly assigned daemons must be read before this instance manages them.
     needs_checkpoint: bool,
     pub(super) reachability: Reachability,
@@ -116,7 +133,9 @@ impl Coordinator {
             daemons: BTreeSet::new(),
             since_revision: 0,
             shard: BTreeSet::new(),
-            shard_computed_for: None,
+            eligible: Vec::new(),
+            is_shard_outdated: true,
+            is_joining: false,
             needs_checkpoint: false,
             reachability: Reachability::default(),
             probe_successes: 0,
@@ -142,7 +161,7 @@ impl Coordinator {
     pub fn configure(&mut self, cluster: &Arc<Cluster>) {
         self.cluster = Arc::clone(cluster);
         self.relations = Relations::of(cluster);
-        self.shard_computed_for = None;
+        self.is_shard_outdated = true;
         self.reachability.retain_configured(|daemon| cluster.daemons.contains_key(daemon));
     }
 
@@ -192,7 +211,7 @@ impl Coordinator {
             self.earlier_releases.remove(member)
         };
         if has_changed {
-            self.shard_computed_for = None;
+            self.is_shard_outdated = true;
         }
         if statement.is_some_and(|statement| statement.blind) {
             self.blind.insert(member.clone());
@@ -216,8 +235,10 @@ impl Coordinator {
     /// A newly assigned daemon is managed only after [`Coordinator::adopt_checkpoint`] has received its checkpoint.
     pub fn review(&mut self, seen: &Liveness) -> CoordinatorActions {
         let events = self.decide(seen);
-        let arrivals =
-            std::mem::take(&mut self.needs_checkpoint).then(|| self.shard.difference(&self.daemons).cloned().collect());
+        let arrivals = std::mem::take(&mut self.needs_checkpoint).then(|| Arrivals {
+            daemons: self.shard.difference(&self.daemons).cloned().collect(),
+            delay: if self.is_joining { JOIN_DELAY } else { Duration::ZERO },
+        });
         let now = (self.since_revision, self.own_record());
         let has_changed = self.role != Role::Suspended && self.published.as_ref() != Some(&now);
         let statement = has_changed.then(|| now.1.clone());
@@ -246,7 +267,7 @@ impl Coordinator {
         if seen.since_revision != self.since_revision {
             // Other instances have managed these daemons meanwhile, so start over as after a restart.
             self.since_revision = seen.since_revision;
-            self.shard_computed_for = None;
+            self.eligible.clear();
             if !self.daemons.is_empty() {
                 self.role = Role::Suspended;
                 self.set_daemons(BTreeSet::new());
@@ -264,9 +285,12 @@ impl Coordinator {
     /// Distributes the daemons among the members in `eligible`, if that list has changed. Returns whether this instance
     /// lost daemons.
     fn distribute_among(&mut self, eligible: Vec<Name>) -> bool {
-        if self.shard_computed_for.as_ref() == Some(&eligible) {
+        if !std::mem::take(&mut self.is_shard_outdated) && self.eligible == eligible {
             return false;
         }
+        // The daemons of a member that has left must not wait.
+        let has_member_left = self.eligible.iter().any(|member| !eligible.contains(member));
+        self.is_joining = (self.is_joining || !self.eligible.contains(&self.me)) && !has_member_left;
         self.shard = daemons_of(
             &self.cluster,
             &self.relations,
@@ -275,7 +299,7 @@ impl Coordinator {
             &eligible,
             &self.me,
         );
-        self.shard_computed_for = Some(eligible);
+        self.eligible = eligible;
         self.needs_checkpoint = !self.shard.is_subset(&self.daemons);
         let has_lost_some = !self.daemons.is_subset(&self.shard);
         if has_lost_some {
@@ -286,6 +310,7 @@ impl Coordinator {
 
     /// Accepts the checkpoint of the newly assigned daemons, and starts managing them.
     pub fn adopt_checkpoint(&mut self, entries: CheckpointEntries) -> Vec<Event> {
+        self.is_joining = false;
         self.set_daemons(self.shard.clone());
         vec![Event::CheckpointRead(entries), self.shard_event()]
     }

@@ -19,7 +19,7 @@ mod status;
 pub(crate) use bulletins::{decode, encode};
 pub use bulletins::{decode_bulletin, encode_bulletin};
 pub(crate) use claim::{Claim, ClaimState, NO_RESPONSE};
-pub use coordinator::{Coordinator, CoordinatorActions, Liveness, MemberRecord, PROBE_INTERVAL};
+pub use coordinator::{Arrivals, Coordinator, CoordinatorActions, JOIN_DELAY, Liveness, MemberRecord, PROBE_INTERVAL};
 pub(crate) use identity::find_self;
 pub use role::{Role, majority, role};
 pub use shard::daemons_of;

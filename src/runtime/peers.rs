@@ -15,8 +15,8 @@ use crate::agent::LeaseCheck;
 use crate::config_store::{Absence, EtcdStore, Membership, Presence, Publication, StoreError, Topic};
 use crate::controller::{Bulletin, CheckpointEntries, Event};
 use crate::ha::{
-    Coordinator, CoordinatorActions, Liveness, NO_RESPONSE, PROBE_INTERVAL, Role, decode, decode_bulletin, encode,
-    encode_bulletin,
+    Arrivals, Coordinator, CoordinatorActions, Liveness, NO_RESPONSE, PROBE_INTERVAL, Role, decode, decode_bulletin,
+    encode, encode_bulletin,
 };
 use crate::report::status::Maestro;
 use crate::util::Name;
@@ -115,9 +115,12 @@ impl Peers {
         if let Some(statement) = statement {
             self.membership.publish(self.coordinator.since_revision(), Topic::Itself, encode(&statement));
         }
-        if let Some(daemons) = arrivals {
-            self.checkpoint_read =
-                Task::start(self.checkpoint.clone().read_daemons(move |daemon| daemons.contains(daemon)));
+        if let Some(Arrivals { daemons, delay }) = arrivals {
+            let checkpoint = self.checkpoint.clone();
+            self.checkpoint_read = Task::start(async move {
+                sleep(delay).await;
+                checkpoint.read_daemons(|daemon| daemons.contains(daemon)).await
+            });
         }
         let probe_targets = self.coordinator.probe_targets();
         if probe_targets.is_empty() {

@@ -134,8 +134,6 @@ async fn several_maestros() {
     // Instances with different member lists may both manage a daemon, and report each other's changes. The
     // daemon rejects a command that the other instance has just sent.
     transcript.replace(r"\n.* \[(?:EXTERNAL_CHANGE|COMMAND_REJECTED(?: resolved)?)\]", "");
-    // A sampler that changes instance before its record is written gets this condition. See known_issues.md.
-    transcript.replace(r"\n.* \[PLUGIN_OPTIONS_UNKNOWN(?: resolved)?\]", "");
     // These lines depend on when the instance polls the others.
     transcript.replace(r"\n.* \[(?:INSTANCE_MISMATCH resolved|PRODUCERS_NOT_COLLECTED(?: resolved)?)\]", "");
     let mut first = start(0, &WITH_ETCD);

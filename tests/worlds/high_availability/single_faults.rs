@@ -11,6 +11,7 @@ use maestro::util::Name;
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::history::Sent;
+use crate::harness::instances::fake_etcd::FakeEtcd;
 use crate::harness::instances::faults::PeerFault;
 use crate::harness::scenarios::{name, running, without_messages, without_streams};
 use crate::harness::variants::as_written;
@@ -73,6 +74,27 @@ fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
     }
     assert_eq!(all.len(), 12);
     world.assert_converges();
+}
+
+#[test]
+fn instances_that_start_together_configure_each_daemon_from_one_instance() {
+    for late_ms in (0..=400).step_by(50) {
+        let mut world = World::new(late_ms, LdmsVersion::Main, fixture("basic-current"));
+        let begin_us = world.now_us();
+        world.etcd = Some(FakeEtcd::new(3));
+        world.start_instance(1);
+        world.start_instance(2);
+        world.run_for(late_ms * MS_US);
+        world.start_instance(3);
+        world.run_for(10 * SECOND_US);
+        assert_eq!(world.faults_of_state(), [""; 0]);
+        let commands: Vec<Sent> = world.history.commands_since(begin_us).cloned().collect();
+        for sent in &commands {
+            world.switch_to(sent.instance);
+            let is_owner = world.controller_here().unwrap().shard().has(&sent.daemon);
+            assert!(is_owner, "{late_ms} ms: instance {} has sent {}: {}", sent.instance, sent.daemon, sent.command);
+        }
+    }
 }
 
 #[test]

@@ -1,9 +1,13 @@
 //! Simulates one of several maestro instances: its lease, and the real coordinator, which decides what the instance may
 //! do and which daemons it manages.
 
+use std::collections::BTreeSet;
+
 use maestro::config_store::{Absence, LiveMember, Topic};
-use maestro::controller::{Bulletin, CheckpointEntries, Event};
-use maestro::ha::{Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role, decode_bulletin, encode_bulletin};
+use maestro::controller::{Bulletin, Event};
+use maestro::ha::{
+    Arrivals, Coordinator, CoordinatorActions, Liveness, PROBE_INTERVAL, Role, decode_bulletin, encode_bulletin,
+};
 use maestro::report::EventRecorder;
 use maestro::util::Name;
 
@@ -27,6 +31,8 @@ pub(crate) struct Member {
     /// No other instance can have taken over before this time.
     valid_until_us: u64,
     is_probing: bool,
+    /// When the current read of the checkpoint ends.
+    read_ends_us: u64,
 }
 
 /// A message to an instance, from etcd or from one of its own timers.
@@ -42,8 +48,8 @@ pub(crate) enum Message {
     MembersChanged,
     /// An instance has written a topic, or the topic was deleted.
     Published { publisher: usize, topic: Topic, text: Option<String> },
-    /// The checkpoint entries of newly assigned daemons have been read.
-    CheckpointLoaded { process: u64, entries: Box<CheckpointEntries> },
+    /// The read of the checkpoint entries of newly assigned daemons ends.
+    CheckpointRead { process: u64, daemons: BTreeSet<Name>, at_us: u64 },
     /// The next probe of the daemons that the instance gave up as unreachable is due.
     Probe { process: u64 },
     /// The instance's lease may have expired.
@@ -82,6 +88,7 @@ impl World {
             live: Vec::new(),
             valid_until_us: 0,
             is_probing: false,
+            read_ends_us: 0,
         };
         self.etcd().members.insert(instance, member);
         self.start_maestro();
@@ -175,9 +182,13 @@ impl World {
                 (member.since_revision, member.valid_until_us) = (0, 0);
             }
             Message::Published { publisher, topic, text } => self.on_published(publisher, topic, text),
-            Message::CheckpointLoaded { process, entries } => {
-                let Some(member) = self.member_of(process) else { return };
-                for event in member.coordinator.adopt_checkpoint(*entries) {
+            Message::CheckpointRead { process, daemons, at_us } => {
+                let mut entries = self.entries.clone();
+                entries.daemons.retain(|daemon, _| daemons.contains(daemon));
+                let Some(member) = self.member_of(process).filter(|member| member.read_ends_us == at_us) else {
+                    return;
+                };
+                for event in member.coordinator.adopt_checkpoint(entries) {
                     self.deliver_event(event);
                 }
             }
@@ -238,11 +249,10 @@ impl World {
             let text = serde_json::to_string(&statement).unwrap();
             self.call(Call::Publish { since_revision, topic: Topic::Itself, text: Some(text) });
         }
-        if let Some(daemons) = arrivals {
-            let mut entries = self.entries.clone();
-            entries.daemons.retain(|daemon, _| daemons.contains(daemon));
-            let at_us = now_us + self.random(MS_US..60 * MS_US);
-            self.at(at_us, SimEvent::Message(Message::CheckpointLoaded { process, entries: Box::new(entries) }));
+        if let Some(Arrivals { daemons, delay }) = arrivals {
+            let at_us = now_us + u64::try_from(delay.as_micros()).unwrap() + self.random(MS_US..60 * MS_US);
+            self.member().unwrap().read_ends_us = at_us;
+            self.at(at_us, SimEvent::Message(Message::CheckpointRead { process, daemons, at_us }));
         }
         for event in events {
             self.history.log(now_us, || format!("*** {}: {}", self.instance, self.current_role()));
