@@ -83,6 +83,18 @@ pub(super) fn review(
     }
 }
 
+/// Records that an accepted change has added a policy to a store plugin. [`review`] would miss a policy that has left
+/// the configuration while the change was in flight.
+pub(crate) fn record_store_use(change: &Change, last_applied: &mut LastApplied, numbering: Numbering) {
+    if numbering == Numbering::V44 {
+        return;
+    }
+    let add = change.steps.iter().find(|step| step.command.verb == Verb::StrgpAdd);
+    if let Some(instance) = add.and_then(|step| step.command.get(Attribute::Plugin)) {
+        last_applied.enter(used_entry(instance));
+    }
+}
+
 /// Records what the responses to a change reveal about a store plugin: that a used instance was unloaded, that a new
 /// one has opened nothing yet, or that a reload allows another `config`. `refusal` is the rejected step with its result code.
 pub(crate) fn record_store_change(
