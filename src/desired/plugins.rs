@@ -214,7 +214,7 @@ impl<'a> DaemonPlugins<'a> {
         match &wanted.schedule {
             Some(schedule) => self.loaded_sampler_steps(plugin, found, schedule),
             None if last_applied.was_refused(entry) => configure(name, wanted, (&[], "")).collect(),
-            // A store that is already configured refuses, and nothing changes. Any other plugin would do its work twice.
+            // A configured store refuses, or replaces its options. Any other plugin would do its work twice.
             None if self.config.has_policy_for(instance) && !last_applied.holds(entry) => {
                 configure(name, wanted, (CONFIGURED, "")).collect()
             }

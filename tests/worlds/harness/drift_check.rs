@@ -414,7 +414,13 @@ pub(crate) fn misconfigured(config: &DaemonConfig, at: &InspectedDaemon<'_>) -> 
         for command in own {
             match command.verb {
                 Verb::Load => given.clear(),
-                Verb::Config => given.push(command.get(Attribute::String).unwrap_or_default()),
+                Verb::Config => {
+                    // This store accepts a further `config`, which replaces its `path`.
+                    if wanted.plugin == "store_sos" {
+                        given.clear();
+                    }
+                    given.push(command.get(Attribute::String).unwrap_or_default());
+                }
                 _ => {}
             }
         }
