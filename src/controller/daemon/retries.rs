@@ -55,7 +55,8 @@ struct Attempt {
     is_needed: bool,
     /// Since when the object has been in its desired state. Meaningful only while no change is needed.
     in_sync_since: MonoTime,
-    /// The number of changes of any kind that were sent without bringing the object to a stable desired state.
+    /// The number of changes of any kind that were sent without bringing the object to a stable desired state. A
+    /// refused change counts once with all its retries.
     count: u32,
     was_accepted: bool,
     /// The earliest time of a retry. [`REFUSAL_RETENTION`] counts from here too, so "immediately" is a time in the past.
@@ -95,11 +96,17 @@ impl Attempt {
             }
             _ => initial_delay,
         };
-        let count = previous.as_ref().map_or(1, |previous| previous.count + 1);
+        let steps_hash = hash_of(&change.steps);
+        let count = match &previous {
+            // These retries have their own backoff, and do not show that an accepted change has no effect.
+            Some(previous) if !previous.was_accepted && previous.steps_hash == steps_hash => previous.count,
+            Some(previous) => previous.count + 1,
+            None => 1,
+        };
         let ineffective_command =
             if count >= FREE_ATTEMPTS { change.steps.first().map(|step| step.command.clone()) } else { None };
         Attempt {
-            steps_hash: hash_of(&change.steps),
+            steps_hash,
             ineffective_command,
             reported: previous.and_then(|previous| previous.reported),
             is_needed: true,
@@ -375,6 +382,21 @@ mod tests {
             retries.record_result(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
             retries.set_needed(&[], later.mono);
         }
+    }
+
+    #[test]
+    fn change_that_was_long_refused_does_not_delay_the_next() {
+        let mut retries = Retries::default();
+        let refusals = (0..FREE_ATTEMPTS).map(|_| Outcome::Refused { step: 0, code: EINVAL, text: String::new() });
+        let add = change(Verb::PrdcrAdd, "node-1");
+        for result in refusals.chain([Outcome::Applied]) {
+            retries.record_result(&"agg-1".into(), &add, result, &mut LastApplied::default(), at(0));
+        }
+
+        let delete = change(Verb::PrdcrDel, "node-1");
+        retries.set_needed(std::slice::from_ref(&delete), at(0).mono);
+        assert_eq!(retries.postponed_until(&delete, at(0).mono), None);
+        assert_eq!(retries.ineffective().count(), 0);
     }
 
     #[test]
