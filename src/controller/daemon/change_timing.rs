@@ -8,14 +8,14 @@
 //! | Stops a producer whose sets are being stored | The end of all updates ([`super::stops`]) |
 //! | Stops a producer that is confirmed to be stuck | No gap |
 //! | Removes an updater that is being replaced | The tick that the new updater misses |
-//! | Removes an updater whose producers are all waiting to be stopped, such as that of a share | These stops |
+//! | Removes an updater that names its producers, some of which are waiting to be stopped | These stops |
 //!
 //! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
 //! ([`crate::ldmsd::operations::deadly`]). That is why deletions wait until no fetch is under way. A stuck
 //! producer is the exception: its fetch hangs, so none of its samples is on the way to a store, and every moment
 //! of waiting loses samples.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::time::Duration;
 
 use super::drift::stops_something;
@@ -24,7 +24,7 @@ use crate::controller::facts::update_schedule::{
     ASSUMED_SETS_PER_PRODUCER, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
 };
 use crate::controller::facts::view::{CollectionState, ProducerView};
-use crate::desired::{Change, DaemonConfig, IndexedCluster, LastApplied, Subject, implemented_by};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, LastApplied, Step, Subject, implemented_by};
 use crate::ldmsd::{Attribute, Verb};
 use crate::util::{Name, Now};
 
@@ -73,15 +73,12 @@ impl Reconciler {
         };
         let reverts_drift = self.view.in_sync && self.conflicts.is_reverting(now.mono);
         let mut due = DueChanges { reverts_drift, ..DueChanges::default() };
-        let stop_delays: HashMap<Name, Duration> = needed
-            .iter()
-            .filter_map(|change| {
-                Some((stopped_producer(change)?.clone(), self.tick_delay(change, config, &delays, now)))
-            })
-            .collect();
-        for change in needed {
-            let tick_delay =
-                self.tick_delay(&change, config, &delays, now).max(self.until_unused(&change, config, &stop_delays));
+        let timed: Vec<(Duration, Change)> =
+            needed.into_iter().map(|change| (self.tick_delay(&change, config, &delays, now), change)).collect();
+        let stop_delays: HashMap<Name, Duration> =
+            timed.iter().filter_map(|(delay, change)| Some((stopped_producer(change)?.clone(), *delay))).collect();
+        for (delay, change) in timed {
+            let tick_delay = delay.max(self.until_unused(&change, config, &stop_delays));
             if let Some(retry_at) = self.retries.postponed_until(&change, now.mono) {
                 due.is_backing_off = true;
                 outcome.requeue_by(retry_at);
@@ -117,12 +114,17 @@ impl Reconciler {
         }
     }
 
-    /// Returns how long the configured updater that a change removes still has to fetch from producers that are waiting
-    /// to be stopped. Until they are, the next level gets their sets only from this daemon.
+    /// Returns how long the updaters that a change removes still have to fetch from producers that are waiting to be
+    /// stopped. Until they are, the next level gets their sets only from this daemon.
     fn until_unused(&self, change: &Change, config: &DaemonConfig, stop_delays: &HashMap<Name, Duration>) -> Duration {
-        let removed = removed_updater(change).filter(|name| implemented_by(name, config, &self.last_applied).is_some());
-        let Some(updater) = removed.and_then(|name| self.observed.updaters.get(&name)) else { return Duration::ZERO };
-        until_first_stop(&updater.producers, stop_delays)
+        // A successor that names its producers omits those that are to be stopped. Any other one keeps fetching them.
+        let names_producers = |name: &Name| {
+            let configured = implemented_by(name, config, &self.last_applied);
+            config.updaters.iter().any(|wanted| Some(&wanted.name) == configured && wanted.only_producers.is_some())
+        };
+        let removed = change.steps.iter().filter_map(stopped_updater).filter(names_producers);
+        let producers = removed.filter_map(|name| self.observed.updaters.get(&name)).flat_map(|found| &found.producers);
+        producers.filter_map(|producer| stop_delays.get(producer).copied()).max().unwrap_or_default()
     }
 
     fn stops_stuck_producer(&self, change: &Change) -> bool {
@@ -188,26 +190,19 @@ pub(in crate::controller) fn deletes_sets(change: &Change) -> bool {
     change.steps.iter().any(|step| matches!(step.command.verb, Verb::PrdcrStop | Verb::Term))
 }
 
-/// Returns the time until the first of `producers` is stopped, or zero unless all of them are waiting for their stop.
-fn until_first_stop(producers: &BTreeSet<Name>, stop_delays: &HashMap<Name, Duration>) -> Duration {
-    producers.iter().map(|producer| stop_delays.get(producer).copied().unwrap_or_default()).min().unwrap_or_default()
-}
-
 fn stopped_producer(change: &Change) -> Option<&Name> {
     let (Subject::ProducerStopped(name) | Subject::Producer(name)) = &change.subject else { return None };
     deletes_sets(change).then_some(name)
 }
 
-/// Returns the updater that a change removes, if any.
-fn removed_updater(change: &Change) -> Option<Name> {
-    let first = change.steps.first().filter(|step| step.command.verb == Verb::UpdtrStop)?;
-    first.command.get(Attribute::Name).map(Name::from)
+fn stopped_updater(step: &Step) -> Option<Name> {
+    step.command.get(Attribute::Name).filter(|_| step.command.verb == Verb::UpdtrStop).map(Name::from)
 }
 
 /// Returns how long the removal of an updater must wait, so that it still fetches at the tick that its replacement
 /// misses. Returns zero for any other change.
 fn updater_removal_delay(change: &Change, config: &DaemonConfig, last_applied: &LastApplied, now: Now) -> Duration {
-    let Some(removed) = removed_updater(change) else { return Duration::ZERO };
+    let Some(removed) = change.steps.first().and_then(stopped_updater) else { return Duration::ZERO };
     let configured = implemented_by(&removed, config, last_applied);
     let successors = config.updaters.iter().filter(|wanted| Some(&wanted.name) == configured);
     successors.map(|successor| until_current_tick_done(successor, now.wall)).max().unwrap_or_default()
@@ -217,7 +212,10 @@ fn updater_removal_delay(change: &Change, config: &DaemonConfig, last_applied: &
 mod tests {
     use super::*;
     use crate::config::model::{Updater, UpdaterMode};
+    use crate::controller::fakes::{bring_up, name, two_levels};
+    use crate::desired::UpdaterWanted;
     use crate::ldmsd::Command;
+    use crate::ldmsd::observation::ObservedUpdater;
     use crate::util::Interval;
 
     /// Returns an updater that ticks 300 ms after the full second.
@@ -233,13 +231,53 @@ mod tests {
         }
     }
 
+    fn change(subject: Subject, commands: &[(Verb, &str)]) -> Change {
+        let steps = commands.iter().map(|&(verb, name)| Step::from(Command::new(verb).with(Attribute::Name, name)));
+        Change::visible(subject, steps.collect())
+    }
+
+    /// Returns whether `removal` is due while `s-1-ep` is to be stopped. The daemon's `updtr_0` lists `listed`, and the
+    /// wanted updater names only `s-2-ep`.
+    fn is_due(removal: &Change, listed: &[&str], now_us: u64) -> bool {
+        let mut state = two_levels();
+        bring_up(&mut state, "a-1", &["s-1-ep", "s-2-ep"], 1);
+        let reconciler = state.daemons.get_mut(&name("a-1")).unwrap();
+        let found = ObservedUpdater {
+            name: name("updtr_0"),
+            interval_us: 1_000_000,
+            offset_us: Some(0),
+            mode: UpdaterMode::Pull,
+            running: true,
+            producers: listed.iter().copied().map(name).collect(),
+            matches: Vec::new(),
+        };
+        reconciler.observed.updaters.insert(name("updtr_0"), found);
+        let wanted = UpdaterWanted {
+            // Without an offset, a removal does not wait for a tick of its own.
+            updater: Updater { offset: None, ..updater() },
+            only_producers: Some([name("s-2-ep")].into()),
+            only_sets: None,
+        };
+        let config = DaemonConfig { updaters: vec![wanted], ..DaemonConfig::default() };
+        let stop = change(Subject::ProducerStopped(name("s-1-ep")), &[(Verb::PrdcrStop, "s-1-ep")]);
+        let (needed, now) = (vec![stop, removal.clone()], Now::from_micros(now_us, now_us));
+        let mut outcome = ReconcileOutcome::default();
+        let due = reconciler.select_due(needed, &config, &state.site, &state.schedule, &mut outcome, now);
+        due.changes.contains(removal)
+    }
+
     #[test]
-    fn updater_stays_only_while_all_its_producers_await_their_stop() {
-        let stop_delays = HashMap::from([("node-1~2".into(), Duration::from_secs(9))]);
-        let delay = |names: &[&str]| until_first_stop(&names.iter().map(|&name| name.into()).collect(), &stop_delays);
-        assert_eq!(delay(&["node-1~2"]), Duration::from_secs(9));
-        assert_eq!(delay(&["node-1~2", "node-2"]), Duration::ZERO);
-        assert_eq!(delay(&[]), Duration::ZERO);
+    fn updater_stays_until_its_producers_are_stopped() {
+        let (at_tick_us, between_ticks_us) = (2_000_000, 2_600_000);
+        let commands = [(Verb::UpdtrAdd, "updtr_0.1"), (Verb::UpdtrStop, "updtr_0"), (Verb::UpdtrDel, "updtr_0")];
+        // The change that adds an updater may also remove an outdated one.
+        for commands in [&commands[1..], &commands[..]] {
+            let removal = change(Subject::Updater(name("updtr_0")), commands);
+            assert!(!is_due(&removal, &["s-1-ep"], at_tick_us));
+            assert!(!is_due(&removal, &["s-1-ep", "s-2-ep"], at_tick_us));
+            assert!(is_due(&removal, &["s-1-ep", "s-2-ep"], between_ticks_us));
+            assert!(is_due(&removal, &["s-2-ep"], at_tick_us));
+        }
     }
 
     #[test]
