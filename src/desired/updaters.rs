@@ -86,6 +86,7 @@ fn reconcile_updater(
         .filter(|(on_daemon, _)| implemented_by(on_daemon, config, last_applied) == Some(name))
         .collect();
     let mut missing: Vec<Cow<'_, UpdaterWanted>> = Vec::new();
+    let mut has_stopped_piece = false;
     for wanted in parts {
         let given = WriteOnlyAttributes::of_updater(wanted);
         let is_for = producer_matcher(config, wanted);
@@ -123,6 +124,7 @@ fn reconcile_updater(
         for (piece, found) in pieces {
             ours.remove(piece);
             if !found.running {
+                has_stopped_piece = true;
                 let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, piece);
                 changes.push(Change::visible(Subject::Updater(part_label(wanted, parts)), vec![start.into()]));
             }
@@ -139,7 +141,9 @@ fn reconcile_updater(
             Some(producers) if parts.len() > 1 => !producers.is_disjoint(&found.producers),
             _ => true,
         };
-        let replaced: BTreeMap<&Name, &ObservedUpdater> = ours.extract_if(.., |_, found| replaced(found)).collect();
+        let mut replaced: Vec<(&Name, &ObservedUpdater)> = ours.extract_if(.., |_, found| replaced(found)).collect();
+        // An interrupted replacement leaves a stopped updater, which must not be kept instead of the running one.
+        replaced.sort_by_key(|(_, found)| !found.running);
         let mut kept_running: Vec<&ObservedUpdater> = Vec::new();
         for (name, found) in replaced {
             let is_disjoint_piece = |other: &&ObservedUpdater| {
@@ -155,6 +159,10 @@ fn reconcile_updater(
         }
         let remember = Some(AppliedEntry::of_updater(&on_daemon, WriteOnlyAttributes::of_updater(&wanted)));
         changes.push(Change { subject: Subject::Updater(part_label(&wanted, parts)), steps, remember });
+    }
+    // The outdated updaters fetch until their successors are observed running.
+    if has_stopped_piece {
+        return;
     }
     for name in ours.keys() {
         changes.push(Change::visible(Subject::Updater((*name).clone()), remove(name).into()));

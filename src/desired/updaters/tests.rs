@@ -79,6 +79,21 @@ fn updater_with_an_extra_producer_is_replaced_before_it_is_removed() {
 }
 
 #[test]
+fn interrupted_replacement_keeps_the_running_updater() {
+    let wanted = [part(&["node-1"], None)];
+    let producers = ["node-1", "node-2"];
+    let stopped = |found: ObservedUpdater| ObservedUpdater { running: false, ..found };
+    let unstarted = [("updtr_0", stopped(found(&["node-1"], &[]))), ("updtr_0.1", found(&producers, &[]))];
+    assert_eq!(sent(&wanted, &producers, &unstarted), ["updtr_start name=updtr_0"]);
+    let incomplete = [("updtr_0", stopped(found(&[], &[]))), ("updtr_0.1", found(&producers, &[]))];
+    assert_eq!(
+        sent(&wanted, &producers, &incomplete),
+        ["updtr_add name=updtr_0.2 interval=1000000; updtr_prdcr_add name=updtr_0.2 regex=^node-1$; \
+              updtr_start name=updtr_0.2; updtr_stop name=updtr_0; updtr_del name=updtr_0"]
+    );
+}
+
+#[test]
 fn exact_sets_replace_the_match_list() {
     let wanted = part(&["node-1"], Some(&["node-1/a.b", "node-1/c"]));
     let matching = found(&["node-1"], &["^(node-1/a\\.b|node-1/c)$"]);
