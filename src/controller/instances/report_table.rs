@@ -102,9 +102,11 @@ impl ReportTable {
         all.filter(move |profile| profile.down.is_none() && seen.insert(Arc::as_ptr(profile))).map(Arc::as_ref)
     }
 
-    /// Makes the next publication complete, because the earlier ones may have expired with the etcd lease.
+    /// Makes the next publication complete, because the earlier ones may have expired with the etcd lease. If the
+    /// lease has survived, etcd still holds the kinds that have ended meanwhile, so these are withdrawn.
     pub(in crate::controller) fn republish(&mut self) {
         self.changed.extend(self.kinds.values().map(|kind| kind.id));
+        self.changed.extend(self.published.keys().copied());
     }
 
     /// Drops the changes without publishing them.
@@ -176,6 +178,15 @@ mod tests {
         let mut table = published_table();
         table.republish();
         assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: Some(_), .. }]));
+    }
+
+    #[test]
+    fn report_that_ends_during_a_suspension_is_withdrawn_afterwards() {
+        let mut table = published_table();
+        table.forget(&name("s-1"));
+        table.discard_changes();
+        table.republish();
+        assert!(matches!(table.poll(at(60).mono)[..], [Bulletin::Cohort { cohort: None, .. }]));
     }
 
     #[test]
