@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::GroupPlanner;
 use crate::controller::group::plan::PlanContext;
-use crate::placement::{PlacementInput, Role, standby_roles};
+use crate::placement::{PlacementInput, Role, Tolerance, Weight, standby_roles};
 use crate::util::Name;
 
 /// The standbys are placed again only when these inputs change.
@@ -13,18 +13,23 @@ pub(super) struct StandbyInputs {
     owners: BTreeMap<Name, Name>,
     /// The role of each aggregator of the group.
     roles: Vec<Role>,
+    /// The weight of each producer.
+    weights: Vec<Weight>,
+    band: Tolerance,
 }
 
 impl GroupPlanner {
-    /// Places the standbys again if the owners or the roles of the aggregators have changed.
-    pub(super) fn update_standbys(&mut self, context: PlanContext<'_>) {
+    /// Places the standbys again if their inputs have changed. `balanced` is the input from which this plan has chosen
+    /// the owners. Standbys follow the same weights and tolerance, so they too stay while weights are missing.
+    pub(super) fn update_standbys(&mut self, context: PlanContext<'_>, balanced: &PlacementInput) {
         if !are_enabled(context) {
             return;
         }
         let roles = standby_roles(&self.eligibility.candidates(&self.state, context, self.placed_at));
-        let inputs = StandbyInputs { owners: self.state.owners().clone(), roles };
+        let weights = balanced.units.iter().map(|unit| unit.weight).collect();
+        let inputs = StandbyInputs { owners: self.state.owners().clone(), roles, weights, band: balanced.band };
         if self.standby_inputs.as_ref() != Some(&inputs) {
-            self.state.standbys = place(&PlacementInput { band: context.settings.band, ..self.situation(context) });
+            self.state.standbys = place(&self.situation(context));
             self.standby_inputs = Some(inputs);
         }
     }
