@@ -8,7 +8,7 @@ use maestro::ha::Role;
 use maestro::ldmsd::{Numbering, Verb};
 use maestro::report::Condition;
 use maestro::report::catalog::daemon_settings::CommandRejected;
-use maestro::report::status::{Maestro, PeerStatus, Status, Verdict};
+use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 use maestro::util::Name;
 
 use super::seeds::record_loss_limits;
@@ -102,7 +102,9 @@ impl World {
             // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
             let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { 0 });
             // The last command of a move may wait for a tick.
-            let calm = self.all_connected() && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US);
+            let calm = self.all_connected()
+                && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US)
+                && !self.has_returning_aggregator();
             let is_late = now_us - begin_us >= rest_us;
             let mut faults = if calm || is_late { self.faults_of_state() } else { Vec::new() };
             if calm {
@@ -117,6 +119,14 @@ impl World {
                 return faults;
             }
         }
+    }
+
+    /// Returns whether an aggregator is waiting out its return delay. The end of that delay can move producers, even if
+    /// all of them are on their preferred aggregators.
+    fn has_returning_aggregator(&self) -> bool {
+        let controllers = self.topology.groups.keys().filter_map(|group| self.controller_of(group));
+        let groups = controllers.flat_map(|controller| controller.status(self.now()).groups);
+        groups.flat_map(|group| group.aggregators).any(|each| matches!(each.state, DaemonState::Returning { .. }))
     }
 
     /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%. Returns
