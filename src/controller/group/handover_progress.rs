@@ -11,6 +11,8 @@ use super::holds::Wait;
 use super::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase, is_split};
 use crate::config::model::Coverage;
+use crate::controller::cluster::downstream;
+use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::facts::update_schedule::{
     MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
 };
@@ -177,6 +179,18 @@ fn has_delivered(context: PlanContext<'_>, key: &HandoverKey, is_planned: bool) 
     context.views.running(&key.from, &key.producer).is_some_and(|view| view.state() == CollectionState::Fresh)
         && returned_at.is_none_or(|time| time + context.schedule.longest_interval(context.name) < context.now.mono)
         && context.first_fetch_start(&key.from, &key.producer).is_none_or(|start| context.now.mono < start)
+}
+
+/// Returns whether a boost is running two or more levels downstream of a daemon. A disconnection from the daemon would
+/// delete sets that the boost may be fetching. A store on the next level suspends its own boosts for the stop.
+fn has_distant_boost(context: PlanContext<'_>, daemon: &Name) -> bool {
+    let is_connected =
+        |hop: &Hop<'_>| context.views.running(hop.aggregator, hop.producer).is_some_and(|view| view.is_connected);
+    let hops = downstream::walk(context.site, daemon, Edges::Configured, is_connected);
+    hops.into_iter()
+        .filter(|hop| hop.upstream != daemon)
+        .filter_map(|hop| context.views.boosts(hop.aggregator)?.start_for(hop.producer))
+        .any(|start| start <= context.now.mono)
 }
 
 fn next_step(
@@ -427,6 +441,12 @@ impl PendingHandover<'_> {
         let is_over = |daemon: &Name| self.context.disconnections.get(daemon).is_some_and(|each| each.is_complete);
         let daemons: Vec<Name> =
             endangered.iter().map(|link| link.upstream).filter(|daemon| !is_over(daemon)).cloned().collect();
-        if daemons.is_empty() { Step::Stop } else { Step::Disconnect(daemons) }
+        if daemons.is_empty() {
+            Step::Stop
+        } else if daemons.iter().any(|daemon| has_distant_boost(self.context, daemon)) {
+            Step::wait(Hold::FirstFetch, self.context.now.mono + MAX_OBSERVATION_DELAY)
+        } else {
+            Step::Disconnect(daemons)
+        }
     }
 }
