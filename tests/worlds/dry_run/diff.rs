@@ -18,6 +18,7 @@ use crate::harness::seeds::proptest_config;
 use crate::harness::variants::{Variant, in_each, not_in};
 use crate::harness::world::{SECOND_US, World};
 
+const SEED: u64 = 1;
 /// Edits that make the cluster sample and fetch five times a second.
 const FAST: [(&str, &str); 3] =
     [("interval: 1s", "interval: 200ms"), ("offset: 200ms", "offset: 50ms"), ("offset: 400ms", "offset: 100ms")];
@@ -55,7 +56,7 @@ fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<C
     let (before, after) = (read(yaml), read(&edited(yaml, edits)));
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
-    let mut world = World::new(1, LdmsVersion::Main, all);
+    let mut world = World::new(SEED, LdmsVersion::Main, all);
     let [before, after] = [before, after].map(|cluster| world.variant.rewrite(cluster));
     world.configure(before.clone());
     world.start_maestro();
@@ -133,10 +134,10 @@ fn plugin_changes_cause_the_predicted_loss() {
 #[test]
 fn producer_changes_cause_the_predicted_loss() {
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
-    assert_eq!(
-        assert_predicted_loss(YAML, &[("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")], true).lost,
-        4
-    );
+    // With shares, updaters name their producers, and keep fetching until these are stopped. That saves a sample.
+    let lost = if Variant::choose(SEED) == Variant::Sets { 3 } else { 4 };
+    let slower = [("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")];
+    assert_eq!(assert_predicted_loss(YAML, &slower, true).lost, lost);
     assert_predicted_loss(YAML, &[("node-[1-6]-ep", "sampler-[1-6]")], true);
     assert_predicted_loss(
         YAML,
