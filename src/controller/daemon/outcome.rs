@@ -22,7 +22,7 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) source_changed: bool,
     /// The daemon has applied or refused the changes in flight.
     pub(in crate::controller) order_completed: bool,
-    /// A temporary updater has done its job. Handovers may have been waiting for it.
+    /// A temporary updater has done its job, or its daemon is down. Handovers may have been waiting for it.
     pub(in crate::controller) has_ended_boosts: bool,
     /// The aggregator accepts advertisements from now on.
     pub(in crate::controller) has_begun_listening: bool,
