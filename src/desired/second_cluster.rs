@@ -56,8 +56,10 @@ impl IndexedCluster {
     /// Returns the daemon after which a metric set is named, if a group lists that daemon under `peers`.
     pub(crate) fn peer_named_by(&self, group: &Name, set: &str) -> Option<&Name> {
         let (daemon, _) = self.cluster.daemons.get_key_value(&Name::from(set.split_once('/')?.0))?;
-        let is_peer =
-            !self.relations.is_advertising(daemon, group) && self.relations.groups_above(daemon).any(|by| by == group);
+        // An advertisement replaces the entry under `peers` only if the group listens for it.
+        let listens = !self.cluster.groups.get(group)?.listeners.is_empty();
+        let is_received = listens && self.relations.is_advertising(daemon, group);
+        let is_peer = !is_received && self.relations.collected_by(daemon).iter().any(|(by, _)| by == group);
         is_peer.then_some(daemon)
     }
 
