@@ -126,11 +126,11 @@ fn source_and_successor<'a>(
     }
 }
 
-/// Returns `source`, unless it is no daemon of the cluster and the set is named after one.
+/// Returns `source`, unless the file does not list it and the set is named after a daemon that the file lists.
 fn daemon_behind(site: &IndexedCluster, source: &Name, set: &ObservedProducerSet) -> Name {
-    let daemons = &site.cluster.daemons;
+    let is_listed = |name: &Name| site.cluster.daemons.get(name).is_some_and(|daemon| !daemon.is_unlisted());
     let named = set.instance.split_once('/').map(|(daemon, _)| Name::from(daemon));
-    named.filter(|named| daemons.contains_key(named) && !daemons.contains_key(source)).unwrap_or_else(|| source.clone())
+    named.filter(|named| is_listed(named) && !is_listed(source)).unwrap_or_else(|| source.clone())
 }
 
 /// Some of the running updaters and storage policies of a daemon.
