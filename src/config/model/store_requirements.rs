@@ -1,20 +1,37 @@
 //! What a store plugin requires of its storage policies.
 
 use super::{Cluster, Plugin, StoragePolicy};
+use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{PluginLibrary, PluginProperty};
 
 impl StoragePolicy {
     /// Returns the YAML keys that the policy lacks, and without which a plugin of this library stores nothing.
     pub(crate) fn missing_keys(&self, library: PluginLibrary) -> impl Iterator<Item = &'static str> {
-        let lacks_container = library.has(PluginProperty::NeedsContainer) && self.container.is_none();
-        let lacks_decomposition = library.has(PluginProperty::NeedsDecomposition) && self.decomposition.is_none();
-        lacks_container.then_some("container").into_iter().chain(lacks_decomposition.then_some("decomposition"))
+        missing_keys(library, self.container.is_some(), self.decomposition.is_some())
     }
 
     /// Returns whether the policy's `flush` would crash some version of ldmsd.
     pub(crate) fn cannot_flush(&self, library: PluginLibrary) -> bool {
         library.has(PluginProperty::CrashesOnFlush) && self.flush.is_some() && self.decomposition.is_none()
     }
+}
+
+impl ObservedPolicy {
+    /// Returns whether the policy has all attributes without which its plugin stores nothing.
+    pub(crate) fn can_store(&self) -> bool {
+        let library = PluginLibrary::named(&self.plugin);
+        missing_keys(library, self.container.is_some(), self.decomposition.is_some()).next().is_none()
+    }
+}
+
+fn missing_keys(
+    library: PluginLibrary,
+    has_container: bool,
+    has_decomposition: bool,
+) -> impl Iterator<Item = &'static str> {
+    let lacks_container = library.has(PluginProperty::NeedsContainer) && !has_container;
+    let lacks_decomposition = library.has(PluginProperty::NeedsDecomposition) && !has_decomposition;
+    lacks_container.then_some("container").into_iter().chain(lacks_decomposition.then_some("decomposition"))
 }
 
 impl Plugin {

@@ -83,6 +83,10 @@ pub(super) fn accepts_row(
     if !is_configured {
         return if is_fatal(Trial::StoreUnconfigured) { Err("a store got a row before any config") } else { Ok(false) };
     }
+    // These two write to `PATH/CONTAINER`. Unlike LDMS 4.4, later versions accept a policy without a container.
+    if row.container.is_empty() && ["store_csv", "store_sos"].contains(&facts.library.as_str()) {
+        return Ok(false);
+    }
     if row.is_decomposed {
         if is_fatal(Trial::StoreDecomposed) {
             return Err("a store got the rows of a decomposition, which it cannot take");

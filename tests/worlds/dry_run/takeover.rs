@@ -222,6 +222,12 @@ fn producer_that_the_file_lacks_stays_collected_while_the_others_change() {
 }
 
 #[test]
+fn storage_ends_if_the_policy_loses_its_container() {
+    let yaml = edited(&[("container: all, ", "")]);
+    check_takeover(running_world(Origin::GeneratedFiles, LdmsVersion::V45, TREE).unwrap(), &yaml).unwrap();
+}
+
+#[test]
 fn daemons_that_match_the_file_have_no_changes() {
     for version in LdmsVersion::ALL {
         assert_eq!(predict(&mut running_world(Origin::EarlierMaestro, version, TREE).unwrap()), []);

@@ -7,8 +7,8 @@ use crate::config::model::{Coverage, PolicyFilter, SetCoverage, StoragePolicy, U
 use crate::controller::Intent;
 use crate::desired::{DaemonConfig, IndexedCluster, Run, Subject};
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, ObjectKind};
-use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ObservedUpdater};
+use crate::ldmsd::{Observation, PluginLibrary};
 use crate::util::Name;
 
 /// The metric sets that each group collects now, by group and set name.
@@ -47,7 +47,11 @@ impl DataFlow {
         let untouched = Running::of(observed, |object| untouched.contains(&object));
         // An updater or a policy is `None` if only the daemon can evaluate it.
         let updaters: Vec<_> = config.updaters.iter().map(|wanted| coverage_of(config, wanted)).collect();
-        let policies: Vec<_> = config.policies.values().map(|wanted| expanded(config, &wanted.policy)).collect();
+        let storing = config
+            .policies
+            .values()
+            .filter(|wanted| wanted.policy.missing_keys(PluginLibrary::named(&wanted.library)).next().is_none());
+        let policies: Vec<_> = storing.map(|wanted| expanded(config, &wanted.policy)).collect();
         let policies: Vec<_> = policies.iter().map(|policy| policy.as_ref().map(filter_of)).collect();
 
         let mut sets = self.0.remove(group).unwrap_or_default();
@@ -145,10 +149,9 @@ impl<'o> Running<'o> {
             .updaters
             .values()
             .filter(|found| found.running && is_included(Subject::Updater(found.name.clone())));
-        let policies = observed
-            .policies
-            .values()
-            .filter(|found| found.running && is_included(Subject::StoragePolicy(found.name.clone())));
+        let policies = observed.policies.values().filter(|found| {
+            found.running && found.can_store() && is_included(Subject::StoragePolicy(found.name.clone()))
+        });
         Running {
             updaters: updaters.map(|found| (found, SetCoverage::of_observed(found))).collect(),
             policies: policies
