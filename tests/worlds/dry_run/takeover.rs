@@ -194,6 +194,13 @@ fn check_takeover(mut world: World, yaml: &str) -> Result<(), TestCaseError> {
         touched
             .retain(|object| announced.contains(object) || object.1 != "Updater" || !aggregators.contains(&object.0));
     }
+    // Nor can a store plugin be reloaded without its storage policies.
+    let is_plugin = |change: &&Change| change.object.as_ref().is_some_and(|object| object.kind == ObjectKind::Plugin);
+    for change in of_kinds(&[ChangeKind::ObjectChanged]).filter(is_plugin) {
+        touched.retain(|object| {
+            announced.contains(object) || object.1 != "StoragePolicy" || !change.daemons.contains(&object.0)
+        });
+    }
     let wrong: Vec<_> = touched.symmetric_difference(&announced).collect();
     prop_assert!(wrong.is_empty(), "objects: {wrong:?} {text:#?}");
     Ok(())
