@@ -11,7 +11,7 @@ use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
 /// With seed 54, an aggregator once dropped sets that had not been reported to maestro yet.
-const SEEDS: [u64; 7] = [0, 1, 3, 54, 3_338_090, 13_555_760, 29_005_656];
+const SEEDS: [u64; 8] = [0, 1, 3, 54, 3_338_090, 13_555_760, 29_005_656, 36_198_602];
 
 /// Returns, for each round, the largest number of samples that any set has lost on `top`.
 fn max_loss_per_round(world: &mut World, restart: impl Fn(&mut World)) -> Vec<u64> {

@@ -260,7 +260,7 @@ fn check_status_under_random_faults(seed: u64) -> Vec<String> {
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
-    run_seeds(&chosen_seeds(0, &[0, 1, 2, 3, 4]), check_status_under_random_faults);
+    run_seeds(&chosen_seeds(0, &[0, 1, 2, 3, 4, 40_344_913, 98_324_973]), check_status_under_random_faults);
 }
 
 /// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are
