@@ -43,6 +43,7 @@ pub use plugin::{Advertiser, AdvertiserTarget, Plugin, PluginConfig, SamplerGrou
 pub(crate) use policy_filter::{PolicyFilter, schema_matcher};
 pub(crate) use routes::{Routes, SetIdentity};
 pub(crate) use row_identity::DEFAULT_COMPONENT_ID;
+pub(crate) use store_requirements::can_store;
 pub use ticks::Ticks;
 pub(crate) use variables::expand_variables;
 

@@ -19,9 +19,13 @@ impl StoragePolicy {
 impl ObservedPolicy {
     /// Returns whether the policy has all attributes without which its plugin stores nothing.
     pub(crate) fn can_store(&self) -> bool {
-        let library = PluginLibrary::named(&self.plugin);
-        missing_keys(library, self.container.is_some(), self.decomposition.is_some()).next().is_none()
+        can_store(PluginLibrary::named(&self.plugin), self.container.is_some(), self.decomposition.is_some())
     }
+}
+
+/// Returns whether a plugin of this library stores the rows of a policy that has these attributes.
+pub(crate) fn can_store(library: PluginLibrary, has_container: bool, has_decomposition: bool) -> bool {
+    missing_keys(library, has_container, has_decomposition).next().is_none()
 }
 
 fn missing_keys(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Consequence, Loss, differing};
+use crate::config::model::can_store;
 use crate::desired::{IndexedCluster, Subject};
 use crate::ldmsd::{PluginLibrary, PluginProperty};
 use crate::util::Name;
@@ -29,6 +30,12 @@ pub(super) fn assess(
         }
         _ => return None,
     };
+    let stores = |options: &BTreeMap<String, String>| {
+        can_store(library, options.contains_key("container"), options.contains_key("decomposition"))
+    };
+    if !is_plugin && stores(was) && !stores(is) {
+        return Some((Loss::Data, vec![Consequence::StorageEnds]));
+    }
     let keeps_destination = !has_changed(&["container", "schema", "plugin"]);
     if !is_plugin && library.has(PluginProperty::CrashesOnReopen) && keeps_destination {
         return Some((Loss::Nothing, vec![Consequence::RestartRequired]));

@@ -181,6 +181,12 @@ fn slower_updater_misses_no_buffered_samples() {
 }
 
 #[test]
+fn storage_ends_without_a_container() {
+    let without = [("container: all, schema: meminfo", "schema: meminfo")];
+    Transcript::default().check(PROGRAMS, &without, &[(ObjectChanged, "top", Loss::Data, &[StorageEnds])]);
+}
+
+#[test]
 fn stores() {
     let mut seen = Transcript::default();
     let container = [("container: all, schema: meminfo", "container: memory, schema: meminfo")];
