@@ -94,6 +94,7 @@ fn instances_that_start_together_configure_each_daemon_from_one_instance() {
             let is_owner = world.controller_here().unwrap().shard().has(&sent.daemon);
             assert!(is_owner, "{late_ms} ms: instance {} has sent {}: {}", sent.instance, sent.daemon, sent.command);
         }
+        world.assert_converges();
     }
 }
 
