@@ -219,8 +219,15 @@ impl World {
                 && !stuck.contains(*producer)
                 && group.producers.get(*producer).is_some_and(|configured| is_working(&configured.daemon))
         };
-        let Some(producer) = stops.iter().copied().find(is_delivering) else { return };
-        if self.updaters_on(aggregator).values().any(|found| found.running && found.name.starts_with("boost-")) {
+        let ready: Vec<&Name> = stops.iter().copied().filter(is_delivering).collect();
+        if ready.is_empty() {
+            return;
+        }
+        let updaters = self.updaters_on(aggregator);
+        // A producer keeps its ready sets after it has left its last updater, but nothing fetches them.
+        let is_fetched = |producer: &&Name| updaters.values().any(|found| found.producers.contains(*producer));
+        let Some(producer) = ready.into_iter().find(is_fetched) else { return };
+        if updaters.values().any(|found| found.running && found.name.starts_with("boost-")) {
             self.violation(format!("{producer} is stopped on {aggregator} while a temporary updater is running"));
         }
     }
