@@ -90,7 +90,7 @@ pub struct Coordinator {
     /// The members among which the daemons were last split, under the current registration.
     eligible: Vec<Name>,
     is_shard_outdated: bool,
-    /// Whether this instance has become eligible, and has not received its daemons yet.
+    /// Whether this instance has a new registration, and has not received its daemons yet.
     is_joining: bool,
     /// Whether the checkpoint of newly assigned daemons must be read before this instance manages them.
     needs_checkpoint: bool,
@@ -290,7 +290,7 @@ impl Coordinator {
         }
         // The daemons of a member that has left must not wait.
         let has_member_left = self.eligible.iter().any(|member| !eligible.contains(member));
-        self.is_joining = (self.is_joining || !self.eligible.contains(&self.me)) && !has_member_left;
+        self.is_joining = (self.is_joining || self.eligible.is_empty()) && !has_member_left;
         self.shard = daemons_of(
             &self.cluster,
             &self.relations,
@@ -318,6 +318,11 @@ impl Coordinator {
     /// Returns the [`Liveness::since_revision`] under which the controller last received its daemons, or 0 initially.
     pub fn since_revision(&self) -> i64 {
         self.since_revision
+    }
+
+    /// Returns whether this instance has joined, and is still waiting for its daemons.
+    pub(crate) fn awaits_daemons(&self) -> bool {
+        self.is_joining && !self.shard.is_subset(&self.daemons)
     }
 
     pub fn role(&self) -> Role {

@@ -87,6 +87,10 @@ impl Coordination {
         matches!(self, Coordination::Peers(peers) if !peers.is_leader())
     }
 
+    pub(super) fn awaits_daemons(&self) -> bool {
+        matches!(self, Coordination::Peers(peers) if peers.coordinator.awaits_daemons())
+    }
+
     /// Returns whether this instance waits for another one to exit.
     pub(super) fn is_spare(&self) -> bool {
         matches!(self, Coordination::Single(single) if single.is_waiting())

@@ -1,8 +1,9 @@
 //! Tests the status and watchdog notifications that maestro sends to systemd. A socket stands in for systemd.
 
 use std::os::unix::net::UnixDatagram as Blocking;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use maestro::ha::JOIN_DELAY;
 use maestro::simulation::testbed::{FreePort, Process, eventually};
 use tokio::net::UnixDatagram;
 
@@ -86,6 +87,22 @@ async fn first_of_several_instances_is_ready_without_a_quorum() {
     assert!(before.iter().any(|message| message == "READY=1"), "{before:?}");
     assert!(get(&members[0], "/readyz", "").0.starts_with("HTTP/1.0 503 "));
     systemd.until_received("WATCHDOG=1").await;
+}
+
+#[tokio::test]
+async fn joining_instance_is_not_ready_before_it_has_its_daemons() {
+    let site = Site::start().await;
+    let etcd = site.start_etcd().await;
+    let ports = [(); 3].map(|()| FreePort::reserve());
+    let members = ports.each_ref().map(FreePort::endpoint);
+    site.write_etcd_yaml("etcd.yaml", &[etcd.endpoint()], &format!("maestro_members: [ {} ]\n", list(&members)));
+    site.load();
+    let mut first = site.maestro(&[&WITH_ETCD[..], &["--member", &members[0]]].concat());
+    first.until("the first is alive", |status| status.maestros.iter().any(|one| one.is_alive)).await;
+    let started = Instant::now();
+    let (systemd, _second) = Systemd::start(&site, &[&WITH_ETCD[..], &["--member", &members[1]]].concat());
+    systemd.until_received("READY=1").await;
+    assert!(started.elapsed() >= JOIN_DELAY);
 }
 
 #[tokio::test]
