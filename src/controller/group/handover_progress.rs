@@ -443,7 +443,9 @@ impl PendingHandover<'_> {
             endangered.iter().map(|link| link.upstream).filter(|daemon| !is_over(daemon)).cloned().collect();
         if daemons.is_empty() {
             Step::Stop
-        } else if daemons.iter().any(|daemon| has_distant_boost(self.context, daemon)) {
+        } else if self.context.now.mono < self.deadline()
+            && daemons.iter().any(|daemon| has_distant_boost(self.context, daemon))
+        {
             Step::wait(Hold::FirstFetch, self.context.now.mono + MAX_OBSERVATION_DELAY)
         } else {
             Step::Disconnect(daemons)
