@@ -123,7 +123,8 @@ impl Reconciler {
             config.updaters.iter().any(|wanted| Some(&wanted.name) == configured && wanted.only_producers.is_some())
         };
         let removed = change.steps.iter().filter_map(stopped_updater).filter(names_producers);
-        let producers = removed.filter_map(|name| self.observed.updaters.get(&name)).flat_map(|found| &found.producers);
+        let running = removed.filter_map(|name| self.observed.updaters.get(&name)).filter(|found| found.running);
+        let producers = running.flat_map(|found| &found.producers);
         producers.filter_map(|producer| stop_delays.get(producer).copied()).max().unwrap_or_default()
     }
 
