@@ -19,11 +19,11 @@ fn random_worlds_with_three_instances_converge_without_loss() {
     });
 }
 
-/// A sampler restarts while two aggregators collect it. The storing aggregator needs 1.5 s for each response.
+/// A sampler restarts while two aggregators collect it. The storing aggregator needs 1.4 s for each response.
 #[test]
 fn slow_aggregator_keeps_the_sets_that_it_has_looked_up_on_two_owners() {
     in_each(&[Variant::Sets], || {
-        let mut world = after_faults(196);
+        let mut world = after_faults(8_263_831);
         world.end_faults();
         assert_eq!(world.run_until_converged(REST_US), [""; 0]);
         let disconnects = |line: &String| line.starts_with("l2-agg: prdcr_stop");
