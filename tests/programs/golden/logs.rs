@@ -134,6 +134,8 @@ async fn several_maestros() {
     // Instances with different member lists may both manage a daemon, and report each other's changes. The
     // daemon rejects a command that the other instance has just sent.
     transcript.replace(r"\n.* \[(?:EXTERNAL_CHANGE|COMMAND_REJECTED(?: resolved)?)\]", "");
+    // The first two instances both have this sampler, and the second may configure it first.
+    transcript.replace(r"\n.* on sampler-7 .* \[PLUGIN_OPTIONS_UNKNOWN(?: resolved)?\]", "");
     // These lines depend on when the instance polls the others.
     transcript.replace(r"\n.* \[(?:INSTANCE_MISMATCH resolved|PRODUCERS_NOT_COLLECTED(?: resolved)?)\]", "");
     let mut first = start(0, &WITH_ETCD);
