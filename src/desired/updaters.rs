@@ -125,8 +125,7 @@ fn reconcile_updater(
             ours.remove(piece);
             if !found.running {
                 has_stopped_piece = true;
-                let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, piece);
-                changes.push(Change::visible(Subject::Updater(part_label(wanted, parts)), vec![start.into()]));
+                changes.push(Change::visible(Subject::Updater(part_label(wanted, parts)), start(piece, found, wanted)));
             }
         }
     }
@@ -268,6 +267,19 @@ fn normalize_matches<'a>(
     matches.map(|(field, regex)| format!("{field}={regex}")).collect()
 }
 
+/// Returns the steps that start a stopped updater. ldmsd does not report the producer expressions, so an updater that
+/// lists no producer may lack them, and would then miss the samplers that advertise themselves later.
+fn start(name: &Name, found: &ObservedUpdater, wanted: &UpdaterWanted) -> Vec<Step> {
+    let producers = if found.producers.is_empty() { add_producers(name, wanted) } else { Vec::new() };
+    let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, name);
+    producers.into_iter().chain([start]).map(Step::from).collect()
+}
+
+fn add_producers(name: &Name, wanted: &UpdaterWanted) -> Vec<Command> {
+    let add = |regex| Command::new(Verb::UpdtrPrdcrAdd).with(Attribute::Name, name).with(Attribute::Regex, regex);
+    producer_expressions(wanted).into_iter().map(add).collect()
+}
+
 /// Returns the steps that add and start an updater. A producer can be deleted only when no updater lists it
 /// ([`crate::ldmsd::operations::producers`]), so the producers in `to_delete` are removed from the updater again.
 fn add<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Iterator<Item = &'a Name>) -> Vec<Step> {
@@ -278,9 +290,7 @@ fn add<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Iterator<Item = 
         .with_some(Attribute::AutoInterval, (wanted.mode == UpdaterMode::Auto).then_some(true))
         .with_some(Attribute::Push, wanted.mode.push())
         .with_some(Attribute::Perm, wanted.perm);
-    let producers = producer_expressions(wanted)
-        .into_iter()
-        .map(|regex| Command::new(Verb::UpdtrPrdcrAdd).with(Attribute::Name, name).with(Attribute::Regex, regex));
+    let producers = add_producers(name, wanted);
     let without = alternations(to_delete.map(Name::as_str))
         .into_iter()
         .map(|regex| Command::new(Verb::UpdtrPrdcrDel).with(Attribute::Name, name).with(Attribute::Regex, regex));

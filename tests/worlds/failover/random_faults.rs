@@ -8,7 +8,7 @@ const DEFAULT_SEED_COUNT: usize = 6;
 /// Seeds that once failed. A rejected stop was reported and retried endlessly; a rejection was reported again after a
 /// new configuration extended the change; a stray producer was stopped just as its sets became ready.
 const REGRESSIONS: &[u64] =
-    &[282, 410, 477, 478, 100_002, 100_051, 1_345_230, 37_600_339, 44_851_596, 51_490_368, 91_205_973];
+    &[282, 410, 477, 478, 100_002, 100_051, 1_345_230, 37_600_339, 41_230_232, 44_851_596, 51_490_368, 91_205_973];
 const REGRESSIONS_BY_SETS: &[u64] = &[100_003, 100_020, 9_159_305, 33_284_668, 44_989_588, 51_077_553];
 
 #[test]
