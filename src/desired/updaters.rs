@@ -141,8 +141,8 @@ fn reconcile_updater(
             _ => true,
         };
         let mut replaced: Vec<(&Name, &ObservedUpdater)> = ours.extract_if(.., |_, found| replaced(found)).collect();
-        // An interrupted replacement leaves a stopped updater, which must not be kept instead of the running one.
-        replaced.sort_by_key(|(_, found)| !found.running);
+        // An updater that fetches nothing must not be kept instead of one that does.
+        replaced.sort_by_key(|(_, found)| (!found.running, found.producers.is_empty()));
         let mut kept_running: Vec<&ObservedUpdater> = Vec::new();
         for (name, found) in replaced {
             let is_disjoint_piece = |other: &&ObservedUpdater| {

@@ -16,7 +16,7 @@ use crate::harness::world::{MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 6;
 /// Seeds that once failed.
-const REGRESSIONS: &[u64] = &[27_918_639, 28_484_106, 42_003_960, 67_908_909, 96_610_247];
+const REGRESSIONS: &[u64] = &[27_003_438, 27_918_639, 28_484_106, 42_003_960, 67_908_909, 96_610_247];
 
 fn converged_with_standby(seed: u64, cluster: Cluster, standby: bool) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
