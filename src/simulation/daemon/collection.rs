@@ -170,6 +170,12 @@ impl Daemon {
         sets.any(|set| set.state == SetState::Start && set.lost_lookup_race)
     }
 
+    /// Returns whether a copy of one of a producer's sets waits for an update that will never end.
+    pub fn has_hung_copy(&self, producer: &str) -> bool {
+        let mut sets = self.producers.get(producer).into_iter().flat_map(|producer| producer.sets.values());
+        sets.any(|set| matches!(set.state, SetState::Updating { ticket: u64::MAX, .. }))
+    }
+
     /// Permanently stops the updates of this daemon's valid copy of a metric set, which happens when another producer
     /// drops a set of the same name.
     ///

@@ -315,6 +315,11 @@ impl Daemon {
         self.delete_producer(name, MISSING, "The producer is in use.")
     }
 
+    /// Returns whether `prdcr_start` has leaked a reference to a producer, which can then never be deleted.
+    pub fn is_undeletable(&self, producer: &str) -> bool {
+        self.producers.get(producer).is_some_and(|producer| producer.has_leaked_reference)
+    }
+
     /// Deletes a producer that nothing refers to.
     pub(super) fn delete_producer(&mut self, name: &str, missing: &str, in_use: &str) -> Outcome {
         let producer = self.producers.get(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))?;
