@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Which behaviour of maestro would the tests miss? Changes the program, one behaviour at a time, and tells who notices.
 
-    tests/noticed.py [--draw COUNT] [WORD…]
+    tests/noticed.py [--check] [--draw COUNT] [WORD…]
 
 Each number of the rules is tried as 0 and ten times as large, and each function below returns what is written beside it.
 COUNT draws so many of the numbers, always the same ones; with WORDs, only changes that have one of them are tried. All
 this is built once, in a copy below target/noticed, where a variable of the environment chooses the change.
+--check only type-checks that copy.
 
 A change that nobody notices is a rule that lacks a test, or one that nobody needs.
 """
@@ -70,8 +71,8 @@ FUNCTIONS = [
     ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "excessive_removal", "None", ["lib", "programs"]),
     ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "previous_configuration", "Ok(None)", ["programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
-     "UnixListener::bind(std::env::temp_dir().join(format!(\"{:?}\", std::time::Instant::now())))"
-     ".map(|listener| FileClaim { _listener: listener }).map_err(|_| Box::default())", ["programs"]),
+     "FileClaim { path: path.to_owned(), state: UnixListener::bind(socket_name(&path.join(std::process::id().to_string())))"
+     ".map_or_else(State::Failed, State::Held) }", ["programs"]),
     ("an instance that ends gives up its place", "src/runtime/peers.rs", "leave", "", ["programs"]),
     ("so does a single maestro", "src/runtime/single.rs", "leave", "", ["programs"]),
     ("foreign pages get no answer", "src/http/host.rs", "has", "true", ["lib", "programs"]),
@@ -225,6 +226,7 @@ def noticing(programs, change, tests):
 
 def main():
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    options.add_argument("--check", action="store_true")
     options.add_argument("--draw", type=int, metavar="COUNT")
     options.add_argument("words", nargs="*", metavar="WORD")
     options = options.parse_args()
@@ -236,6 +238,12 @@ def main():
     (COPY / "src/changes.rs").write_text(SWITCH)
     with (COPY / "src/lib.rs").open("a") as lib:
         lib.write("\n#[allow(missing_docs)]\npub mod changes;\n")
+    if options.check:
+        env = {**os.environ, "CARGO_TARGET_DIR": str(COPY.parent / "build")}
+        if subprocess.run(["cargo", "check", "--locked", "--lib", "--profile", "test"], cwd=COPY, env=env).returncode:
+            sys.exit("noticed.py: the changed program cannot be built")
+        print(f"{len(changes)} changes compile")
+        return
     if options.draw is not None:
         drawn = random.Random(54).sample(changes[len(FUNCTIONS):], options.draw)
         changes = changes[: len(FUNCTIONS)] + drawn
