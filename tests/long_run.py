@@ -1,7 +1,7 @@
-"""Runs the random tests with new seeds until the time is up, and then lists the failures by message.
+"""Runs the random tests with new seeds until the time is up, and then lists the failures by class and rule.
 
 First runs the checks that are too slow for CI: every scenario in every variant, the property tests outside the
-simulation with a new seed, and the scale benchmark. These always run to their end.
+simulation with a new seed, a type check of the mutations, and the scale benchmark. These always run to their end.
 """
 
 import argparse
@@ -14,12 +14,15 @@ import shlex
 import subprocess
 import sys
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 PROFILE = ["--locked", "--profile", "long-run"]
+CHECK_MUTATIONS = ["tests/noticed.py", "--check"]
 VARIANTS = ["peers", "advertise", "aliased", "sets"]
+# The classes of tests/worlds/harness/judgement.rs, the worst first, and one for the failures of all other checks.
+CLASSES = ["Safety", "Recovery", "PromisedCost", "Efficiency", "Other"]
 WORLD_TIMEOUT_S = 300
 # A smaller sample says little about the share of failures that had a loss limit.
 MIN_COUNTED_FAILURES = 100
@@ -44,12 +47,13 @@ def build_worlds():
     return next(each["executable"] for each in messages if each.get("target", {}).get("name") == "worlds")
 
 
-def message_of(output):
-    """Returns the first complaint of a failed test, without the numbers and sets in which similar failures differ."""
-    output = output.partition("minimal failing input")[0]
-    found = re.search(r'^ +"(.* .*)",$', output, re.MULTILINE) or re.search(r"panicked at .*\n(.*)", output)
+def rule_of(output):
+    """Returns the worst class and rule that a failed test names. Without any, its message stands for the rule."""
+    if broken := re.findall(rf"\[({'|'.join(CLASSES)}): (\w+)\]", output):
+        return min(broken, key=lambda each: CLASSES.index(each[0]))
+    found = re.search(r"panicked at .*\n(.*)", output)
     text = found[1] if found else (output.strip().splitlines() or ["no output"])[-1]
-    return re.sub(r"\d[\d.]*", "N", re.sub(r"[\w-]+/\w+", "SET", text))[:100]
+    return "Other", re.sub(r"\d[\d.]*", "N", text)[:100]
 
 
 class LongRun:
@@ -57,10 +61,11 @@ class LongRun:
         self.program = build_worlds()
         self.failures = []
         self.loss_limits = []
+        self.ldmsd_defects = []
 
     def run(self, variables, command, timeout=None):
         """Returns whether a command has succeeded, and its output."""
-        quick = {"RUST_BACKTRACE": "0", "PROPTEST_MAX_SHRINK_ITERS": "0"}
+        quick = {"RUST_BACKTRACE": "0", "PROPTEST_MAX_SHRINK_ITERS": "0", "MAESTRO_SIMULATION_NO_SHRINKING": "1"}
         try:
             done = subprocess.run(
                 command, env=os.environ | quick | variables, capture_output=True, text=True, timeout=timeout, check=False
@@ -71,8 +76,9 @@ class LongRun:
 
     def fail(self, variables, command, output):
         line = shlex.join([*(f"{name}={value}" for name, value in variables.items()), *command])
-        print(f"long_run.sh: FAILED: {line}", flush=True)
-        self.failures.append((message_of(output), line))
+        rule = rule_of(output)
+        print(f"long_run.sh: FAILED: {': '.join(rule)}: {line}", flush=True)
+        self.failures.append((rule, line))
 
     def cargo_test(self, variables, options, filters=()):
         command = ["cargo", "test", *options, "--no-fail-fast", "--"]
@@ -91,26 +97,29 @@ class LongRun:
         properties = [name for _, name, text in tests if is_property(text)]
         targets = ["--locked", "--lib", "--test", "daemons", "--test", "files"]
         self.cargo_test({"PROPTEST_RNG_SEED": str(seed)}, targets, [*properties, "fuzzed"])
+        print("long_run.sh:", *CHECK_MUTATIONS, flush=True)
+        passed, output = self.run({}, CHECK_MUTATIONS)
+        if not passed:
+            self.fail({}, CHECK_MUTATIONS, output)
         subprocess.run(["cargo", "build", *PROFILE, "--example", "ldmsd_sim"], check=True)
         self.cargo_test({}, [*PROFILE, "--bench", "scale"])
 
-    def world(self, test, text, seed):
+    def world(self, test, seed):
         variables = {"MAESTRO_SIMULATION_SEED": str(seed)}
-        if is_property(text):
-            variant = VARIANTS[seed % len(VARIANTS)]
-            variables = {"PROPTEST_RNG_SEED": str(seed), "PROPTEST_CASES": "1", "MAESTRO_SIMULATION_VARIANT": variant}
         passed, output = self.run(variables, [self.program, "--exact", test, "--show-output"], WORLD_TIMEOUT_S)
         self.loss_limits.extend(re.findall(r"(\d+) of (\d+) aggregator failures had a loss limit", output))
+        for count, defect in re.findall(r"accepted (\d+) x the ldmsd defect (\w+)", output):
+            self.ldmsd_defects.extend([defect] * int(count))
         if not passed or " 1 passed" not in output:
             self.fail(variables, ["cargo", "test", *PROFILE, "--test", "worlds", test], output)
 
-    def worlds(self, tests, seeds, deadline):
-        """Runs each test in turn, at least once. Returns the number of runs."""
+    def worlds(self, tests, seeds, deadline, most):
+        """Runs each test in turn, at least once, until the deadline or `most` runs. Returns the number of runs."""
         count = 0
-        for test, text in itertools.cycle(tests):
+        for test in itertools.islice(itertools.cycle(tests), most):
             if count >= len(tests) and time.monotonic() >= deadline:
                 break
-            self.world(test, text, seeds.randrange(10**6, 10**8))
+            self.world(test, seeds.randrange(10**6, 10**8))
             count += 1
         return count
 
@@ -119,12 +128,15 @@ class LongRun:
         limited, total = (sum(int(counts[column]) for counts in self.loss_limits) for column in (0, 1))
         print(f"long_run.sh: {limited} of {total} aggregator failures had a loss limit")
         if total >= MIN_COUNTED_FAILURES and 2 * limited < total:
-            self.failures.append(("fewer than half of the failures had a loss limit", "tests/long_run.sh --only ''"))
+            rule = ("Other", "fewer than half of the failures had a loss limit")
+            self.failures.append((rule, "tests/long_run.sh --only ''"))
+        for defect, count in sorted(Counter(self.ldmsd_defects).items()):
+            print(f"long_run.sh: accepted {count} x the ldmsd defect {defect}")
         groups = defaultdict(list)
-        for message, command in self.failures:
-            groups[message].append(command)
-        for message, commands in sorted(groups.items(), key=lambda group: -len(group[1])):
-            print(f"\n{len(commands)} x {message}", *commands, sep="\n    ")
+        for rule, command in self.failures:
+            groups[rule].append(command)
+        for rule in sorted(groups, key=lambda rule: (CLASSES.index(rule[0]), -len(groups[rule]), rule)):
+            print(f"\n{len(groups[rule])} x {': '.join(rule)}", *groups[rule], sep="\n    ")
         print(f"\nlong_run.sh: FAILED: {len(self.failures)}" if groups else "long_run.sh: nothing found")
         return 1 if groups else 0
 
@@ -134,11 +146,11 @@ def main():
     parser.add_argument("minutes", nargs="?", type=float, default=28, help="the time budget, with builds (default: 28)")
     parser.add_argument("seed", nargs="?", type=int, default=random.randrange(10**8), help="determines all other seeds")
     parser.add_argument("--only", metavar="TEXT", help="run only the random worlds whose names contain TEXT; '' for all")
+    parser.add_argument("--worlds", metavar="COUNT", type=int, help="end after COUNT new worlds, if time is left")
     arguments = parser.parse_args()
     deadline = time.monotonic() + 60 * arguments.minutes
     tests = [("::".join([*module, name]), text) for module, name, text in functions("tests/worlds")]
-    tests = [(test, text) for test, text in tests if "chosen_seeds(" in text or is_property(text)]
-    tests = [(test, text) for test, text in tests if (arguments.only or "") in test]
+    tests = [test for test, text in tests if "run_random_worlds(" in text and (arguments.only or "") in test]
     if not tests:
         sys.exit(f"long_run.sh: no random test has `{arguments.only}` in its name")
 
@@ -146,9 +158,14 @@ def main():
     run = LongRun()
     if arguments.only is None:
         run.slow_checks(arguments.seed)
-    streams = [random.Random(f"{arguments.seed} {core}") for core in range(len(os.sched_getaffinity(0)))]
-    with ThreadPoolExecutor(len(streams)) as pool:
-        count = sum(pool.map(lambda seeds: run.worlds(tests, seeds, deadline), streams))
+    cores = len(os.sched_getaffinity(0))
+
+    def work(core):
+        most = None if arguments.worlds is None else len(range(core, arguments.worlds, cores))
+        return run.worlds(tests, random.Random(f"{arguments.seed} {core}"), deadline, most)
+
+    with ThreadPoolExecutor(cores) as pool:
+        count = sum(pool.map(work, range(cores)))
     print(f"long_run.sh: {count} new seeds in {len(tests)} random tests")
     return run.report()
 

@@ -1,5 +1,5 @@
-//! Tests the control loop against simulated daemons on a virtual clock. Each simulation is called a world, and its
-//! random faults are generated from a seed.
+//! Tests the control loop against simulated daemons on a virtual clock. Each simulation is called a world. The scenario
+//! of a random world is drawn from a seed before the world runs.
 //!
 //! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --test worlds` runs more seeds than the default.
 //! - `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` runs one seed and prints a trace.
@@ -13,7 +13,9 @@ mod dry_run;
 mod failover;
 mod harness;
 mod high_availability;
+mod judging;
 mod plugins;
+mod regressions;
 mod reporting;
 mod simulator;
 mod stores;

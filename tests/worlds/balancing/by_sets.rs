@@ -12,7 +12,7 @@ use maestro::util::Name;
 use maestro::util::hostlist::expand;
 
 use crate::harness::clusters::{TREE, fixture, read, uneven};
-use crate::harness::random_worlds::by_sets;
+use crate::harness::scenarios::by_sets;
 use crate::harness::scenarios::converged;
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
@@ -91,7 +91,7 @@ fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
             world.run_for(60 * SECOND_US);
             assert_eq!(world.faults_of_state(), [""; 0]);
             assert_eq!(world.lost_samples(returned_us), [""; 0]);
-            assert_eq!(world.history.violations, [""; 0]);
+            assert_eq!(world.history.violations, []);
             world.assert_converges();
         }
     }
@@ -202,7 +202,7 @@ fn producer_that_becomes_too_heavy_is_split_without_loss() {
         world.run_for(60 * SECOND_US);
         assert!(split_producers(&world).contains("node-1-10002"));
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         assert_eq!(world.lost_samples(begin_us), [""; 0]);
         world.assert_converges();
     }

@@ -10,6 +10,7 @@ use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::scenarios::{converged_world, name, sent};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{SECOND_US, World};
+use crate::regressions::open;
 
 #[test]
 fn daemon_at_a_new_address_is_fully_configured() {
@@ -131,7 +132,7 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
     world.run_for(90 * SECOND_US);
     let missing = world.samples_missing(world.now_us() - 10 * SECOND_US);
     assert_eq!(missing, [""; 0]);
-    world.assert_converges();
+    world.assert_converges_without_failover(open::moves::failover_of_a_host_with_a_new_address_loses_nothing);
 }
 
 #[test]

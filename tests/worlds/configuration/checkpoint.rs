@@ -35,7 +35,7 @@ fn sent_after_restart(world: &mut World, change: impl FnOnce(&mut Cluster)) -> B
     let begin_us = world.now_us();
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
     subjects_sent_since(world, begin_us)
 }
 
@@ -234,7 +234,7 @@ fn permission_changes_affect_only_their_objects() {
     change_permissions(&mut cluster);
     world.configure(cluster);
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
     check_permissions(&subjects_sent_since(&world, begin_us));
     assert_eq!(world.faults_of_state(), [""; 0]);
     let begin_us = world.now_us();

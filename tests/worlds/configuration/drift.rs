@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use crate::harness::clusters::fixture;
+use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::scenarios::{converged_world, name};
 use crate::harness::world::{SECOND_US, World};
 
@@ -123,6 +124,7 @@ fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
     world.start_maestro();
     world.run_for(60 * SECOND_US);
     assert_eq!(world.history.count::<StuckSetsReconnect>(), 1);
+    assert_eq!(world.history.ldmsd_defects, [(LdmsdDefect::HungCopy, 1)].into());
     assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0]);
     world.assert_converges();
 }

@@ -1,4 +1,4 @@
-//! Property test: daemons start from their generated files, and maestro takes them over without an interruption.
+//! Daemons start from their generated files, and maestro takes them over without an interruption.
 
 use std::collections::BTreeSet;
 
@@ -6,16 +6,55 @@ use maestro::config::parse::read_cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
-use proptest::prelude::*;
-use proptest::sample::select;
+use serde::{Deserialize, Serialize};
 
-use super::initial_states::variants::variant;
+use super::initial_states::variants::{ConfigVariant, variant};
 use crate::harness::clusters::read;
-use crate::harness::invariants::FINDINGS;
-use crate::harness::seeds::proptest_config;
+use crate::harness::invariants::MISTAKES;
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::replay::Scenario;
+use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::startup_files::{commands_of_files, run_files};
-use crate::harness::variants::as_written;
+use crate::harness::timeline::VersionText;
+use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
+
+const DEFAULT_SEED_COUNT: usize = 7;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, bound(deserialize = "'de: 'static"))]
+pub(crate) struct GeneratedFiles {
+    #[serde(with = "VersionText")]
+    version: LdmsVersion,
+    latencies: u64,
+    has_second_aggregator: bool,
+    config: ConfigVariant,
+}
+
+impl Scenario for GeneratedFiles {
+    fn smaller(&self) -> Vec<GeneratedFiles> {
+        self.config.smaller().into_iter().map(|config| GeneratedFiles { config, ..self.clone() }).collect()
+    }
+}
+
+impl GeneratedFiles {
+    /// Starts the daemons from their files. Returns `None` if a daemon refuses a line, and `check` has warned.
+    fn boot(&self) -> Option<World> {
+        let yaml = if self.has_second_aggregator { self.config.yaml() } else { self.config.yaml_with_one_aggregator() };
+        // The configurations are drawn with and without advertisers.
+        let mut world = World::in_variant(self.latencies, self.version, Variant::Peers, read(&yaml));
+        // Random configurations have mistakes, which maestro rightly reports.
+        world.history.expected_findings = MISTAKES.into();
+        world.skip_convergence_check();
+        let files = commands_of_files(&world, self.version);
+        let refused = run_files(&mut world, &files);
+        if !refused.is_empty() && !read_cluster("variant.yaml", &yaml).1.is_empty() {
+            return None;
+        }
+        world.violations(Rule::DaemonCrashed, refused.iter().map(|line| format!("this line ends its daemon: {line}")));
+        Some(world)
+    }
+}
 
 /// Returns whether a command repeats a line of the `file` whose effect ldmsd does not report.
 fn repeats_unreported_setting(command: &Command, file: &[Command]) -> bool {
@@ -46,40 +85,45 @@ fn selected_commands(world: &World, since_us: u64, is_selected: impl Fn(&Name, &
     sent.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect()
 }
 
-proptest! {
-    #![proptest_config(proptest_config())]
+pub(crate) fn judge_generated_files(scenario: &GeneratedFiles) -> Judgement {
+    let Some(mut world) = scenario.boot() else { return Judgement::default() };
+    let files = commands_of_files(&world, scenario.version);
+    world.run_for(10 * SECOND_US);
+    let begin_us = world.now_us();
+    world.start_maestro();
+    world.run_for(80 * SECOND_US);
+    let is_expected = |daemon: &Name, command: &Command| {
+        repeats_unreported_setting(command, &files[daemon])
+            || is_temporary(command)
+            || (scenario.has_second_aggregator && prepares_failover(command))
+    };
+    let needless = selected_commands(&world, begin_us, |daemon, command| !is_expected(daemon, command));
+    world.violations(Rule::NeedlessCommand, needless);
 
-    #[test]
-    fn daemons_start_from_files_in_the_state_that_maestro_wants(
-        variant in variant(),
-        has_second_aggregator in any::<bool>(),
-        version in select(vec![LdmsVersion::V44, LdmsVersion::V45]),
-    ) {
-        as_written("the configurations are drawn with and without advertisers");
-        let yaml = if has_second_aggregator { variant.yaml() } else { variant.yaml_with_one_aggregator() };
-        let mut world = World::new(1, version, read(&yaml));
-        // Random configurations have mistakes, which maestro rightly reports.
-        world.history.expected_findings = FINDINGS.into();
-        world.skip_convergence_check();
-        let files = commands_of_files(&world, version);
-        let refused = run_files(&mut world, &files);
-        let has_warnings = !read_cluster("variant.yaml", &yaml).1.is_empty();
-        prop_assume!(refused.is_empty() || !has_warnings);
-        prop_assert_eq!(refused, [""; 0]);
+    let settled_us = world.now_us();
+    world.run_for(80 * SECOND_US);
+    world.violations(Rule::NoRest, world.sent_since(settled_us));
+    world.check_flow();
+    world.fail_over_in_each_group();
+    world.judge_without_routes()
+}
 
-        world.run_for(10 * SECOND_US);
-        let begin_us = world.now_us();
-        world.start_maestro();
-        world.run_for(80 * SECOND_US);
-        let is_expected = |daemon: &Name, command: &Command| {
-            repeats_unreported_setting(command, &files[daemon])
-                || is_temporary(command)
-                || (has_second_aggregator && prepares_failover(command))
+fn draw(seed: u64) -> GeneratedFiles {
+    let mut dice = Dice::new(seed);
+    loop {
+        let scenario = GeneratedFiles {
+            version: dice.pick(&[LdmsVersion::V44, LdmsVersion::V45]),
+            latencies: seed,
+            has_second_aggregator: dice.one_in(2),
+            config: dice.sample(variant()),
         };
-        prop_assert_eq!(selected_commands(&world, begin_us, |daemon, command| !is_expected(daemon, command)), [""; 0]);
-
-        let settled_us = world.now_us();
-        world.run_for(80 * SECOND_US);
-        prop_assert_eq!(selected_commands(&world, settled_us, |_, _| true), [""; 0]);
+        if scenario.boot().map(|mut world| world.judge_without_routes()).is_some() {
+            return scenario;
+        }
     }
+}
+
+#[test]
+fn daemons_start_from_files_in_the_state_that_maestro_wants() {
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_generated_files);
 }

@@ -1,6 +1,6 @@
 //! Tests daemons of the LDMS development branch that several aggregators collect from.
 //!
-//! Such a daemon hangs if too many of its sets are deleted, which fails the test with a panic.
+//! Such a daemon hangs if too many of its sets are deleted, which fails the test.
 
 use maestro::config::model::PluginConfig;
 use maestro::ldmsd::Verb;
@@ -9,12 +9,13 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use crate::harness::clusters::{TREE, read, with_two_tops};
-use crate::harness::scenarios::{converged_world, name};
+use crate::harness::final_checks::REST_US;
+use crate::harness::scenarios::{converged_on, name};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
-fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
-    let mut world = converged_world(1, with_two_tops());
+pub(crate) fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
+    let mut world = converged_on(LdmsVersion::Main, 1, with_two_tops());
     for round in 0..8 {
         let leaving = name(["agg-1", "agg-2", "agg-3"][round % 3]);
         if round % 2 == 0 {
@@ -35,9 +36,9 @@ fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
         }
     }
     // Renewing the connections to an aggregator costs its sets one sample.
-    let mut failed = world.end();
-    failed.retain(|failure| !failure.contains(": 1 samples are lost"));
-    assert_eq!(failed, [""; 0]);
+    let mut judgement = world.end_within(REST_US);
+    judgement.failures.retain(|failure| !failure.text.contains(": 1 samples are lost"));
+    judgement.assert_passes();
 }
 
 #[test]
@@ -47,7 +48,7 @@ fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
     let roof =
         "  - { names: roof, hosts: roof, endpoints: [ { names: roof-ep, ports: 10301, maestro_comm: true } ] }\n";
     yaml = yaml.replace("aggregators:\n", &format!("{roof}aggregators:\n  - {{ daemons: roof, peers: [ {{ endpoints: \"node-[1-6]-ep\", reconnect: 1s, updaters: [ {{ interval: 1s, offset: 300ms }} ] }} ] }}\n"));
-    let mut world = converged_world(1, read(&yaml));
+    let mut world = converged_on(LdmsVersion::Main, 1, read(&yaml));
     world.history.expected_findings = vec![StoragePolicyMatchesNothing::CODE];
     for round in 1..=3 {
         let mut cluster = (*world.cluster).clone();
@@ -67,7 +68,7 @@ fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
 
 #[test]
 fn permission_change_deletes_no_set() {
-    let mut world = converged_world(1, read(TREE));
+    let mut world = converged_on(LdmsVersion::Main, 1, read(TREE));
     let mut cluster = (*world.cluster).clone();
     for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
         plugin.config = vec![PluginConfig::Line(format!("schema={} perm=0444", plugin.plugin))];

@@ -3,39 +3,29 @@
 use std::collections::BTreeSet;
 
 use maestro::config::model::Cluster;
-use maestro::config::parse::read_cluster;
 use maestro::dry_run::impact::{Change, Consequence, Loss, predict_changes};
 use maestro::report::catalog::daemon_settings::SetNamesWillChange;
 use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
 use maestro::report::catalog::metric_sets::UpdaterMatchesNothing;
 use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::simulation::daemon::LdmsVersion;
-use proptest::prelude::*;
 use proptest::sample::subsequence;
+use serde::{Deserialize, Serialize};
 
-use crate::harness::clusters::TREE as YAML;
-use crate::harness::seeds::proptest_config;
+use crate::harness::clusters::{TREE as YAML, edited, read};
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::replay::{Scenario, without_each};
+use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::variants::{Variant, in_each, not_in};
 use crate::harness::world::{SECOND_US, World};
 
 const SEED: u64 = 1;
+const DEFAULT_SEED_COUNT: usize = 7;
 /// Edits that make the cluster sample and fetch five times a second.
 const FAST: [(&str, &str); 3] =
     [("interval: 1s", "interval: 200ms"), ("offset: 200ms", "offset: 50ms"), ("offset: 400ms", "offset: 100ms")];
 const FEWER_AGGREGATORS: [(&str, &str); 2] = [("agg-[1-3]", "agg-[1-2]"), ("a-[1-3]", "a-[1-2]")];
 const FEWER_SAMPLERS: [(&str, &str); 2] = [("node-[1-6]", "node-[1-5]"), ("h-[1-6]", "h-[1-5]")];
-
-fn edited(yaml: &str, edits: &[(&str, &str)]) -> String {
-    edits.iter().fold(yaml.to_owned(), |yaml, (old, new)| {
-        assert!(yaml.contains(old), "{old}");
-        yaml.replace(old, new)
-    })
-}
-
-fn read(yaml: &str) -> Cluster {
-    let (cluster, diagnostics) = read_cluster("edited.yaml", yaml);
-    cluster.unwrap_or_else(|| panic!("{diagnostics:?}"))
-}
 
 /// The effect of a configuration change on the metric sets of the storing aggregator.
 #[derive(Debug, Default)]
@@ -53,10 +43,21 @@ struct Outcome {
 /// Applies `edits`, and returns the predicted changes and the actual outcome. If `with_maestro` is false, maestro is
 /// stopped during the change and started afterwards.
 fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<Change>, Outcome) {
+    let new_world = |cluster| World::new(SEED, LdmsVersion::Main, cluster);
+    let (_, predicted, outcome) = apply_edits_in(new_world, yaml, edits, with_maestro);
+    (predicted, outcome)
+}
+
+fn apply_edits_in(
+    new_world: impl FnOnce(Cluster) -> World,
+    yaml: &str,
+    edits: &[(&str, &str)],
+    with_maestro: bool,
+) -> (World, Vec<Change>, Outcome) {
     let (before, after) = (read(yaml), read(&edited(yaml, edits)));
     let mut all = after.clone();
     all.daemons.extend(before.daemons.clone().into_inner());
-    let mut world = World::new(SEED, LdmsVersion::Main, all);
+    let mut world = new_world(all);
     let [before, after] = [before, after].map(|cluster| world.variant.rewrite(cluster));
     world.configure(before.clone());
     world.start_maestro();
@@ -73,7 +74,10 @@ fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<C
     }
     world.run_for(30 * SECOND_US);
     let mut outcome = Outcome::default();
-    for ((_, instance), times) in world.history.series.iter().filter(|((collector, _), _)| collector == "top") {
+    for ((_, instance), fetched) in world.history.series.iter().filter(|((collector, _), _)| collector == "top") {
+        let stored = world.history.rows.get(instance).and_then(|policies| policies.get("memory"));
+        // An edit of the schema ends the rows of a set that is still fetched.
+        let times = stored.filter(|rows| rows.last() == fetched.last()).unwrap_or(fetched);
         let times: Vec<u64> = times.iter().copied().filter(|time_us| time_us + 5 * SECOND_US > begin_us).collect();
         let (Some(first), Some(last)) = (times.first(), times.last()) else { continue };
         if *first > begin_us {
@@ -95,7 +99,7 @@ fn apply_edits(yaml: &str, edits: &[(&str, &str)], with_maestro: bool) -> (Vec<C
     world.history.excuse_findings(&StoragePolicyMatchesNothing::CODE);
     world.history.excuse_findings(&SetNamesWillChange::CODE);
     world.skip_convergence_check();
-    (predicted, outcome)
+    (world, predicted, outcome)
 }
 
 /// Returns the most samples that any of the changes is predicted to lose.
@@ -225,15 +229,40 @@ fn sets_that_are_recreated_during_a_handover_keep_arriving() {
     });
 }
 
-proptest! {
-    #![proptest_config(proptest_config())]
+/// One edit of [`YAML`] that combines several changes.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, bound(deserialize = "'de: 'static"))]
+pub(crate) struct CombinedEdit {
+    variant: Variant,
+    latencies: u64,
+    changes: Vec<Vec<(&'static str, &'static str)>>,
+}
 
-    #[test]
-    fn combined_changes_lose_what_is_predicted(edits in subsequence(EDITS.to_vec(), 1..=4)) {
-        let (predicted, outcome) = apply_edits(YAML, &edits.concat(), true);
-        let expected = predicted_samples(&predicted);
-        prop_assert!(outcome.lost <= expected + expected.min(1), "{outcome:?}\n{predicted:#?}");
-        let ends_data = predicted.iter().any(|change| change.loss == Loss::Data);
-        prop_assert_eq!(ends_data, !outcome.ended.is_empty(), "{:?}\n{:#?}", outcome, predicted);
+impl Scenario for CombinedEdit {
+    fn smaller(&self) -> Vec<CombinedEdit> {
+        without_each(self, |edit| &mut edit.changes)
     }
+}
+
+pub(crate) fn judge_edit(edit: &CombinedEdit) -> Judgement {
+    let new_world = |cluster| World::in_variant(edit.latencies, LdmsVersion::Main, edit.variant, cluster);
+    let (mut world, predicted, outcome) = apply_edits_in(new_world, YAML, &edit.changes.concat(), true);
+    let expected = predicted_samples(&predicted);
+    let ends_data = predicted.iter().any(|change| change.loss == Loss::Data);
+    if outcome.lost > expected + expected.min(1) || ends_data == outcome.ended.is_empty() {
+        let text: Vec<String> = predicted.iter().map(Change::to_string).collect();
+        world.violation(Rule::WrongPreview, format!("{outcome:?}, after {text:#?}"));
+    }
+    world.check_flow();
+    world.fail_over_in_each_group();
+    world.judge_without_routes()
+}
+
+#[test]
+fn combined_changes_lose_what_is_predicted() {
+    let draw = |seed| {
+        let changes = Dice::new(seed).sample(subsequence(EDITS.map(<[_]>::to_vec).to_vec(), 1..=4));
+        CombinedEdit { variant: Variant::choose(seed), latencies: seed, changes }
+    };
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_edit);
 }

@@ -1,5 +1,5 @@
 //! The predictions of `plan` and `--diff` match what then happens.
 
-mod diff;
-mod plan;
-mod takeover;
+pub(crate) mod diff;
+pub(crate) mod plan;
+pub(crate) mod takeover;

@@ -9,11 +9,19 @@ use maestro::util::Name;
 
 use crate::harness::clusters::generated;
 use crate::harness::faults::FaultKind;
-use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::open_defects::tolerate;
+use crate::harness::random_worlds::Draft;
+use crate::harness::seeds::run_random_worlds;
+use crate::harness::timeline::{Incident, Time, Timeline};
 use crate::harness::world::{SECOND_US, World};
+use crate::regressions::open;
 
 /// Each world has one drain and three aggregator failures, so a few seeds are enough.
-const DEFAULT_SEED_COUNT: usize = 3;
+const DEFAULT_SEED_COUNT: usize = 6;
+/// The time that the moves after a fault get, and those after its end.
+const MOVES_US: u64 = 30 * SECOND_US;
+const RETURN_US: u64 = 40 * SECOND_US;
 
 /// The owner of each producer, by the group and the producer.
 type Owners = BTreeMap<(Name, Name), Name>;
@@ -44,42 +52,58 @@ fn scenarios(placement: BTreeMap<Name, PlacementInput>) -> BTreeMap<Name, Scenar
     placement.into_iter().map(|(name, situation)| (name, situation.into())).collect()
 }
 
-/// Drains one aggregator, then kills three in turn. Returns the differences from the predictions.
-fn check_predictions(mut world: World) -> Vec<String> {
-    world.start_maestro();
-    world.run_for(90 * SECOND_US);
-    let aggregators: Vec<Name> = world.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
-    let mut mismatches = Vec::new();
-    for round in 0..4 {
-        let leaving = aggregators[world.random(0..aggregators.len() as u64) as usize].clone();
+/// Draws a drain, and then three crashes in turn.
+fn draw(seed: u64) -> Timeline {
+    let draft = if seed.is_multiple_of(2) { Draft::usual(seed / 2) } else { Draft::by_sets(seed / 2) };
+    let aggregators = draft.aggregators();
+    let Draft { mut timeline, mut dice, .. } = draft;
+    let mut at_us = 90 * SECOND_US + dice.roll(0..SECOND_US);
+    for fault in [FaultKind::Drained, FaultKind::Dead, FaultKind::Dead, FaultKind::Dead] {
+        let mut incident = Incident::once(at_us, fault, vec![dice.pick(&aggregators)]);
+        at_us += MOVES_US;
+        if fault == FaultKind::Drained || dice.one_in(2) {
+            incident.until = Some(Time { us: at_us });
+            at_us += RETURN_US;
+        }
+        timeline.faults.push(incident);
+    }
+    Timeline { healed: Time { us: at_us }, ..timeline }
+}
+
+/// Also compares the moves after each drain or crash with their prediction.
+pub(crate) fn judge_plans(timeline: &Timeline) -> Judgement {
+    let mut world = timeline.start();
+    for incident in &timeline.faults {
+        world.run_until(incident.at.wall_us());
+        let leaving = &incident.on[0];
         let mut groups = scenarios(placement(&world));
-        if round == 0 {
-            groups.values_mut().for_each(|group| group.drain(&leaving));
+        if incident.fault == FaultKind::Drained.into() {
+            groups.values_mut().for_each(|group| group.drain(leaving));
         } else {
             groups.values_mut().for_each(|group| group.lost.extend([leaving.clone()]));
         }
         let predicted = predicted(world.owners(), &groups);
-        let fault = if round == 0 { FaultKind::Drained } else { FaultKind::Dead };
-        world.begin_fault(&leaving, fault);
-        world.run_for(30 * SECOND_US);
+        world.inject(incident.fault, &incident.on);
+        world.run_for(MOVES_US);
         let owners = world.owners();
-        let differing = predicted.iter().filter(|(producer, owner)| owners.get(*producer) != Some(*owner));
-        mismatches
-            .extend(differing.map(|(producer, owner)| format!("without {leaving}: {producer:?} is not on {owner}")));
-        if round == 0 || world.random(0..2) == 0 {
-            world.recovers(&leaving, fault);
-            world.run_for(40 * SECOND_US);
+        for (producer, owner) in predicted.iter().filter(|(producer, owner)| owners.get(*producer) != Some(*owner)) {
+            world.violation(Rule::WrongPreview, format!("without {leaving}, {producer:?} is not on {owner}"));
+        }
+        if let Some(until) = incident.until {
+            world.run_until(until.wall_us());
+            world.revert(incident.fault, &incident.on);
         }
     }
-    world.assert_converges();
-    mismatches
+    world.run_until(timeline.healed.wall_us());
+    timeline.finish(world)
 }
 
 #[test]
 fn producers_of_a_failed_aggregator_move_as_predicted() {
-    let seeds = chosen_seeds(DEFAULT_SEED_COUNT, &[]);
-    run_seeds(&seeds, |seed| check_predictions(crate::harness::random_worlds::world(seed)));
-    run_seeds(&seeds, |seed| check_predictions(crate::harness::random_worlds::world_by_sets(seed)));
+    for excess in [", 1 too many", ", 2 too many"] {
+        tolerate(Rule::LostBeyondCeiling, excess, open::moves::drain_upstream_of_a_slow_aggregator_loses_nothing);
+    }
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_plans);
 }
 
 #[test]

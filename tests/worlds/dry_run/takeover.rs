@@ -7,22 +7,73 @@ use maestro::agent::ConnectionInfo;
 use maestro::controller::{CheckpointEntries, Rebalance, Rehearsal};
 use maestro::dry_run::impact::{Change, ChangeKind, Consequence, Loss, ObjectKind, predict_takeover};
 use maestro::ldmsd::{Attribute, LdmsVersion, Verb};
+use maestro::report::catalog::daemon_settings::DuplicateUpdaters;
 use maestro::simulation::VirtualAgent;
 use maestro::simulation::daemon::directory_text;
 use maestro::util::Name;
-use proptest::prelude::*;
-use proptest::sample::{select, subsequence};
+use proptest::sample::subsequence;
+use serde::{Deserialize, Serialize};
 
-use crate::configuration::initial_states::variants::variant;
-use crate::harness::clusters::{TREE, read};
-use crate::harness::invariants::FINDINGS;
-use crate::harness::seeds::proptest_config;
+use crate::configuration::initial_states::variants::{ConfigVariant, variant};
+use crate::harness::clusters::{TREE, edited, read};
+use crate::harness::history::Sent;
+use crate::harness::invariants::{LEFTOVERS, MISTAKES};
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::replay::{Scenario, without_each};
+use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
-use crate::harness::variants::as_written;
+use crate::harness::timeline::VersionText;
+use crate::harness::variants::{Variant, as_written};
 use crate::harness::world::{SECOND_US, World};
 
+const DEFAULT_SEED_COUNT: usize = 7;
+
+/// A maestro with the `later` configuration starts beside daemons that run the `earlier` one.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, bound(deserialize = "'de: 'static"))]
+pub(crate) struct Takeover {
+    #[serde(with = "VersionText")]
+    version: LdmsVersion,
+    variant: Variant,
+    latencies: u64,
+    origin: Origin,
+    earlier: Configuration,
+    later: Configuration,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(bound(deserialize = "'de: 'static"))]
+enum Configuration {
+    /// [`TREE`], in which each first text is replaced by the second.
+    Edited(Vec<(&'static str, &'static str)>),
+    Drawn(Box<ConfigVariant>),
+}
+
+impl Configuration {
+    fn yaml(&self) -> String {
+        match self {
+            Configuration::Edited(edits) => edited(TREE, edits),
+            Configuration::Drawn(variant) => variant.yaml(),
+        }
+    }
+
+    fn smaller(&self) -> Vec<Configuration> {
+        match self {
+            Configuration::Edited(edits) => without_each(edits, |all| all).into_iter().map(Self::Edited).collect(),
+            Configuration::Drawn(variant) => variant.smaller().into_iter().map(Box::new).map(Self::Drawn).collect(),
+        }
+    }
+}
+
+impl Scenario for Takeover {
+    fn smaller(&self) -> Vec<Takeover> {
+        let earlier = self.earlier.smaller().into_iter().map(|earlier| Takeover { earlier, ..self.clone() });
+        earlier.chain(self.later.smaller().into_iter().map(|later| Takeover { later, ..self.clone() })).collect()
+    }
+}
+
 /// Who has configured the daemons.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 enum Origin {
     GeneratedFiles,
     HandWrittenFiles,
@@ -66,44 +117,20 @@ fn predict(world: &mut World) -> Vec<Change> {
     predict_takeover(rehearsal).changes
 }
 
-/// What the simulated daemons have done in the last seconds.
-struct Flow {
-    /// Each group with each metric set that it fetches.
-    collected: BTreeSet<(Name, String)>,
-    stored: BTreeSet<String>,
-    /// The sampler and the schema of each metric set.
-    sets: BTreeMap<String, (Name, String)>,
-    /// The aggregators on which each producer is started.
-    places: BTreeMap<Name, BTreeSet<Name>>,
-}
-
-impl Flow {
-    fn of(world: &mut World) -> Flow {
-        let since_us = world.now_us() - 10 * SECOND_US;
-        let fresh = world.history.series.iter().filter(|(_, times)| times.last() > Some(&since_us));
-        let group_at =
-            |host: &str| world.group_of(&world.cluster.daemons.values().find(|daemon| daemon.host == host)?.name);
-        let collected = fresh.map(|((host, set), _)| (group_at(host).unwrap().0, set.clone())).collect();
-        let stored =
-            world.network.rows.iter().filter(|row| row.sampled_us > since_us).map(|row| row.instance.clone()).collect();
-        let mut flow = Flow { collected, stored, sets: BTreeMap::new(), places: BTreeMap::new() };
-        for (name, daemon) in Arc::clone(&world.cluster).daemons.iter() {
-            if world.group_of(name).is_none() {
-                let sets = world.network.daemon(&daemon.host).unwrap().directory_sets(world.now_us());
-                flow.sets.extend(sets.into_iter().map(|set| (set.instance, (name.clone(), set.schema))));
-                continue;
-            }
-            for found in world.producers_on(name).into_values().filter(|found| found.state.is_started()) {
-                flow.places.entry(found.name).or_default().insert(name.clone());
-            }
+/// Returns the aggregators on which each producer is started.
+fn places(world: &mut World) -> BTreeMap<Name, BTreeSet<Name>> {
+    let mut places: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
+    for aggregator in Arc::clone(&world.cluster).groups.values().flat_map(|group| &group.aggregators) {
+        for found in world.producers_on(aggregator).into_values().filter(|found| found.state.is_started()) {
+            places.entry(found.name).or_default().insert(aggregator.clone());
         }
-        flow
     }
+    places
 }
 
 /// Returns each daemon with each kind of object that was sent a command other than a harmless repetition.
-fn touched_objects(world: &World, since_us: u64) -> BTreeSet<(Name, String)> {
-    let touched = world.history.commands_since(since_us).filter_map(|sent| {
+fn touched_objects<'s>(commands: impl Iterator<Item = &'s Sent>) -> BTreeSet<(Name, String)> {
+    let touched = commands.filter_map(|sent| {
         let kind = match sent.command.verb {
             _ if sent.command.get(Attribute::Name)?.starts_with("boost-") => return None,
             Verb::Load | Verb::Stop | Verb::Term => ObjectKind::Plugin,
@@ -118,38 +145,61 @@ fn touched_objects(world: &World, since_us: u64) -> BTreeSet<(Name, String)> {
     touched.collect()
 }
 
-fn running_world(origin: Origin, version: LdmsVersion, yaml: &str) -> Result<World, TestCaseError> {
-    let mut world = World::new(1, version, read(yaml));
-    // The preview is of a maestro with the default options.
-    world.settings.rebalance = Rebalance::default();
-    // Drawn configurations have mistakes, which maestro rightly reports.
-    world.history.expected_findings = FINDINGS.into();
-    world.skip_convergence_check();
-    if matches!(origin, Origin::EarlierMaestro) {
-        world.start_maestro();
-    } else {
-        let mut files = commands_of_files(&world, version);
-        if matches!(origin, Origin::HandWrittenFiles) {
-            write_by_hand(&mut files);
-        }
-        prop_assume!(run_files(&mut world, &files).is_empty());
+impl Takeover {
+    /// Returns a takeover of [`TREE`] with a file that has these edits.
+    fn of_tree(origin: Origin, version: LdmsVersion, edits: &[(&'static str, &'static str)]) -> Takeover {
+        let (earlier, later) = (Configuration::Edited(Vec::new()), Configuration::Edited(edits.to_vec()));
+        Takeover { version, variant: Variant::choose(1), latencies: 1, origin, earlier, later }
     }
-    world.run_for(40 * SECOND_US);
-    world.stop_maestro();
-    world.entries = CheckpointEntries::default();
-    Ok(world)
+
+    /// Starts the daemons. Returns `None` if one refuses a line of its file.
+    fn boot(&self) -> Option<World> {
+        let mut world = World::in_variant(self.latencies, self.version, self.variant, read(&self.earlier.yaml()));
+        // The preview is of a maestro with the default options.
+        world.settings.rebalance = Rebalance::default();
+        // Drawn configurations have mistakes, which maestro rightly reports.
+        world.history.expected_findings = [MISTAKES.as_slice(), &LEFTOVERS].concat();
+        world.skip_convergence_check();
+        if matches!(self.origin, Origin::EarlierMaestro) {
+            world.start_maestro();
+            return Some(world);
+        }
+        let mut files = commands_of_files(&world, self.version);
+        if matches!(self.origin, Origin::HandWrittenFiles) {
+            write_by_hand(&mut files);
+            world.history.expected_findings.push(DuplicateUpdaters::CODE);
+        }
+        run_files(&mut world, &files).is_empty().then_some(world)
+    }
+
+    fn running_world(&self) -> Option<World> {
+        let mut world = self.boot()?;
+        world.run_for(40 * SECOND_US);
+        world.stop_maestro();
+        world.entries = CheckpointEntries::default();
+        Some(world)
+    }
 }
 
-fn check_takeover(mut world: World, yaml: &str) -> Result<(), TestCaseError> {
-    world.configure(read(yaml));
-    let predicted = predict(&mut world);
+pub(crate) fn judge_takeover(takeover: &Takeover) -> Judgement {
+    let Some(mut world) = takeover.running_world() else { return Judgement::default() };
+    world.configure(read(&takeover.later.yaml()));
+    check_preview(&mut world);
+    world.check_flow();
+    world.fail_over_in_each_group();
+    world.judge_without_routes()
+}
+
+/// Starts maestro, and compares what it does with the preview.
+fn check_preview(world: &mut World) {
+    let predicted = predict(world);
     let text: Vec<String> = predicted.iter().map(Change::to_string).collect();
     let of_kinds = |kinds: &'static [ChangeKind]| predicted.iter().filter(move |change| kinds.contains(&change.kind));
     let producers = |kinds| of_kinds(kinds).flat_map(|change| &change.producers).collect::<BTreeSet<_>>();
-    let (before, begin_us) = (Flow::of(&mut world), world.now_us());
+    let (before, places_before, begin_us) = (world.flow(), places(world), world.now_us());
     world.start_maestro();
     world.run_for(100 * SECOND_US);
-    let after = Flow::of(&mut world);
+    let (after, places_after) = (world.flow(), places(world));
 
     let mut announced = BTreeSet::new();
     let mut ending = BTreeSet::new();
@@ -175,93 +225,112 @@ fn check_takeover(mut world: World, yaml: &str) -> Result<(), TestCaseError> {
         }
     }
     let uncollected = before.collected.difference(&after.collected).map(|(_, set)| set);
-    let ended: BTreeSet<_> =
-        uncollected.chain(before.stored.difference(&after.stored)).map(|set| before.sets[set].clone()).collect();
+    let unstored =
+        before.stored.iter().map(|(_, set)| set).filter(|set| after.stored.iter().all(|(_, other)| other != *set));
+    let origin = |set: &String| (before.sets[set].0.clone(), before.sets[set].1.schema.clone());
+    let ended: BTreeSet<_> = uncollected.chain(unstored).map(origin).collect();
     let wrong: Vec<_> = ended.symmetric_difference(&ending).filter(|(daemon, _)| !uncertain.contains(daemon)).collect();
-    prop_assert!(wrong.is_empty(), "data: {wrong:?} {text:#?}");
+    if !wrong.is_empty() {
+        world.violation(Rule::WrongPreview, format!("wrong about the data of {wrong:?}: {text:#?}"));
+    }
 
     let has_left = |producer: &&Name| {
-        !after.places.get(*producer).is_some_and(|places| places.is_superset(&before.places[*producer]))
+        !places_after.get(*producer).is_some_and(|places| places.is_superset(&places_before[*producer]))
     };
-    let moved: BTreeSet<&Name> = before.places.keys().filter(has_left).collect();
+    let moved: BTreeSet<&Name> = places_before.keys().filter(has_left).collect();
     let moving = producers(&[ChangeKind::ProducersRebalanced, ChangeKind::ProducerRemoved]);
-    prop_assert_eq!(&moved - &stranded, &moving - &stranded, "{:#?}", text);
+    let (moved, moving) = (&moved - &stranded, &moving - &stranded);
+    if moved != moving {
+        world.violation(Rule::WrongPreview, format!("{moved:?} have moved, instead of {moving:?}: {text:#?}"));
+    }
 
-    let mut touched = touched_objects(&world, begin_us);
-    // A producer cannot be re-created without its updaters.
-    for group in of_kinds(&[ChangeKind::ProducerChanged]).flat_map(|change| &change.groups) {
-        let aggregators = &world.cluster.groups[group].aggregators;
-        touched
-            .retain(|object| announced.contains(object) || object.1 != "Updater" || !aggregators.contains(&object.0));
+    let commands = || world.history.commands_since(begin_us);
+    let unannounced = &touched_objects(commands().filter(|sent| !is_implied(world, &predicted, sent))) - &announced;
+    let wrong = &unannounced | &(&announced - &touched_objects(commands()));
+    if !wrong.is_empty() {
+        world.violation(Rule::WrongPreview, format!("wrong about the objects {wrong:?}: {text:#?}"));
     }
-    // Nor can a store plugin be reloaded without its storage policies.
-    let is_plugin = |change: &&Change| change.object.as_ref().is_some_and(|object| object.kind == ObjectKind::Plugin);
-    for change in of_kinds(&[ChangeKind::ObjectChanged]).filter(is_plugin) {
-        touched.retain(|object| {
-            announced.contains(object) || object.1 != "StoragePolicy" || !change.daemons.contains(&object.0)
-        });
-    }
-    let wrong: Vec<_> = touched.symmetric_difference(&announced).collect();
-    prop_assert!(wrong.is_empty(), "objects: {wrong:?} {text:#?}");
-    Ok(())
 }
 
-fn edited(edits: &[(&str, &str)]) -> String {
-    edits.iter().fold(TREE.to_owned(), |yaml, (old, new)| {
-        assert!(yaml.contains(old), "{old}");
-        yaml.replace(old, new)
+/// Returns whether a predicted change of another object needs a command. A producer cannot be re-created without its
+/// updaters, and a store plugin cannot be reloaded without the storage policies that use it.
+fn is_implied(world: &World, predicted: &[Change], sent: &Sent) -> bool {
+    let Some((name, group)) = world.group_of(&sent.daemon) else { return false };
+    let verb = sent.command.verb.word();
+    let policy = sent.command.get(Attribute::Name).and_then(|policy| group.stores.get(&policy.into()));
+    let plugin = policy.and_then(|policy| world.cluster.plugins.get(&policy.plugin));
+    predicted.iter().any(|change| match (&change.kind, &change.object) {
+        (ChangeKind::ProducerChanged, _) => verb.starts_with("updtr_") && change.groups.contains(&name),
+        (ChangeKind::ObjectChanged, Some(object)) if object.kind == ObjectKind::Plugin => {
+            verb.starts_with("strgp_")
+                && change.daemons.contains(&sent.daemon)
+                && plugin.is_some_and(|plugin| plugin.instance == object.name.as_str() || plugin.plugin == object.name)
+        }
+        _ => false,
     })
 }
 
 #[test]
 fn each_edit_is_predicted() {
     for edit in EDITS {
-        check_takeover(running_world(Origin::GeneratedFiles, LdmsVersion::V45, TREE).unwrap(), &edited(&[edit]))
-            .unwrap();
+        assert_predicted(Origin::GeneratedFiles, edit);
     }
+}
+
+#[track_caller]
+fn assert_predicted(origin: Origin, edit: (&'static str, &'static str)) {
+    let takeover = Takeover::of_tree(origin, LdmsVersion::V45, &[edit]);
+    assert!(takeover.boot().is_some(), "a daemon refuses its file");
+    judge_takeover(&takeover).assert_passes();
 }
 
 #[test]
 fn producer_that_the_file_lacks_stays_collected_while_the_others_change() {
     as_written("only a configured producer can be missing from the file");
-    let yaml = edited(&[("6]-ep\", reconnect: 1s", "4]-ep\", reconnect: 2s")]);
-    check_takeover(running_world(Origin::EarlierMaestro, LdmsVersion::V45, TREE).unwrap(), &yaml).unwrap();
+    assert_predicted(Origin::EarlierMaestro, ("6]-ep\", reconnect: 1s", "4]-ep\", reconnect: 2s"));
 }
 
 #[test]
 fn storage_ends_if_the_policy_loses_its_container() {
-    let yaml = edited(&[("container: all, ", "")]);
-    check_takeover(running_world(Origin::GeneratedFiles, LdmsVersion::V45, TREE).unwrap(), &yaml).unwrap();
+    assert_predicted(Origin::GeneratedFiles, ("container: all, ", ""));
 }
 
 #[test]
 fn daemons_that_match_the_file_have_no_changes() {
     for version in LdmsVersion::ALL {
-        assert_eq!(predict(&mut running_world(Origin::EarlierMaestro, version, TREE).unwrap()), []);
+        assert_eq!(predict(&mut Takeover::of_tree(Origin::EarlierMaestro, version, &[]).running_world().unwrap()), []);
     }
 }
 
-proptest! {
-    #![proptest_config(proptest_config())]
-
-    #[test]
-    fn takeover_of_two_levels_is_predicted(
-        earlier in subsequence(EDITS.to_vec(), 0..4),
-        later in subsequence(EDITS.to_vec(), 0..4),
-        origin in select(ORIGINS.to_vec()),
-        version in select(LdmsVersion::ALL.to_vec()),
-    ) {
-        check_takeover(running_world(origin, version, &edited(&earlier))?, &edited(&later))?;
+/// Draws configurations until the daemons accept the files of the earlier one.
+fn draw(
+    seed: u64,
+    variant: Variant,
+    versions: &[LdmsVersion],
+    config: impl Fn(&mut Dice) -> Configuration,
+) -> Takeover {
+    let mut dice = Dice::new(seed);
+    loop {
+        let (version, origin) = (dice.pick(versions), dice.pick(&ORIGINS));
+        let (earlier, later) = (config(&mut dice), config(&mut dice));
+        let takeover = Takeover { version, variant, latencies: seed, origin, earlier, later };
+        if takeover.boot().is_some() {
+            return takeover;
+        }
     }
+}
 
-    #[test]
-    fn takeover_with_any_settings_is_predicted(
-        earlier in variant(),
-        later in variant(),
-        origin in select(ORIGINS.to_vec()),
-        version in select(vec![LdmsVersion::V44, LdmsVersion::V45]),
-    ) {
-        as_written("the configurations are drawn with and without advertisers");
-        check_takeover(running_world(origin, version, &earlier.yaml())?, &later.yaml())?;
-    }
+#[test]
+fn takeover_of_two_levels_is_predicted() {
+    let config = |dice: &mut Dice| Configuration::Edited(dice.sample(subsequence(EDITS.to_vec(), 0..4)));
+    let draw = |seed| draw(seed, Variant::choose(seed), &LdmsVersion::ALL, config);
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_takeover);
+}
+
+#[test]
+fn takeover_with_any_settings_is_predicted() {
+    let config = |dice: &mut Dice| Configuration::Drawn(Box::new(dice.sample(variant())));
+    // The configurations are drawn with and without advertisers.
+    let draw = |seed| draw(seed, Variant::Peers, &[LdmsVersion::V44, LdmsVersion::V45], config);
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_takeover);
 }

@@ -7,21 +7,19 @@
 use maestro::config::model::Cluster;
 use maestro::report::MetricUpdate;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
-use maestro::util::{Interval, Name};
+use maestro::util::Name;
 
-use crate::harness::clusters::{fixture, generated, uneven};
+use crate::harness::clusters::{Layout, fixture, generated, staggered_fixture, uneven};
 use crate::harness::faults::FaultKind;
-use crate::harness::random_worlds::{FAULTS_US, end_with_lone_failures};
-use crate::harness::scenarios::{converged_world, name, sent};
-use crate::harness::seeds::{chosen_seeds, run_seeds, run_seeds_with_loss_limits};
+use crate::harness::random_worlds::{Draft, VERSIONS};
+use crate::harness::scenarios::{by_sets, converged_world, name, sent};
+use crate::harness::seeds::{run_random_worlds, run_seeds};
+use crate::harness::timeline::judge_timeline;
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 6;
-/// Seeds that once failed.
-const REGRESSIONS: &[u64] = &[100_034, 100_037, 21_329_410, 21_353_569];
 
-const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 const OUTAGES_S: [u64; 3] = [5, 20, 60];
 /// The number of combinations of fault kind and outage duration. Each kind and each duration meets every LDMS version.
 const TRIALS: u64 = 9;
@@ -48,7 +46,6 @@ fn fail_each(mut world: World, number: u64, kind: FaultKind, aggregators: &[&str
     let (_, outage_s, version) = trial_of(number);
     world.start_maestro();
     world.run_for(35 * SECOND_US + number * 137 * MS_US);
-    let begin_us = world.now_us();
     let mut failed = world.faults_of_state();
     for aggregator in aggregators.iter().map(|aggregator| name(aggregator)) {
         world.begin_fault(&aggregator, kind);
@@ -56,9 +53,7 @@ fn fail_each(mut world: World, number: u64, kind: FaultKind, aggregators: &[&str
         world.recovers(&aggregator, kind);
         world.run_for((outage_s + RECOVERY_S) * SECOND_US);
     }
-    failed.extend(world.samples_lost_on_the_way(begin_us));
     failed.extend(world.faults_of_state());
-    failed.append(&mut world.history.violations);
     world.assert_converges();
     failed.into_iter().map(|fault| format!("{kind:?} for {outage_s} s, {version:?}: {fault}")).collect()
 }
@@ -72,19 +67,6 @@ fn run_fault_kinds(rotation: u64, cluster: &Cluster, aggregators: &[&str], prepa
         prepare(&mut world);
         fail_each(world, number, trial_of(number).0, aggregators)
     });
-}
-
-/// Returns a fixture whose levels fetch every second at increasing offsets, so each sample reaches the last level
-/// within a second.
-fn staggered_fixture(case: &str) -> Cluster {
-    let mut cluster = fixture(case);
-    for (group, offset_us) in cluster.groups.values_mut().zip((1..).map(|level| level * 100_000)) {
-        for updater in &mut group.updaters {
-            updater.interval = Interval::from_us(1_000_000);
-            updater.offset = Some(Interval::from_us(offset_us));
-        }
-    }
-    cluster
 }
 
 /// Returns a two-level cluster whose first level subscribes to the streams of its producers.
@@ -158,7 +140,7 @@ fn failover_of_a_split_sampler_loses_at_most_three_samples() {
     let numbers: Vec<u64> =
         (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != LdmsVersion::V44).collect();
     run_seeds(&numbers, |number| {
-        let world = crate::harness::random_worlds::by_sets(number, trial_of(number).2, uneven());
+        let world = by_sets(number, trial_of(number).2, uneven());
         fail_each(world, number, trial_of(number).0, &["l1-agg-2"])
     });
 }
@@ -210,7 +192,6 @@ fn check_sampler_recovery(cluster: &Cluster, deadline_us: impl Fn(FaultKind, u64
         let of_others = stops.into_iter().filter(|(_, name)| !name.contains("node-2") && !name.contains("node-5"));
         failed.extend(of_others.map(|(daemon, name)| format!("{daemon} stops {name}")));
         failed.extend(world.faults_of_state());
-        failed.append(&mut world.history.violations);
         world.assert_converges();
         failed
     });
@@ -260,7 +241,7 @@ fn partitioned_maestro_causes_no_loss() {
         assert_eq!(world.samples_missing(begin_us), [""; 0], "{cut} for {outage_s} s");
         assert_eq!(sent(&world, begin_us, maestro::ldmsd::Verb::PrdcrStop), [].into(), "{cut} for {outage_s} s");
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         world.assert_converges();
     }
 }
@@ -284,7 +265,7 @@ fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
         world.run_for(RECOVERY_S * SECOND_US);
         assert_eq!(world.samples_missing(taken_over_us), [""; 0], "seed {seed}");
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         world.assert_converges();
     }
 }
@@ -302,7 +283,7 @@ fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
     let mut world = World::new(1, LdmsVersion::Main, cluster);
     world.start_maestro();
     world.run_for(30 * SECOND_US);
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
     let listens = world.history.commands.iter().filter(|sent| sent.command.verb == maestro::ldmsd::Verb::Listen);
     assert_eq!(listens.count(), 2);
     world.assert_converges();
@@ -315,7 +296,7 @@ fn default_quota_of_a_daemon_is_left_unchanged() {
     world.set_conditions(&name("l1-agg-1"), quota);
     world.start_maestro();
     world.run_for(30 * SECOND_US);
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
     assert_eq!(sent(&world, 0, maestro::ldmsd::Verb::PrdcrDel), [].into());
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
@@ -324,25 +305,21 @@ fn default_quota_of_a_daemon_is_left_unchanged() {
 #[test]
 fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
     let clusters = [
-        generated(12, 3, 1),
-        staggered_fixture("three-levels-current"),
-        staggered_fixture("basic-current"),
-        generated(12, 4, 2),
+        Layout::Generated(12, 3, 1),
+        Layout::StaggeredFixture("three-levels-current".into()),
+        Layout::StaggeredFixture("basic-current".into()),
+        Layout::Generated(12, 4, 2),
     ];
-    run_seeds_with_loss_limits(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), |seed| {
-        let mut world =
-            World::new(seed, VERSIONS[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
-        world.settings.standby = seed % 5 == 3;
-        if seed % 4 == 3 {
-            world.start_instances(3);
-        } else {
-            world.start_maestro();
-        }
-        world.run_for(30 * SECOND_US);
-        world.draw_silences(FAULTS_US);
-        world.run_for(FAULTS_US + 5 * SECOND_US);
-        end_with_lone_failures(&mut world)
-    });
+    let draw = |seed| {
+        let mut draft =
+            Draft::new(seed, VERSIONS[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
+        draft.timeline.standby = seed % 5 == 3;
+        draft.timeline.three_instances = seed % 4 == 3;
+        draft.begin_after(30);
+        draft.draw_silences();
+        draft.finish()
+    };
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline).assert_mostly_limited();
 }
 
 #[test]
@@ -353,7 +330,7 @@ fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
         // Advertising samplers are collected only after they have been configured and discovered.
         let discovery_s = if Variant::ADVERTISING.contains(&world.variant) { 3 } else { 0 };
         world.run_for((after_s + discovery_s) * SECOND_US + 300 * MS_US);
-        world.slow.insert(name("l1-agg-1"), slow_us);
+        world.slow_down(&name("l1-agg-1"), slow_us);
         let begin_us = world.now_us();
         world.run_for(60 * SECOND_US);
         let events = world.history.events.iter().map(|(_, event)| event);

@@ -50,26 +50,56 @@ fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
     }
 }
 
-#[test]
-fn aggregator_that_fails_twice_has_both_losses_counted() {
-    // The second failure comes before, during and after the return of its producers.
-    for up_s in [1, 7, 15] {
-        let mut world = converged_world(1, fixture("basic-current"));
-        let begin_us = world.now_us();
-        let aggregator = world.busiest("l1-agg-[1-3]");
-        let sets = world.sets_on(&aggregator).len() as u64;
-        world.kill(&aggregator);
-        world.run_for(SECOND_US);
-        world.restart(&aggregator);
-        world.run_for(up_s * SECOND_US);
-        world.hang(&aggregator);
-        world.run_for(30 * SECOND_US);
+/// The reported and the lost samples of one failure.
+#[derive(Debug)]
+pub(crate) struct Estimate {
+    counted: u64,
+    lost: u64,
+    /// The number of metric sets on the failed aggregator.
+    sets: u64,
+}
 
+impl Estimate {
+    pub(crate) fn is_close(&self) -> bool {
+        (self.counted > 0) == (self.lost > 0) && self.counted.abs_diff(self.lost) <= self.sets
+    }
+}
+
+/// Restarts an aggregator, and lets it hang `up_s` seconds later. Returns the estimates of the crash and of the hang.
+pub(crate) fn crash_and_hang(up_s: u64) -> [Estimate; 2] {
+    let mut world = converged_world(1, fixture("basic-current"));
+    let aggregator = world.busiest("l1-agg-[1-3]");
+    let sets = world.sets_on(&aggregator).len() as u64;
+    let crash_us = world.now_us();
+    world.kill(&aggregator);
+    world.run_for(SECOND_US);
+    world.restart(&aggregator);
+    world.run_for(up_s * SECOND_US);
+    // The loss of the crash is over and reported by then, even if the hang comes earlier.
+    let split_us = crash_us + 6 * SECOND_US;
+    world.hang(&aggregator);
+    world.run_for(30 * SECOND_US);
+
+    let since = |begin_us: u64| {
         let events = world.history.events.iter().filter(|(at_us, _)| *at_us > begin_us);
         let counted: u64 = events.filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
-        let (lost, _) = world.count_missing(begin_us - SECOND_US);
-        assert!(lost > 0 && counted.abs_diff(lost) <= 2 * sets, "up for {up_s} s: {counted} counted, {lost} lost");
-        assert!(world.entries.daemons.values().all(|entry| !entry.failover_open), "up for {up_s} s");
-        world.assert_converges();
+        (counted, world.count_missing(begin_us - SECOND_US).0)
+    };
+    let (both, (counted, lost)) = (since(crash_us), since(split_us));
+    assert!(world.entries.daemons.values().all(|entry| !entry.failover_open), "up for {up_s} s");
+    world.assert_converges();
+    [Estimate { counted: both.0 - counted, lost: both.1 - lost, sets }, Estimate { counted, lost, sets }]
+}
+
+#[test]
+fn aggregator_that_fails_twice_has_both_losses_counted() {
+    // The second failure comes before and after the return of its producers.
+    for up_s in [1, 15] {
+        let [crash, hang] = crash_and_hang(up_s);
+        assert!(crash.lost > 0 && crash.is_close() && hang.is_close(), "up for {up_s} s: {crash:?}, {hang:?}");
     }
+    // `open::status::hang_during_a_return_is_counted` has the stricter check for a failure during the return.
+    let [crash, hang] = crash_and_hang(7);
+    assert!(crash.lost > 0 && crash.is_close(), "{crash:?}");
+    assert!((crash.counted + hang.counted).abs_diff(crash.lost + hang.lost) <= 2 * hang.sets, "{crash:?}, {hang:?}");
 }

@@ -2,11 +2,11 @@
 
 mod downstream_evidence;
 mod hangs;
-mod intervals;
-mod loss_estimates;
+pub(crate) mod intervals;
+pub(crate) mod loss_estimates;
 mod partitions;
 mod random_faults;
 mod readiness;
 mod restarts;
 mod single_faults;
-mod standby;
+pub(crate) mod standby;

@@ -2,16 +2,19 @@
 //! first.
 
 use maestro::report::catalog::events::failover::CrashLoop;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::harness::clusters::{TREE, read, with_two_tops};
-use crate::harness::scenarios::{converged_world, name};
-use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::clusters::{Layout, TREE, read, with_two_tops};
+use crate::harness::faults::FaultKind;
+use crate::harness::random_worlds::{Draft, VERSIONS};
+use crate::harness::scenarios::{converged_on, converged_world, name};
+use crate::harness::seeds::run_random_worlds;
+use crate::harness::timeline::{Incident, Time, Timeline, judge_timeline};
 use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
-/// With seed 54, an aggregator once dropped sets that had not been reported to maestro yet.
-const SEEDS: [u64; 8] = [0, 1, 3, 54, 3_338_090, 13_555_760, 29_005_656, 36_198_602];
+const DEFAULT_SEED_COUNT: usize = 3;
 
 /// Returns, for each round, the largest number of samples that any set has lost on `top`.
 fn max_loss_per_round(world: &mut World, restart: impl Fn(&mut World)) -> Vec<u64> {
@@ -58,47 +61,41 @@ fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
     assert_eq!(world.end(), [""; 0]);
 }
 
-/// Restarts and drains random levels, even before the previous restart has settled. Returns the failed checks.
-fn run_seed(seed: u64) -> Vec<String> {
-    let mut world = converged_world(seed, if seed.is_multiple_of(2) { with_two_tops() } else { read(TREE) });
-    let all: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
-    let (aggregators, rest): (Vec<Name>, Vec<Name>) = all.iter().cloned().partition(|daemon| daemon.starts_with("agg"));
-    let (nodes, tops): (Vec<Name>, Vec<Name>) = rest.into_iter().partition(|daemon| daemon.starts_with("node"));
+/// Draws restarts and drains of whole levels, even before the previous restart has settled.
+fn draw(seed: u64) -> Timeline {
+    let layout = if seed.is_multiple_of(2) { Layout::WithTwoTops } else { Layout::Tree };
+    let draft = Draft::new(seed, VERSIONS[seed as usize / 2 % 2], layout);
+    let (all, nodes) = (draft.daemons(), draft.samplers());
+    let (aggregators, tops): (Vec<Name>, Vec<Name>) =
+        draft.aggregators().into_iter().partition(|daemon| daemon.starts_with("agg"));
+    let Draft { mut timeline, mut dice, .. } = draft;
+    let mut at_us = 20 * SECOND_US + dice.roll(0..SECOND_US);
     for _ in 0..8 {
-        let level = [&aggregators, &tops, &nodes, &all][world.random(0..4) as usize].clone();
-        if world.random(0..4) == 0 {
-            let drained =
-                [&aggregators, &tops].map(|level| level[world.random(0..level.len() as u64) as usize].clone());
-            drained.iter().for_each(|daemon| world.drain(daemon));
-            world.run_for(20 * SECOND_US);
-            drained.iter().for_each(|daemon| world.undrain(daemon));
-        } else if world.random(0..2) == 0 {
-            level.iter().for_each(|daemon| world.kill(daemon));
-            world.run_for(SECOND_US);
-            level.iter().for_each(|daemon| world.restart(daemon));
+        let level = dice.pick(&[&aggregators, &tops, &nodes, &all]).clone();
+        if dice.one_in(4) {
+            let drained = vec![dice.pick(&aggregators), dice.pick(&tops)];
+            timeline.faults.push(Incident::lasting(at_us, at_us + 20 * SECOND_US, FaultKind::Drained, drained));
+            at_us += 20 * SECOND_US;
         } else {
-            for daemon in level {
-                world.kill(&daemon);
-                world.run_for(SECOND_US);
-                world.restart(&daemon);
-                let pause_us = world.random(0..5 * SECOND_US);
-                world.run_for(pause_us);
+            let at_once = if dice.one_in(2) { level.len() } else { 1 };
+            for daemons in level.chunks(at_once) {
+                timeline.faults.push(Incident::lasting(at_us, at_us + SECOND_US, FaultKind::Dead, daemons.to_vec()));
+                at_us += SECOND_US + dice.roll(0..5 * SECOND_US);
             }
         }
-        let pause_us = world.random(5 * SECOND_US..40 * SECOND_US);
-        world.run_for(pause_us);
+        at_us += dice.roll(5 * SECOND_US..40 * SECOND_US);
     }
-    world.end()
+    Timeline { healed: Time { us: at_us }, ..timeline }
 }
 
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
-    run_seeds(&chosen_seeds(0, &SEEDS), run_seed);
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline);
 }
 
 #[test]
 fn deletions_of_earlier_instances_cannot_add_up_to_a_deadlock() {
-    let mut world = converged_world(1, with_two_tops());
+    let mut world = converged_on(LdmsVersion::Main, 1, with_two_tops());
     for aggregator in ["agg-2", "agg-3"] {
         world.drain(&name(aggregator));
     }

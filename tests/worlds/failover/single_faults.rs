@@ -14,7 +14,7 @@ use maestro::util::{Interval, Name};
 
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::history::Sent;
-use crate::harness::scenarios::{converged_world, name, running, sent};
+use crate::harness::scenarios::{converged_on, converged_world, name, running, sent};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
@@ -26,7 +26,7 @@ fn large_group_distributes_a_failed_aggregators_producers_at_once() {
     world.assert_spread("l1-agg-[1-5]", &[15; 4]);
     let stops = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::PrdcrStop);
     assert_eq!(stops.count(), 0, "producers of healthy aggregators must not move");
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
     world.assert_converges();
 }
 
@@ -70,7 +70,7 @@ fn recovered_aggregator_gets_its_producers_back_without_loss() {
         for (.., handover) in world.history.events_of::<HandoverComplete>().filter(|(at_us, ..)| *at_us > returned_us) {
             assert_eq!(handover.moving.to, "l1-agg-1", "only its own sets must move");
         }
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         world.assert_converges();
     }
 }
@@ -102,7 +102,7 @@ fn producers_return_once_the_downstream_aggregator_has_reconnected() {
 #[test]
 fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
     for quarters in (8..32).step_by(5) {
-        let mut world = converged_world(quarters, generated(12, 3, 1));
+        let mut world = converged_on(LdmsVersion::Main, quarters, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
         world.run_for(10 * SECOND_US);
         world.restart(&name("l1-agg-1"));
@@ -110,7 +110,7 @@ fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
         world.kill(&name("l2-agg-1"));
         world.restart(&name("l2-agg-1"));
         // In every second run, the storing aggregator responds slowly.
-        world.slow.insert(name("l2-agg-1"), quarters % 2 * 2_500_000);
+        world.slow_down(&name("l2-agg-1"), quarters % 2 * 2_500_000);
         world.run_for(20 * SECOND_US);
         world.slow.clear();
         world.run_for(40 * SECOND_US);
@@ -123,7 +123,7 @@ fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
 #[test]
 fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
     for seed in 0..3 {
-        let mut world = converged_world(seed, fixture("basic-current"));
+        let mut world = converged_on(LdmsVersion::Main, seed, fixture("basic-current"));
         let hung_us = world.now_us();
         world.hang(&name("l1-agg-1"));
         world.run_for(5 * SECOND_US);
@@ -135,7 +135,7 @@ fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
         assert!(stops.map(|sent| &sent.daemon).all(|daemon| may_stop.contains(daemon)));
         world.run_for(40 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         world.assert_converges();
     }
 }
@@ -191,7 +191,7 @@ fn flapping_aggregator_moves_its_producers_only_a_few_times() {
     assert!(size < 300_000, "the controller has grown to {size}");
     world.run_for(400 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
     assert_eq!(world.end(), [""; 0]);
 }
 
@@ -219,7 +219,7 @@ fn refused_command_is_reported_once_rarely_retried_and_blocks_nothing() {
         world.accept(&refusing);
         world.run_for(100 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         world.assert_converges();
     }
 }

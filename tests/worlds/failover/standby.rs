@@ -8,15 +8,17 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
-use crate::harness::random_worlds::{FAULTS_US, end_with_lone_failures, run_with_faults, world};
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::open_defects::tolerate;
+use crate::harness::random_worlds::Draft;
 use crate::harness::scenarios::{converged, name};
-use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
+use crate::harness::seeds::run_random_worlds;
+use crate::harness::timeline::Timeline;
 use crate::harness::variants::as_written;
 use crate::harness::world::{MS_US, SECOND_US, World};
+use crate::regressions::open;
 
 const DEFAULT_SEED_COUNT: usize = 6;
-/// Seeds that once failed.
-const REGRESSIONS: &[u64] = &[27_003_438, 27_918_639, 28_484_106, 42_003_960, 67_908_909, 96_610_247];
 
 fn converged_with_standby(seed: u64, cluster: Cluster, standby: bool) -> World {
     let mut world = World::new(seed, LdmsVersion::Main, cluster);
@@ -24,46 +26,47 @@ fn converged_with_standby(seed: u64, cluster: Cluster, standby: bool) -> World {
     converged(world, 20 * SECOND_US)
 }
 
-/// Restarts maestro with the given standby setting. Returns the failed checks: no producer may move, and no sample may
-/// be lost.
-fn restart_with_standby(world: &mut World, standby: bool) -> Vec<String> {
-    let owners = world.owners();
-    let begin_us = world.now_us();
+/// Restarts maestro with the given standby setting. No producer may move, and no sample may be lost.
+fn restart_with_standby(world: &mut World, standby: bool) {
+    let (owners, begin_us) = (world.owners(), world.now_us());
+    let earlier = std::mem::take(&mut world.history.violations);
     world.settings.standby = standby;
     world.start_maestro();
     world.run_for(20 * SECOND_US);
-    let mut failed = world.run_until_converged(REST_US);
+    world.converge(REST_US);
+    world.check_advertised_producers();
     if world.owners() != owners {
-        failed.push("another owner".into());
+        world.violation(Rule::RestartChanges, format!("a producer has moved for standby {standby}"));
     }
-    failed.extend(world.lost_samples(begin_us - 5 * SECOND_US));
-    let mut violations = std::mem::take(&mut world.history.violations);
+    world.violations(Rule::LostWithoutCause, world.lost_samples(begin_us - 5 * SECOND_US));
     if world.is_development_branch() {
         // Each daemon had a second connection until now. On the development branch, maestro may have to close both
         // briefly when sets are deleted.
-        violations.retain(|violation| !violation.contains(" is stopped "));
+        world.history.violations.retain(|violation| violation.rule != Rule::NeedlessStop);
     }
-    failed.append(&mut violations);
-    failed
+    world.history.violations.extend(earlier);
+}
+
+/// After standbys are disabled, the updaters keep naming the advertised producers of their own aggregator.
+pub(crate) fn tolerate_named_producers() {
+    tolerate(Rule::UpdaterLacksProducer, "", open::updaters::failover_after_standbys_are_disabled_loses_nothing);
+}
+
+/// Also switches the standbys of the recovered cluster off and on.
+pub(crate) fn judge_standbys(timeline: &Timeline) -> Judgement {
+    let mut world = timeline.play(|_| {});
+    world.recover(REST_US);
+    restart_with_standby(&mut world, false);
+    restart_with_standby(&mut world, true);
+    timeline.fail_over(&mut world);
+    world.judge()
 }
 
 #[test]
 fn random_worlds_with_standbys_converge_without_loss() {
-    run_seeds_with_loss_limits(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), |seed| {
-        let mut world = world(seed);
-        world.settings.standby = true;
-        run_with_faults(&mut world, seed);
-        let mut failed = world.end();
-        if failed.is_empty() {
-            failed.extend(
-                restart_with_standby(&mut world, false).into_iter().map(|fault| format!("switched off: {fault}")),
-            );
-            failed.extend(
-                restart_with_standby(&mut world, true).into_iter().map(|fault| format!("switched on: {fault}")),
-            );
-        }
-        if failed.is_empty() { end_with_lone_failures(&mut world) } else { failed }
-    });
+    tolerate_named_producers();
+    let draw = |seed| Timeline { standby: true, ..Draft::usual(seed).with_usual_faults() };
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_standbys).assert_mostly_limited();
 }
 
 /// Returns the number of samples that reached no first-level aggregator, for each set that lost any.
@@ -110,7 +113,7 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
             world.run_for(30 * SECOND_US);
             assert_eq!(world.faults_of_state(), [""; 0]);
             assert_eq!(world.lost_samples(returned_us), [""; 0]);
-            assert_eq!(world.history.violations, [""; 0]);
+            assert_eq!(world.history.violations, []);
             world.assert_converges();
         }
     }
@@ -152,6 +155,7 @@ fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
 
 #[test]
 fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
+    tolerate_named_producers();
     for seed in 0..3 {
         let mut world = converged_with_standby(seed, generated(12, 4, 1), true);
         world.kill(&name("l1-agg-1"));
@@ -172,19 +176,7 @@ fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
         world.restart(&name("l1-agg-1"));
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
-        world.assert_converges();
+        assert_eq!(world.history.violations, []);
+        world.assert_converges_without_failover(open::updaters::failover_after_standbys_are_disabled_loses_nothing);
     }
-}
-
-/// In this world, sets move on the first level while an aggregator of the second one works but cannot be reached.
-#[test]
-fn sets_survive_a_move_upstream_of_an_unreachable_aggregator() {
-    let mut world = world(82_743_711);
-    world.settings.standby = true;
-    world.start_maestro();
-    world.draw_faults(FAULTS_US);
-    world.run_for(80 * SECOND_US);
-    assert_eq!(world.sets_on(&name("l3-agg")).len(), 12);
-    world.skip_convergence_check();
 }

@@ -9,6 +9,7 @@ use maestro::ldmsd::{Attribute, Observation, Verb, status};
 use maestro::util::Name;
 
 use super::history::Sent;
+use super::judgement::Rule;
 use super::world::{SECOND_US, World};
 
 /// A set copy that is being updated counts as stuck if its last sample is this old, plus the longest interval.
@@ -110,10 +111,15 @@ impl World {
         self.producers_on(aggregator).get(producer).is_some_and(|found| found.reconnect_us != wanted_us)
     }
 
-    pub(crate) fn violation(&mut self, text: String) {
-        let text = format!("after {:.3} s: {text}", self.seconds());
-        self.history.log(self.network.now_us, || format!("!!! {text}"));
-        self.history.violations.push(text);
+    /// Records a failure with the current time.
+    pub(crate) fn violation(&mut self, rule: Rule, text: String) {
+        self.history.fail(rule, format!("at {:.3} s: {text}", self.seconds()));
+    }
+
+    pub(crate) fn violations(&mut self, rule: Rule, texts: impl IntoIterator<Item = String>) {
+        for text in texts {
+            self.violation(rule, text);
+        }
     }
 
     /// Returns the producers on `aggregator` that have a stuck set copy, which delivers no samples.

@@ -82,7 +82,7 @@ impl World {
         let (process, now_us) = (self.process(name), self.now_us());
         let numbering = self.network.version_of(self.host(name)).numbering();
         let pid = (numbering == Numbering::V45).then_some(process);
-        let phase = self.random(0..1_000) as f64 / 1_000.0;
+        let phase = self.jitter(0..1_000) as f64 / 1_000.0;
         let addresses = vec![self.network.address(self.host(name))];
         let connected = ConnectionInfo { session: self.new_session(), pid, addresses, numbering, phase };
         let connection = self.new_connection();
@@ -148,7 +148,7 @@ impl World {
 
     /// Schedules a reconnect, with backoff and jitter, after a connection or connection attempt has failed.
     fn schedule_reconnect(&mut self, name: &Name) {
-        let jitter = self.random(750..1_250) as f64 / 1_000.0;
+        let jitter = self.jitter(750..1_250) as f64 / 1_000.0;
         let connection = self.new_connection();
         let Some(agent) = self.agents.get_mut(name) else { return };
         agent.connection = connection;

@@ -2,6 +2,36 @@
 
 use maestro::config::model::Cluster;
 use maestro::config::parse::read_cluster;
+use maestro::util::Interval;
+use serde::{Deserialize, Serialize};
+
+use super::shape::Shape;
+
+/// Names a cluster in a scenario. Each variant stands for the function of its name.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Layout {
+    Tree,
+    WithTwoTops,
+    Uneven,
+    Fixture(String),
+    StaggeredFixture(String),
+    Generated(usize, usize, usize),
+    Shape(Shape),
+}
+
+impl Layout {
+    pub(crate) fn cluster(&self) -> Cluster {
+        match self {
+            Layout::Tree => read(TREE),
+            Layout::WithTwoTops => with_two_tops(),
+            Layout::Uneven => uneven(),
+            Layout::Fixture(case) => fixture(case),
+            Layout::StaggeredFixture(case) => staggered_fixture(case),
+            Layout::Generated(samplers, aggregators, above) => generated(*samplers, *aggregators, *above),
+            Layout::Shape(shape) => read(&shape.yaml()),
+        }
+    }
+}
 
 /// Six samplers, three aggregators, and a downstream aggregator that writes to a store. All intervals are 1 s.
 pub(crate) const TREE: &str = r#"
@@ -26,6 +56,19 @@ pub(crate) fn fixture(case: &str) -> Cluster {
     let yaml = written(case);
     let of_updater = |line: &&str| line.starts_with("            offset");
     read(&yaml.lines().filter(|line| !of_updater(line)).fold(String::new(), |text, line| text + line + "\n"))
+}
+
+/// Returns a fixture whose levels fetch every second at increasing offsets, so each sample reaches the last level
+/// within a second.
+pub(crate) fn staggered_fixture(case: &str) -> Cluster {
+    let mut cluster = fixture(case);
+    for (group, offset_us) in cluster.groups.values_mut().zip((1..).map(|level| level * 100_000)) {
+        for updater in &mut group.updaters {
+            updater.interval = Interval::from_us(1_000_000);
+            updater.offset = Some(Interval::from_us(offset_us));
+        }
+    }
+    cluster
 }
 
 /// Returns the unmodified YAML of a reference case. In most cases, all levels pull at the same instant.
@@ -142,4 +185,12 @@ pub(crate) fn with_two_tops() -> Cluster {
         "  - { names: top, hosts: top, endpoints: [ { names: top-ep, ports: 10201, maestro_comm: true } ] }\n";
     let yaml = TREE.replace(endpoint, &(endpoint.to_owned() + &endpoint.replace("top", "roof")));
     read(&yaml.replace(top, &(top.to_owned() + &top.replace("daemons: top", "daemons: roof"))))
+}
+
+/// Replaces each first text in `yaml` by the second.
+pub(crate) fn edited(yaml: &str, edits: &[(&str, &str)]) -> String {
+    edits.iter().fold(yaml.to_owned(), |yaml, (old, new)| {
+        assert!(yaml.contains(old), "{old}");
+        yaml.replace(old, new)
+    })
 }

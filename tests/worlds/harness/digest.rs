@@ -6,7 +6,7 @@
 //! Each contains no Rust names and no test names, so
 //! renaming does not change it. `tests/digest.sh` prints the digests of all worlds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::OpenOptions;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -168,9 +168,7 @@ impl World {
         for (route, gap) in self.gaps(0) {
             *lost.entry(&route.set).or_default() += gap.samples;
         }
-        let doubled = self.history.routes.iter().map(|route| {
-            (&route.set, self.arrivals(route).count() - self.arrivals(route).collect::<BTreeSet<_>>().len())
-        });
+        let doubled = self.history.routes.iter().map(|route| (&route.set, self.doubled(route).len()));
         let mut codes: Vec<&str> = self.history.events.iter().map(|(_, event)| event.code.as_str()).collect();
         codes.sort_unstable();
         let mut hasher = DefaultHasher::new();

@@ -23,8 +23,9 @@ pub(crate) struct InspectedDaemon<'w> {
 }
 
 impl InspectedDaemon<'_> {
+    /// Returns a status. A daemon that has died has no objects.
     fn text(&mut self, verb: Verb) -> String {
-        self.world.query(self.daemon, verb).unwrap_or_default()
+        self.world.query(self.daemon, verb).unwrap_or_else(|| "[]".to_owned())
     }
 
     /// Returns the commands that the daemon's current process has executed successfully, in order.

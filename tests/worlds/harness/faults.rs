@@ -1,16 +1,17 @@
-//! Defines the faults that can be injected into a world, and generates random fault schedules from its seed.
+//! Defines the faults that can be injected into a world.
 
 use maestro::config::model::{Cluster, Producer};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::util::{Interval, Name};
+use serde::{Deserialize, Serialize};
 
-use super::world::{SECOND_US, SimEvent, World};
+use super::world::{SECOND_US, World};
 use crate::harness::instances::faults::PeerFault;
 
 /// A lasting fault of a daemon. Faults inside an ldmsd are modeled by [`Conditions`].
 ///
 /// [`Conditions`]: maestro::simulation::daemon::Conditions
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FaultKind {
     /// The process has exited. It is unconfigured when it restarts.
     Dead,
@@ -23,124 +24,57 @@ pub(crate) enum FaultKind {
         refuses: bool,
     },
     /// The daemon refuses all commands with this verb.
-    Refusing(Verb),
+    Refusing(#[serde(with = "verb_word")] Verb),
     /// An operator has drained the daemon.
     Drained,
 }
 
-/// A disturbance that can be scheduled in a world.
-#[derive(Debug, Clone)]
-pub(crate) enum Fault {
-    Begins(Name, FaultKind),
-    Ends(Name, FaultKind),
-    /// The connection breaks in the middle of the next batch.
-    BreakNextBatch(Name),
-    /// Another client stops or starts a producer on an aggregator.
-    Meddle(Name, u64),
-    StopMaestro,
-    StartMaestro,
-    /// A sampler is removed from the configuration, or added again.
-    ToggleSampler(Name),
-    /// The interval of all sampler plugins changes to this number of seconds.
-    SampleEvery(i64),
-    /// A fault in a world with several maestro instances.
-    Peer(PeerFault),
+impl FaultKind {
+    pub(crate) const FAILURES: [FaultKind; 4] = [Self::Dead, Self::Hanging, Self::WithoutNetwork, Self::WithoutPower];
 }
 
-/// The verbs for which refusals are injected.
-const REFUSED: [Verb; 9] = [
-    Verb::PrdcrAdd,
-    Verb::PrdcrStartRegex,
-    Verb::PrdcrStop,
-    Verb::UpdtrAdd,
-    Verb::UpdtrStart,
-    Verb::UpdtrDel,
-    Verb::StrgpAdd,
-    Verb::Start,
-    Verb::Load,
-];
+mod verb_word {
+    use maestro::ldmsd::Verb;
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(verb: &Verb, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(verb.word())
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Verb, D::Error> {
+        Verb::from_word(&String::deserialize(deserializer)?).ok_or_else(|| D::Error::custom("unknown verb"))
+    }
+}
+
+/// A disturbance in a timeline.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Fault {
+    /// The connection breaks after this number of commands of the next batch.
+    BrokenBatch(u64),
+    /// Another client stops or starts the producer with this index on an aggregator.
+    Meddling(u64),
+    /// An operator has paused a daemon.
+    Paused,
+    /// A sampler is removed from the configuration, or added again.
+    Toggled,
+    /// The interval of all sampler plugins changes to this number of seconds.
+    SampleEvery(i64),
+    /// The only maestro is killed.
+    MaestroDown,
+    /// A fault in a world with several maestro instances.
+    Peer(PeerFault),
+    #[serde(untagged)]
+    Daemon(FaultKind),
+}
+
+impl From<FaultKind> for Fault {
+    fn from(kind: FaultKind) -> Fault {
+        Fault::Daemon(kind)
+    }
+}
 
 impl World {
-    /// Schedules random faults that start within `during_us` from now, and the ends of those that last.
-    pub(crate) fn draw_faults(&mut self, during_us: u64) {
-        let aggregators: Vec<Name> = self.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
-        let samplers: Vec<Name> = self.cluster.samplers.values().flat_map(|group| group.daemons.clone()).collect();
-        for _ in 0..self.random(1..9) {
-            let at_us = self.now_us() + self.random(0..during_us);
-            let lasts_us = if self.random(0..3) == 0 { 3 * SECOND_US } else { 40 * SECOND_US };
-            let end_us = at_us + self.random(1_000..lasts_us);
-            let from = if self.random(0..3) == 0 { &samplers } else { &aggregators };
-            let daemon = from[self.random(0..from.len() as u64) as usize].clone();
-            let aggregator = aggregators[self.random(0..aggregators.len() as u64) as usize].clone();
-            let sampler = samplers[self.random(0..samplers.len() as u64) as usize].clone();
-            let verb = REFUSED[self.random(0..REFUSED.len() as u64) as usize];
-            let silent = self.random(0..2) == 0;
-            let lasts =
-                |fault_kind| (Fault::Begins(daemon.clone(), fault_kind), Some(Fault::Ends(daemon.clone(), fault_kind)));
-            let (fault, end) = match self.random(0..13) {
-                0..3 => lasts(FaultKind::Dead),
-                3..5 => lasts(FaultKind::Hanging),
-                5..7 => lasts(FaultKind::OutOfReach { refuses: !silent }),
-                7 => lasts(FaultKind::Refusing(verb)),
-                8 => (Fault::BreakNextBatch(aggregator), None),
-                9 => (Fault::Meddle(aggregator, self.random(0..1_000)), None),
-                10 => (Fault::ToggleSampler(sampler), None),
-                11 => (Fault::SampleEvery(self.random(1..3) as i64), None),
-                _ if self.etcd.is_some() => continue,
-                _ => (Fault::StopMaestro, Some(Fault::StartMaestro)),
-            };
-            self.at(at_us, SimEvent::Fault(fault));
-            if let Some(end) = end {
-                self.at(end_us, SimEvent::Fault(end));
-            }
-        }
-    }
-
-    /// Schedules random outages that start within `during_us` from now. Either one host stops responding, or maestro
-    /// alone loses contact with all daemons or with half of a group.
-    pub(crate) fn draw_silences(&mut self, during_us: u64) {
-        let groups: Vec<Vec<Name>> = self.cluster.groups.values().map(|group| group.aggregators.clone()).collect();
-        let samplers: Vec<Name> = self.cluster.samplers.values().flat_map(|group| group.daemons.clone()).collect();
-        for _ in 0..self.random(1..5) {
-            let at_us = self.now_us() + self.random(0..during_us);
-            let end_us = at_us + self.random(SECOND_US..60 * SECOND_US);
-            let group = groups[self.random(0..groups.len() as u64) as usize].clone();
-            let from = if self.random(0..4) == 0 { &samplers } else { &group };
-            let daemon = from[self.random(0..from.len() as u64) as usize].clone();
-            let (fault_kind, affected) = match self.random(0..9) {
-                0..3 => (FaultKind::WithoutNetwork, vec![daemon]),
-                3..6 => (FaultKind::WithoutPower, vec![daemon]),
-                6 => (FaultKind::Hanging, vec![daemon]),
-                7 => (FaultKind::OutOfReach { refuses: false }, self.cluster.daemons.keys().cloned().collect()),
-                _ => (FaultKind::OutOfReach { refuses: false }, group[..group.len().div_ceil(2)].to_vec()),
-            };
-            // With several instances, one of them may be running on the host that loses power.
-            let instances = self.etcd.as_ref().map_or(0, |etcd| etcd.names.len() as u64);
-            if fault_kind == FaultKind::WithoutPower && instances > 0 && self.random(0..2) == 0 {
-                let instance = self.random(1..instances + 1) as usize;
-                let dies = PeerFault::Stop { instance, resigns: false };
-                self.at(at_us, SimEvent::Fault(Fault::Peer(dies)));
-                self.at(end_us, SimEvent::Fault(Fault::Peer(PeerFault::Start(instance))));
-            }
-            for daemon in affected {
-                self.at(at_us, SimEvent::Fault(Fault::Begins(daemon.clone(), fault_kind)));
-                self.at(end_us, SimEvent::Fault(Fault::Ends(daemon, fault_kind)));
-            }
-        }
-    }
-
-    /// Schedules random drains that start within `during_us` from now. Some last until all faults are cleared.
-    pub(crate) fn draw_drains(&mut self, during_us: u64) {
-        let aggregators: Vec<Name> = self.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect();
-        for _ in 0..self.random(1..5) {
-            let aggregator = aggregators[self.random(0..aggregators.len() as u64) as usize].clone();
-            let at_us = self.now_us() + self.random(0..during_us);
-            let end_us = at_us + self.random(1_000..during_us);
-            self.at(at_us, SimEvent::Fault(Fault::Begins(aggregator.clone(), FaultKind::Drained)));
-            self.at(end_us, SimEvent::Fault(Fault::Ends(aggregator, FaultKind::Drained)));
-        }
-    }
-
     pub(crate) fn begin_fault(&mut self, daemon: &Name, fault_kind: FaultKind) {
         match fault_kind {
             FaultKind::Dead => self.kill(daemon),
@@ -165,18 +99,34 @@ impl World {
         }
     }
 
-    pub(crate) fn inject(&mut self, fault: Fault) {
+    pub(crate) fn inject(&mut self, fault: Fault, daemons: &[Name]) {
+        let daemons = daemons.iter();
         match fault {
-            Fault::Begins(daemon, fault_kind) => self.begin_fault(&daemon, fault_kind),
-            Fault::Ends(daemon, fault_kind) => self.recovers(&daemon, fault_kind),
-            Fault::BreakNextBatch(daemon) => self.break_next_batch(&daemon),
-            Fault::Meddle(aggregator, which) => self.meddle_with(&aggregator, which),
-            Fault::StopMaestro => self.stop_maestro(),
-            Fault::StartMaestro if !self.is_maestro_up() => self.start_maestro(),
-            Fault::StartMaestro => {}
-            Fault::ToggleSampler(sampler) => self.toggle_sampler(&sampler),
+            Fault::Daemon(kind) => daemons.for_each(|daemon| self.begin_fault(daemon, kind)),
+            Fault::BrokenBatch(position) => daemons.for_each(|daemon| self.break_next_batch(daemon, position)),
+            Fault::Meddling(which) => daemons.for_each(|daemon| self.meddle_with(daemon, which)),
+            Fault::Paused => daemons.for_each(|daemon| self.pause_daemons(Some(daemon))),
+            Fault::Toggled => daemons.for_each(|daemon| self.toggle_sampler(daemon)),
             Fault::SampleEvery(seconds) => self.sample_every(seconds),
+            Fault::MaestroDown => {
+                self.history.log(self.now_us(), || "*** maestro is killed".to_owned());
+                self.stop_maestro();
+            }
             Fault::Peer(fault) => self.inject_peer_fault(fault),
+        }
+    }
+
+    /// Ends a lasting fault.
+    pub(crate) fn revert(&mut self, fault: Fault, daemons: &[Name]) {
+        match fault {
+            Fault::Daemon(kind) => daemons.iter().for_each(|daemon| self.recovers(daemon, kind)),
+            Fault::Paused => self.end_pauses(),
+            Fault::MaestroDown if self.is_maestro_up() => {}
+            Fault::MaestroDown => self.start_maestro(),
+            Fault::Peer(fault) => self.inject_peer_fault(fault.end()),
+            Fault::BrokenBatch(_) | Fault::Meddling(_) | Fault::Toggled | Fault::SampleEvery(_) => {
+                panic!("{fault:?} has no end")
+            }
         }
     }
 

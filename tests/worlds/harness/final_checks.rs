@@ -1,5 +1,5 @@
 //! The checks that end a world: all faults are cleared, the cluster converges, maestro restarts without changing
-//! anything, and no invariant was violated on the way.
+//! anything, and one more failover succeeds. Then the cost of the whole run is judged. No failure skips a later check.
 //!
 //! A test first asserts its own claim, with its own deadline. It then ends its world with [`World::assert_converges`],
 //! [`World::end`] or [`World::skip_convergence_check`].
@@ -11,14 +11,15 @@ use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 use maestro::util::Name;
 
-use super::seeds::record_loss_limits;
+use super::judgement::{Judgement, Rule, Totals};
+use super::open_defects::is_tolerated;
 use super::world::{SECOND_US, World};
 
 /// The convergence deadline after repeated aggregator failures. It covers the longest delay before an aggregator is
 /// trusted again, and the resulting moves.
 pub(crate) const REST_US: u64 = 700 * SECOND_US;
 /// The convergence deadline of all other worlds.
-const SOON_US: u64 = 100 * SECOND_US;
+pub(super) const SOON_US: u64 = 100 * SECOND_US;
 /// A world is idle after this long without a command or an event.
 const CALM_US: u64 = 15 * SECOND_US;
 /// How long a converged world is observed, both before and after maestro restarts.
@@ -43,8 +44,7 @@ impl World {
     /// Clears all faults, and asserts that the world converges within [`SOON_US`] and passes the final checks.
     #[track_caller]
     pub(crate) fn assert_converges(mut self) {
-        let failed = self.end_within(SOON_US);
-        assert!(failed.is_empty(), "the world does not end as it should: {failed:#?}");
+        self.end_within(SOON_US).assert_passes();
     }
 
     /// Exempts the world from the final checks. Use this for a world that cannot converge, such as a misconfigured
@@ -57,66 +57,94 @@ impl World {
     /// longest backoff after repeated faults.
     #[must_use]
     pub(crate) fn end(&mut self) -> Vec<String> {
-        self.end_within(REST_US)
+        self.end_within(REST_US).lines()
     }
 
-    fn end_within(&mut self, rest_us: u64) -> Vec<String> {
-        self.has_ended = true;
-        record_loss_limits(self.count_loss_limits());
+    pub(crate) fn end_within(&mut self, rest_us: u64) -> Judgement {
+        self.recover(rest_us);
+        self.fail_over_in_each_group();
+        self.judge()
+    }
+
+    /// Clears all faults. Checks that the world converges within `rest_us`, and stays as it is.
+    pub(crate) fn recover(&mut self, rest_us: u64) {
+        self.history.log(self.now_us(), || "*** all faults are cleared".to_owned());
         self.end_faults();
         let ended_us = self.now_us();
-        let mut failed = self.run_until_converged(rest_us);
-        failed.append(&mut self.history.violations);
-        if failed.is_empty() {
-            failed.extend(self.stay_at_rest(WATCH_US));
-            failed.extend(self.restart_all());
-            failed.extend(self.lost_samples(ended_us + 1));
-            failed.extend(self.samples_lost_at_rest());
-            failed.extend(self.samples_lost_on_the_way(0));
-            let (verdict, sentence) = self.verdict();
-            // An ldmsd 4.4 refuses subscriptions to messages.
-            let is_expected = |condition: &Condition| {
-                let rejected = condition.details.get::<CommandRejected>().map(|rejected| &rejected.command);
-                rejected.is_some_and(|command| command.contains("message_tag=") || command.starts_with("msg_"))
-            };
-            let conditions = self.joined_status().assessment.matters;
-            let is_expected_on_4_4 =
-                self.numbering() == Numbering::V44 && !conditions.is_empty() && conditions.iter().all(is_expected);
-            if verdict != Verdict::Ok && !is_expected_on_4_4 {
-                failed.push(format!("operators are told: {sentence}"));
-            }
+        self.converge(rest_us);
+        self.stay_at_rest(WATCH_US);
+        self.restart_all();
+        self.check_advertised_producers();
+        for text in self.lost_samples(ended_us + 1).into_iter().chain(self.samples_lost_at_rest()) {
+            self.history.fail(Rule::LostWithoutCause, text);
         }
-        failed.append(&mut self.history.violations);
-        failed
+        let (verdict, sentence) = self.verdict();
+        // An ldmsd 4.4 refuses subscriptions to messages.
+        let is_expected = |condition: &Condition| {
+            let rejected = condition.details.get::<CommandRejected>().map(|rejected| &rejected.command);
+            rejected.is_some_and(|command| command.contains("message_tag=") || command.starts_with("msg_"))
+        };
+        let conditions = self.joined_status().assessment.matters;
+        let is_expected_on_4_4 =
+            self.numbering() == Numbering::V44 && !conditions.is_empty() && conditions.iter().all(is_expected);
+        let is_complete = self.samples_missing(self.now_us() - CALM_US).is_empty();
+        if (verdict == Verdict::Ok || is_expected_on_4_4) != is_complete {
+            self.violation(Rule::StatusStaysWrong, format!("operators are told: {sentence}"));
+        }
     }
 
-    /// Runs until the world converges, for at most `rest_us`. Returns the remaining deviations.
-    pub(crate) fn run_until_converged(&mut self, rest_us: u64) -> Vec<String> {
+    /// Judges the cost of the whole run, and returns it with all failures so far.
+    pub(crate) fn judge(&mut self) -> Judgement {
+        self.check_promised_cost();
+        self.check_ceilings();
+        Judgement { loss_limits: self.count_loss_limits(), ..self.judge_without_routes() }
+    }
+
+    /// Returns the failures so far. Use it if the configuration may keep metric sets from the top level, so that a gap
+    /// proves nothing.
+    pub(crate) fn judge_without_routes(&mut self) -> Judgement {
+        self.has_ended = true;
+        self.history.violations.retain(|failure| !is_tolerated(failure));
+        let totals = Totals {
+            lost: self.count_missing(0).0,
+            doubled: self.history.routes.iter().map(|route| self.doubled(route).len() as u64).sum(),
+            commands: self.history.commands.len() as u64,
+        };
+        Judgement {
+            failures: std::mem::take(&mut self.history.violations),
+            totals,
+            ldmsd_defects: std::mem::take(&mut self.history.ldmsd_defects),
+            ..Judgement::default()
+        }
+    }
+
+    /// Runs until the world converges, for at most `rest_us`. Records the deviations that remain.
+    pub(crate) fn converge(&mut self, rest_us: u64) {
         let begin_us = self.now_us();
         loop {
             self.run_for(5 * SECOND_US);
             let now_us = self.now_us();
-            if !self.history.violations.is_empty() {
-                return Vec::new();
-            }
             // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
             let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { 0 });
             // The last command of a move may wait for a tick.
-            let calm = self.all_connected()
+            let is_calm = self.all_connected()
                 && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US)
                 && !self.has_returning_aggregator();
             let is_late = now_us - begin_us >= rest_us;
-            let mut faults = if calm || is_late { self.faults_of_state() } else { Vec::new() };
-            if calm {
-                faults.extend(self.samples_missing(now_us - CALM_US));
+            if !is_calm && !is_late {
+                continue;
             }
-            if calm && faults.is_empty() {
-                return faults;
-            }
-            if is_late {
-                let last: Vec<String> = self.sent_since(now_us - CALM_US).into_iter().take(5).collect();
-                faults.push(format!("no rest after the faults; last commands: {last:?}"));
-                return faults;
+            let (faults, missing) = (self.faults_of_state(), self.samples_missing(now_us - CALM_US));
+            let doubled = self.flow().doubled;
+            if is_late || (faults.is_empty() && missing.is_empty() && doubled.is_empty()) {
+                self.violations(Rule::WrongState, faults);
+                self.violations(Rule::RowsStayMissing, missing);
+                self.violations(Rule::RowsStayDoubled, doubled.iter().map(|set| format!("{set} arrives twice")));
+                if !is_calm {
+                    let last: Vec<String> = self.sent_since(now_us - CALM_US).into_iter().take(5).collect();
+                    self.violation(Rule::NoRest, format!("no rest after the faults; last commands: {last:?}"));
+                }
+                return;
             }
         }
     }
@@ -129,34 +157,26 @@ impl World {
         groups.flat_map(|group| group.aggregators).any(|each| matches!(each.state, DaemonState::Returning { .. }))
     }
 
-    /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%. Returns
-    /// the failures.
-    fn stay_at_rest(&mut self, us: u64) -> Vec<String> {
+    /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%.
+    fn stay_at_rest(&mut self, us: u64) {
         let begin_us = self.now_us();
         let size = self.controller_size();
         self.run_for(us);
-        let mut failed = self.sent_since(begin_us);
+        let mut acts = self.sent_since(begin_us);
         let reported = self.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
-        failed.extend(reported.map(|(_, event)| event.line()));
+        acts.extend(reported.filter(|(_, event)| !self.is_about_inflated_rows(event)).map(|(_, event)| event.line()));
+        self.violations(Rule::NoRest, acts);
         let grown = self.controller_size();
         if grown > size + size / 10 {
-            failed.push(format!("the controller has grown from {size} to {grown}"));
+            self.violation(Rule::MemoryGrows, format!("the controller has grown from {size} to {grown}"));
         }
-        failed
     }
 
-    /// Restarts all instances and returns the failures. The placement must not change, and the instances may resend
-    /// only settings that daemons do not report.
-    fn restart_all(&mut self) -> Vec<String> {
-        let owners = self.owners();
-        let begin_us = self.now_us();
-        match self.etcd.as_ref().map(|etcd| etcd.names.len()) {
-            None => self.start_maestro(),
-            Some(count) => {
-                (1..=count).for_each(|instance| self.stop_instance(instance, false));
-                (1..=count).for_each(|instance| self.start_instance(instance));
-            }
-        }
+    /// Restarts all instances. The placement must not change, and the instances may resend only settings that daemons
+    /// do not report.
+    fn restart_all(&mut self) {
+        let (owners, begin_us) = (self.owners(), self.now_us());
+        self.restart_maestro();
         self.run_for(WATCH_US);
         // Daemons do not report whether a sampler plugin is running, and starting a running plugin has no effect.
         let blind = [Verb::AuthAdd, Verb::Listen, Verb::Env, Verb::StreamEnable, Verb::MsgEnable, Verb::Start];
@@ -166,7 +186,18 @@ impl World {
         if self.owners() != owners {
             failed.push("a new maestro sees another placement".into());
         }
-        failed
+        self.violations(Rule::RestartChanges, failed);
+    }
+
+    /// Kills and starts the only instance, or all instances.
+    pub(crate) fn restart_maestro(&mut self) {
+        match self.etcd.as_ref().map(|etcd| etcd.names.len()) {
+            None => self.start_maestro(),
+            Some(count) => {
+                (1..=count).for_each(|instance| self.stop_instance(instance, false));
+                (1..=count).for_each(|instance| self.start_instance(instance));
+            }
+        }
     }
 
     /// Returns the status that operators see: from the only instance, or from the leader after it has queried the

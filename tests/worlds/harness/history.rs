@@ -3,17 +3,25 @@
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::ldmsd::Command;
+use maestro::ldmsd::{Command, Verb};
 use maestro::report::{ClusterEvent, Code};
 use maestro::simulation::Sample;
+use maestro::simulation::daemon::StoredRow;
 use maestro::util::Name;
 
 use super::invariants::unexpected_finding;
+use super::judgement::{Failure, Rule};
+use super::ldmsd_defects::LdmsdDefect;
 use super::repeated_commands::Repetitions;
 use super::routes::Route;
+use super::world::World;
 
 /// The environment variable that enables a trace, for debugging a single seed.
 const TRACE: &str = "MAESTRO_SIMULATION_TRACE";
+
+pub(super) fn is_traced() -> bool {
+    std::env::var_os(TRACE).is_some()
+}
 
 #[derive(Debug)]
 pub(crate) struct History {
@@ -27,6 +35,8 @@ pub(crate) struct History {
     pub(crate) maestro_started_us: u64,
     /// When the configuration last changed.
     pub(crate) configured_us: u64,
+    /// When each configuration took effect, including the first.
+    pub(crate) configurations_us: Vec<u64>,
     /// When a sample of each producer last reached each aggregator, by the aggregator's host.
     pub(crate) collected_us: BTreeMap<(String, String), u64>,
     /// The error codes of the reported refusals, by daemon and subject.
@@ -35,6 +45,11 @@ pub(crate) struct History {
     pub(crate) down: BTreeSet<Name>,
     /// The timestamps of the collected samples, by the collector's host and the set's instance name.
     pub(crate) series: BTreeMap<(String, String), Vec<u64>>,
+    /// The timestamps of the stored rows, by the set's instance name and the storage policy.
+    pub(crate) rows: BTreeMap<String, BTreeMap<String, Vec<u64>>>,
+    row_count: usize,
+    /// For traces: the producer from which each collector's host has last fetched each set.
+    sources: BTreeMap<(String, String), String>,
     /// The periods in which a daemon or maestro had a fault.
     pub(crate) fault_periods: Vec<FaultPeriod>,
     /// The longest delay of each slow daemon's replies.
@@ -45,7 +60,8 @@ pub(crate) struct History {
     pub(crate) repetitions: Repetitions,
     /// The findings that the test causes on purpose, throughout the world.
     pub(crate) expected_findings: Vec<Code>,
-    pub(crate) violations: Vec<String>,
+    pub(crate) violations: Vec<Failure>,
+    pub(crate) ldmsd_defects: BTreeMap<LdmsdDefect, usize>,
 }
 
 /// The category of a fault, which determines the guarantees that apply.
@@ -59,9 +75,10 @@ pub(crate) enum FaultCategory {
     Impaired,
     /// The daemon is unreachable from maestro only.
     OutOfReach,
-    /// Commands do not take effect on the daemon.
-    Refuses,
+    /// The daemon refuses the commands with this verb.
+    Refuses(Verb),
     Paused,
+    Drained,
     /// No maestro runs, or the instances cannot be relied on to act.
     Unmanaged,
     /// The daemons are reassigned among the instances.
@@ -77,7 +94,7 @@ impl FaultCategory {
 
     /// Returns whether the fault can keep maestro from repairing another one.
     pub(crate) fn is_obstacle(self) -> bool {
-        matches!(self, Self::OutOfReach | Self::Refuses | Self::Paused | Self::Unmanaged | Self::Takeover)
+        matches!(self, Self::OutOfReach | Self::Refuses(_) | Self::Paused | Self::Unmanaged | Self::Takeover)
     }
 }
 
@@ -105,7 +122,7 @@ pub(crate) struct Sent {
 
 impl Default for History {
     fn default() -> History {
-        let trace = std::env::var_os(TRACE).is_some();
+        let trace = is_traced();
         if trace {
             // Include the controller's debug log, which explains its decisions.
             let log = tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG).without_time();
@@ -118,10 +135,14 @@ impl Default for History {
             disturbed_us: BTreeMap::new(),
             maestro_started_us: 0,
             configured_us: 0,
+            configurations_us: Vec::new(),
             collected_us: BTreeMap::new(),
             refused: BTreeMap::new(),
             down: BTreeSet::new(),
             series: BTreeMap::new(),
+            rows: BTreeMap::new(),
+            row_count: 0,
+            sources: BTreeMap::new(),
             fault_periods: Vec::new(),
             reply_delays_us: BTreeMap::new(),
             publications: 0,
@@ -129,6 +150,7 @@ impl Default for History {
             repetitions: Repetitions::default(),
             expected_findings: Vec::new(),
             violations: Vec::new(),
+            ldmsd_defects: BTreeMap::new(),
         }
     }
 }
@@ -136,21 +158,46 @@ impl Default for History {
 impl History {
     pub(crate) fn log(&self, now_us: u64, text: impl FnOnce() -> String) {
         if self.trace {
-            eprintln!("{:4}.{:06} {}", now_us / 1_000_000 % 10_000, now_us % 1_000_000, text());
+            eprintln!("{:11.6} {}", World::seconds_at(now_us), text());
         }
+    }
+
+    pub(crate) fn fail(&mut self, rule: Rule, text: String) {
+        let failure = Failure { rule, text };
+        if self.trace {
+            eprintln!("!!! {failure}");
+        }
+        self.violations.push(failure);
     }
 
     pub(crate) fn sent(&mut self, at_us: u64, instance: usize, daemon: &Name, command: &Command, refused: bool) {
         self.log(at_us, || format!("{daemon} <- {command}{}", if refused { " (refused)" } else { "" }));
-        self.violations.extend(self.repetitions.sent(at_us, daemon, command));
+        if let Some(text) = self.repetitions.sent(at_us, daemon, command) {
+            self.fail(Rule::RepeatedCommand, format!("at {:.3} s: {text}", World::seconds_at(at_us)));
+        }
         self.commands.push(Sent { at_us, instance, daemon: daemon.clone(), command: command.clone(), refused });
     }
 
     pub(crate) fn collected(&mut self, samples: impl Iterator<Item = Sample>) {
         for Sample { collector, producer, instance, sampled_us, collected_us } in samples {
+            if self.trace {
+                let previous = self.sources.insert((collector.clone(), instance.clone()), producer.clone());
+                if previous.as_ref() != Some(&producer) {
+                    self.log(collected_us, || format!("host {collector} fetches {instance} from {producer}"));
+                }
+            }
             self.collected_us.insert((collector.clone(), producer), collected_us);
             self.series.entry((collector, instance)).or_default().push(sampled_us);
         }
+    }
+
+    /// Adds those of the simulator's rows that are new since the last call.
+    pub(crate) fn stored(&mut self, all_rows: &[StoredRow]) {
+        for row in &all_rows[self.row_count..] {
+            let policies = self.rows.entry(row.instance.clone()).or_default();
+            policies.entry(row.policy.clone()).or_default().push(row.sampled_us);
+        }
+        self.row_count = all_rows.len();
     }
 
     pub(crate) fn disturbed(&mut self, at_us: u64, daemon: &Name, what: &str) {
@@ -160,8 +207,8 @@ impl History {
         self.refused.retain(|(name, _), _| name != daemon);
     }
 
+    /// Records that an instance has started, or that daemons may have changed their instance.
     pub(crate) fn maestro_started(&mut self, at_us: u64) {
-        self.log(at_us, || "*** maestro starts".to_owned());
         self.maestro_started_us = at_us;
         self.repetitions.reset(at_us);
         self.record_momentary_fault(at_us, None, FaultCategory::Takeover);
@@ -192,6 +239,12 @@ impl History {
         self.disturbed_us.get(daemon).is_none_or(|disturbed_us| *disturbed_us < at_us)
     }
 
+    /// Returns the categories of the faults that a daemon has had at or after `at_us`.
+    pub(crate) fn faults_since(&self, daemon: &Name, at_us: u64) -> impl Iterator<Item = FaultCategory> {
+        let own = self.fault_periods.iter().filter(move |fault| fault.daemon.as_ref() == Some(daemon));
+        own.filter(move |fault| fault.until_us.is_none_or(|until_us| until_us >= at_us)).map(|fault| fault.category)
+    }
+
     pub(crate) fn commands_since(&self, at_us: u64) -> impl Iterator<Item = &Sent> {
         self.commands.iter().rev().take_while(move |sent| sent.at_us >= at_us)
     }
@@ -220,7 +273,7 @@ impl History {
     /// Removes the violations for the findings with this code so far, because the test has caused them on purpose.
     pub(crate) fn excuse_findings(&mut self, code: &Code) {
         let label = unexpected_finding(code);
-        self.violations.retain(|violation| !violation.contains(&label));
+        self.violations.retain(|violation| !violation.text.contains(&label));
     }
 
     /// Returns the time of the last command or reported event.

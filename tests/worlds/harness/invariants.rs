@@ -1,21 +1,21 @@
 //! The invariants of every world. Some are checked at each step, and the rest after all faults have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::sync::Arc;
 
 use maestro::config::model::{AggregatorGroup, ProducerKind, parse_share_name};
-use maestro::desired::{Change, Subject};
-use maestro::ldmsd::observation::{ObservedProducer, ProducerState};
-use maestro::ldmsd::{Numbering, Verb};
+use maestro::ldmsd::Numbering;
 use maestro::report::catalog::events::balancing::HandoverStarted;
 use maestro::report::catalog::events::daemons::CommandAccepted;
 use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
 use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
-use regex::Regex;
 
 use super::agents::PROBE_DEADLINE_US;
 use super::history::FaultCategory;
+use super::judgement::Rule;
+use super::recovery::takes_producer;
+use super::routes::Route;
 use super::world::{MS_US, SECOND_US, SimEvent, World};
 
 /// In groups of up to this size, every aggregator has all producers.
@@ -28,14 +28,6 @@ const ARRIVAL_US: u64 = 5 * MS_US;
 const LOST_LATELY_US: u64 = 30 * SECOND_US;
 /// The producers of a hung aggregator must be collected elsewhere within this time after the probe deadline.
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
-/// For this long after a host returns, maestro may make its peers reconnect.
-const DEAD_CONNECTIONS_END_US: u64 = 15 * SECOND_US;
-/// For this long after its return, an aggregator may have looked up the same sets on two daemons.
-const LOOKED_UP_TWICE_US: u64 = 30 * SECOND_US;
-/// The longest wait between two attempts of TCP to connect.
-const TCP_BACKOFF_US: u64 = 64 * SECOND_US;
-/// The longest time that a recovered aggregator may have to wait before it is trusted again.
-const LONGEST_TRUST_DELAY_US: u64 = 310 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
 pub(crate) const FINDINGS: [Code; 20] = [
@@ -61,6 +53,17 @@ pub(crate) const FINDINGS: [Code; 20] = [
     storage::StoragePolicyMatchesNothing::CODE,
 ];
 
+/// Those of the [`FINDINGS`] that a drawn configuration can deserve.
+pub(crate) const MISTAKES: [Code; 3] = [
+    metric_sets::UpdaterMatchesNothing::CODE,
+    metric_sets::UpdaterOffsetConflict::CODE,
+    storage::StoragePolicyMatchesNothing::CODE,
+];
+
+/// Those of the [`FINDINGS`] that daemons deserve for what an earlier configuration has left on them.
+pub(crate) const LEFTOVERS: [Code; 2] =
+    [daemon_settings::ClustersMixed::CODE, daemon_settings::SetNamesWillChange::CODE];
+
 /// The conditions that report data loss in a store. They can be valid even while all samples arrive.
 const STORAGE_LOSSES: [Code; 11] = [
     metric_sets::SetsNotDelivered::CODE,
@@ -83,190 +86,6 @@ pub(crate) fn unexpected_finding(code: &Code) -> String {
 
 /// Invariants that are checked while faults are active.
 impl World {
-    /// Checks that a producer is stopped only if it delivers nothing or another aggregator already collects it. On its
-    /// preferred aggregator, if that stayed up, a producer may be stopped only to be re-created.
-    pub(crate) fn check_stops(&mut self, aggregator: &Name, changes: &[Change]) {
-        let stops: Vec<&Name> = changes
-            .iter()
-            .filter_map(|change| match &change.subject {
-                Subject::ProducerStopped(producer) => Some(producer),
-                _ => None,
-            })
-            .collect();
-        if stops.is_empty() {
-            return;
-        }
-        let Some((_, group)) = self.group_of(aggregator) else { return };
-        let is_storing = self.query(aggregator, Verb::StrgpStatus).is_some_and(|policies| policies.contains("RUNNING"));
-        if is_storing && !self.refusing.contains_key(aggregator) {
-            self.check_stops_during_boosts(aggregator, &group, &stops);
-        }
-        if self.is_balanced_by_sets(&group) {
-            // Moves that result from a split or a weight change are checked through their samples.
-            return;
-        }
-        // A subscription takes effect when its producer connects. The producer may have connected too early if the
-        // subscription is new or another instance manages the sampler.
-        let started_us = if self.etcd.is_some() { self.history.maestro_started_us } else { 0 };
-        let began_us = self.history.configured_us.max(started_us);
-        if !group.subscriptions.is_empty() && self.now_us() < began_us + DEAD_CONNECTIONS_END_US {
-            return;
-        }
-        let homes = self.homes(&group);
-        let collected = self.collected_on(aggregator);
-        let stuck = self.stuck_on(aggregator);
-        if stops.iter().any(|producer| stuck.contains(*producer)) {
-            // Stopping a stuck producer loses samples of its other sets, so it counts as a failure.
-            self.history.record_momentary_fault(self.network.now_us, Some(aggregator), FaultCategory::Hangs);
-        }
-        for producer in stops.into_iter().filter(|producer| !stuck.contains(*producer)) {
-            // The producer may just have been removed by a configuration that this instance has not received yet.
-            let Some(home) = homes.get(producer).filter(|_| group.producers.contains_key(producer)) else { continue };
-            let only_stands_by = self.settings.standby && !collected.contains(producer);
-            if only_stands_by || self.has_other_attributes(aggregator, producer, &group) {
-                continue;
-            }
-            let now_us = self.now_us();
-            let source = group.producers[producer].daemon.clone();
-            // Any setting that a daemon does not report may have changed.
-            if self
-                .routes_changed_within(5 * SECOND_US)
-                .any(|route| route.has_new_connection && route.sampler == source)
-            {
-                continue;
-            }
-            let is_silent = self.is_hung(&source) || self.network.is_silent(self.host(&source));
-            // A connection to a host that is silent, or has just come back, may be dead.
-            if is_silent || !self.history.undisturbed_since(&source, now_us - DEAD_CONNECTIONS_END_US) {
-                continue;
-            }
-            // After an outage, TCP can delay the advertisement to one aggregator, and another one stands in meanwhile.
-            let is_advertised = group.producers[producer].is_advertised();
-            if is_advertised && !self.history.undisturbed_since(&source, now_us.saturating_sub(TCP_BACKOFF_US)) {
-                continue;
-            }
-            // A producer without a connection delivers nothing. It is restarted, or re-created to refresh its address.
-            let state = self.producers_on(aggregator).get(producer).map(|found| found.state);
-            if state == Some(ProducerState::Disconnected)
-                || self.network.is_connect_blocked(self.host(aggregator), producer, self.host(&source))
-            {
-                continue;
-            }
-            // Neither does an aggregator that has no metric sets.
-            if self.group_of(&source).is_some() && self.sets_on(&source).is_empty() {
-                continue;
-            }
-            // Only a disconnection keeps such a set from being lost for good.
-            if self.network.daemon(self.host(aggregator)).is_some_and(|daemon| daemon.has_lost_lookup_race(producer)) {
-                continue;
-            }
-            if self.may_look_up_twice(aggregator, &source) || self.has_unexplained_rival(aggregator, producer) {
-                continue;
-            }
-            // On the development branch, maestro renews the connections to a daemon that several groups collect from.
-            let collecting = self
-                .topology
-                .groups
-                .values()
-                .filter(|group| group.producers.values().any(|producer| producer.daemon == source));
-            if self.is_development_branch() && collecting.count() > 1 {
-                continue;
-            }
-            if home == aggregator
-                && !self.cluster.daemons[home].drained
-                && self.history.undisturbed_since(home, now_us.saturating_sub(LONGEST_TRUST_DELAY_US))
-            {
-                self.violation(format!("{producer} is stopped at home on {aggregator}, which stayed up"));
-            }
-            if !self.is_up(&source) || !self.collects(aggregator, producer) {
-                continue;
-            }
-            let others: Vec<Name> = group.aggregators.iter().filter(|other| *other != aggregator).cloned().collect();
-            let just_lost = now_us.saturating_sub(PROBE_DEADLINE_US + 2 * SECOND_US);
-            let is_covered = others.iter().any(|other| {
-                self.collects(other, producer)
-                    || self.will_fetch_next_sample(other, producer, &group)
-                    || !self.history.undisturbed_since(other, just_lost)
-            });
-            // An aggregator that has just returned may have looked up the same sets on two daemons. Its connections
-            // must be closed before either daemon deletes those sets.
-            let may_lose_sets = !self.history.undisturbed_since(aggregator, now_us - LOOKED_UP_TWICE_US);
-            if !is_covered && !may_lose_sets {
-                self.violation(format!("{producer} is stopped on {aggregator} while nobody else collects it"));
-            }
-        }
-    }
-
-    /// Returns whether an aggregator has looked up a producer's sets, and its next tick is late enough to fetch them.
-    fn will_fetch_next_sample(&mut self, aggregator: &Name, producer: &Name, group: &AggregatorGroup) -> bool {
-        group.updaters.iter().all(|updater| updater.interval.duration() >= Some(Duration::from_secs(2)))
-            && self.collected_on(aggregator).contains(producer)
-            && self.producers_on(aggregator).get(producer).is_some_and(|found| found.ready_sets().next().is_some())
-    }
-
-    /// Checks that a storing aggregator stops no working producer while it runs a temporary updater.
-    fn check_stops_during_boosts(&mut self, aggregator: &Name, group: &AggregatorGroup, stops: &[&Name]) {
-        let stuck = self.stuck_on(aggregator);
-        let producers = self.producers_on(aggregator);
-        let calm_since_us = self.now_us().saturating_sub(DEAD_CONNECTIONS_END_US);
-        let is_working = |source: &Name| {
-            !self.is_hung(source)
-                && !self.network.is_silent(self.host(source))
-                && self.history.undisturbed_since(source, calm_since_us)
-        };
-        let is_delivering = |producer: &&Name| {
-            producers.get(*producer).is_some_and(ObservedProducer::is_ready)
-                && !stuck.contains(*producer)
-                && group.producers.get(*producer).is_some_and(|configured| is_working(&configured.daemon))
-        };
-        let ready: Vec<&Name> = stops.iter().copied().filter(is_delivering).collect();
-        if ready.is_empty() {
-            return;
-        }
-        let updaters = self.updaters_on(aggregator);
-        // A producer keeps its ready sets after it has left its last updater, but nothing fetches them.
-        let is_fetched = |producer: &&Name| updaters.values().any(|found| found.producers.contains(*producer));
-        let Some(producer) = ready.into_iter().find(is_fetched) else { return };
-        if updaters.values().any(|found| found.running && found.name.starts_with("boost-")) {
-            self.violation(format!("{producer} is stopped on {aggregator} while a temporary updater is running"));
-        }
-    }
-
-    /// Returns whether `upstream`, or the level before it, is giving up producers so soon after a start of one that
-    /// `downstream` may have looked their sets up on both owners. maestro then disconnects the two for the handover.
-    fn may_look_up_twice(&self, downstream: &Name, upstream: &Name) -> bool {
-        let sources =
-            self.group_of(upstream).into_iter().flat_map(|(_, group)| group.producers.into_inner().into_values());
-        let path: Vec<Name> = sources.map(|producer| producer.daemon).chain([upstream.clone()]).collect();
-        let mut recent = self.history.commands_since(self.now_us() - self.slowest_us() - DEAD_CONNECTIONS_END_US);
-        let has_started = recent.any(|sent| {
-            sent.command.verb == Verb::PrdcrStartRegex && (sent.daemon == *downstream || path.contains(&sent.daemon))
-        });
-        has_started
-            && self.status().groups.iter().flat_map(|group| &group.moving).any(|moving| path.contains(&moving.from))
-    }
-
-    /// Returns whether a new instance finds that another producer holds the name of one of this producer's sets.
-    /// ldmsd does not show whether the two lookups have raced, so the instance must assume that.
-    fn has_unexplained_rival(&mut self, aggregator: &Name, producer: &Name) -> bool {
-        let held = self.sets_on(aggregator);
-        let sets = self.producers_on(aggregator).remove(producer).map(|found| found.sets).unwrap_or_default();
-        self.now_us() < self.history.maestro_started_us + DEAD_CONNECTIONS_END_US
-            && sets.iter().any(|set| !set.state.is_ready() && held.contains(&set.instance))
-    }
-
-    /// Returns whether samples of `producer` have recently reached `aggregator`.
-    fn collects(&mut self, aggregator: &Name, producer: &Name) -> bool {
-        let found = self.producers_on(aggregator).remove(producer);
-        if self.is_hung(aggregator) || found.is_none_or(|found| found.ready_sets().next().is_none()) {
-            return false;
-        }
-        let now_us = self.now_us();
-        let host = self.host(aggregator);
-        let last_us = self.history.collected_us.get(&(host.to_owned(), producer.to_string()));
-        last_us.is_some_and(|last_us| now_us - last_us < 5 * SECOND_US / 2 + self.slowest_us())
-    }
-
     /// Schedules the check that the new owners start collecting immediately after `lost` has failed.
     pub(crate) fn expect_takeover(&mut self, lost: &Name, before: &BTreeMap<(Name, Name), Name>) {
         let taken: Vec<(Name, Name, Name)> = self
@@ -283,6 +102,8 @@ impl World {
 
     pub(crate) fn check_takeover(&mut self, taken: &[(Name, Name, Name)]) {
         let owners = self.owners();
+        // An updater that one `peers` entry lists selects only the producers of that entry.
+        let resolved = Arc::clone(&self.resolved);
         let recently_us = self.now_us() - 5 * SECOND_US;
         for (group, producer, to) in taken {
             let owner = owners.get(&(group.clone(), producer.clone()));
@@ -303,10 +124,9 @@ impl World {
             // LDMS 4.4 cannot have a passive producer.
             let is_withheld =
                 self.numbering() == Numbering::V44 && configured.is_some_and(|it| it.kind == ProducerKind::Passive);
-            let updaters = self.topology.groups.get(group).into_iter().flat_map(|group| &group.updaters);
-            let selects =
-                |regex: &String| Regex::new(regex).is_ok_and(|regex| wholes().any(|name| regex.is_match(name)));
-            let is_selected = updaters.flat_map(|updater| &updater.producers).any(selects);
+            let mut updaters = resolved.groups.get(group).into_iter().flat_map(|group| &group.updaters);
+            let is_selected = updaters.any(|updater| wholes().any(|name| takes_producer(updater, name)));
+            let configured = configured.cloned();
             let could = still
                 && is_selected
                 && !is_changing
@@ -318,8 +138,12 @@ impl World {
             let is_collected = |there: &BTreeSet<Name>| {
                 there.contains(producer) || whole.as_ref().is_some_and(|whole| there.contains(whole))
             };
-            if could && !is_collected(&self.collected_on(to)) {
-                self.violation(format!("{producer} is not collected on {to} within 50 ms of the loss"));
+            if could && !is_collected(&self.collected_on(to)) && configured.is_none_or(|it| !self.is_stranded(to, &it))
+            {
+                self.violation(
+                    Rule::LateFailover,
+                    format!("{producer} is not collected on {to} within 50 ms of the loss"),
+                );
             }
         }
     }
@@ -344,9 +168,13 @@ impl World {
         let others: Vec<Name> = config.aggregators.iter().filter(|other| *other != hung).cloned().collect();
         let undisturbed =
             |other: &Name| self.history.undisturbed_since(other, quiet_us) && !self.slow.contains_key(other);
+        // Several instances cannot fail over without etcd, or without a majority.
+        let is_unmanaged = self.history.fault_periods.iter().any(|fault| {
+            fault.category == FaultCategory::Unmanaged && fault.until_us.is_none_or(|until_us| until_us > hung_us)
+        });
         // With long intervals, the verdict also needs a working aggregator downstream.
         let applies = self.history.maestro_started_us < hung_us
-            && self.is_maestro_up()
+            && !is_unmanaged
             && self.history.disturbed_us.get(hung) == Some(&hung_us)
             && self.history.configured_us < quiet_us
             && others.iter().all(undisturbed)
@@ -366,7 +194,7 @@ impl World {
         let missing: Vec<&Name> =
             could_run.map(|producer| &producer.name).filter(|name| !running.contains(*name)).collect();
         if !missing.is_empty() {
-            self.violation(format!("{hung} hangs, and {missing:?} do not run elsewhere"));
+            self.violation(Rule::LateFailover, format!("{hung} hangs, and {missing:?} do not run elsewhere"));
         }
     }
 
@@ -376,20 +204,35 @@ impl World {
         if self.history.expected_findings.contains(&condition.code) {
             return;
         }
-        // Right after a change, no sample is overdue yet, but none has arrived either.
-        let is_too_early = self
-            .routes_changed_within(LOST_LATELY_US)
-            .any(|route| self.arrivals(route).all(|at_us| at_us < route.since_us));
-        if condition.lost.is_some()
-            && !is_too_early
-            && !STORAGE_LOSSES.contains(&condition.code)
-            && self.samples_missing(self.now_us().saturating_sub(LOST_LATELY_US)).is_empty()
-        {
-            self.violation(format!("said to be lost while everything arrives: {}", condition.line()));
+        if condition.lost.is_some() && !STORAGE_LOSSES.contains(&condition.code) && self.is_arriving(condition) {
+            self.violation(Rule::FalseAlarm, format!("said to be lost while everything arrives: {}", condition.line()));
         }
         if FINDINGS.contains(&condition.code) {
-            self.violation(format!("{} {}", unexpected_finding(&condition.code), condition.line()));
+            self.violation(Rule::FalseAlarm, format!("{} {}", unexpected_finding(&condition.code), condition.line()));
         }
+    }
+
+    /// Returns whether all recent samples have arrived on the routes through the daemons that a condition names. If it
+    /// names none of them, all routes count.
+    fn is_arriving(&self, condition: &Condition) -> bool {
+        let names = condition.daemons();
+        let is_named = |route: &&Route| {
+            names
+                .iter()
+                .map(|name| parse_share_name(name).map_or(name.clone(), |(whole, _)| whole))
+                .any(|name| route.includes(&name) || route.producers.iter().any(|(producer, _)| *producer == name))
+        };
+        let mut routes: Vec<&Route> = self.history.routes.iter().filter(is_named).collect();
+        if routes.is_empty() {
+            routes = self.history.routes.iter().collect();
+        }
+        let since_us = self.now_us() - LOST_LATELY_US;
+        routes.into_iter().all(|route| {
+            // Right after a change, no sample is overdue yet, but none has arrived either.
+            let is_new = route.since_us.min(self.history.configured_us) >= since_us;
+            let is_too_early = is_new && self.arrivals(route).all(|at_us| at_us < route.since_us);
+            !is_too_early && self.gaps_of(route, since_us).is_empty()
+        })
     }
 
     /// Checks that an instance reports each rejection only once, and tracks which daemons are reported as down.
@@ -398,7 +241,7 @@ impl World {
         if let Some(rejected) = event.details.get::<daemon_settings::CommandRejected>() {
             let error = format!("{:?} by {}", rejected.reply.code(), self.instance);
             if self.history.refused.insert((daemon, rejected.subject.clone()), error.clone()) == Some(error) {
-                self.violation(format!("told again: {}", event.line()));
+                self.violation(Rule::RepeatedReport, format!("told again: {}", event.line()));
             }
         } else if let Some(accepted) = event.details.get::<CommandAccepted>() {
             self.history.refused.remove(&(daemon, accepted.subject.clone()));

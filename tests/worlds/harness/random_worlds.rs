@@ -1,94 +1,216 @@
-//! Generates a world and its faults from a seed.
+//! Draws timelines and their faults from a seed.
 
 use maestro::config::model::Cluster;
-use maestro::controller::Rebalance;
+use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use super::clusters::{fixture, generated, uneven};
-use super::faults::FaultKind;
-use super::seeds::record_loss_limits;
-use super::world::{MS_US, SECOND_US, World};
+use super::clusters::Layout;
+use super::faults::{Fault, FaultKind};
+use super::instances::faults::PeerFault;
+use super::seeds::Dice;
+use super::timeline::{Incident, LoneFailure, Time, Timeline};
+use super::world::{MS_US, SECOND_US};
 
-/// The length of the period in which faults are injected.
-pub(crate) const FAULTS_US: u64 = 90 * SECOND_US;
+/// The length of the period in which faults begin.
+const FAULTS_US: u64 = 90 * SECOND_US;
 /// The operator drains aggregators in one out of this many worlds.
 pub(crate) const DRAINS_IN_ONE_OF: u64 = 5;
+pub(crate) const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
 
-pub(crate) fn world(seed: u64) -> World {
-    let version = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44][seed as usize % 3];
-    let cluster = match seed / 3 % 16 {
-        0..5 => fixture("basic-current"),
-        5..9 => fixture("three-levels-current"),
-        9..14 => fixture("two-groups-current"),
-        14 => generated(12, 4, 2),
-        _ => generated(24, 5, 2),
-    };
-    let mut world = World::new(seed, version, cluster);
-    // Batched work must give the same result for any batch size.
-    world.settings.max_daemons_per_step = [256, 3][seed as usize / 2 % 2];
-    world.settings.max_handovers = [500, 2][seed as usize / 4 % 2];
-    // In some worlds, a few daemons are overloaded and respond slowly.
-    if (seed / 5).is_multiple_of(3) {
-        let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
-        for _ in 0..3 {
-            let daemon = daemons[world.random(0..daemons.len() as u64) as usize].clone();
-            let latency_us = world.random(50 * MS_US..1_500 * MS_US);
-            world.slow.insert(daemon, latency_us);
+/// The verbs for which refusals are injected.
+const REFUSED: [Verb; 9] = [
+    Verb::PrdcrAdd,
+    Verb::PrdcrStartRegex,
+    Verb::PrdcrStop,
+    Verb::UpdtrAdd,
+    Verb::UpdtrStart,
+    Verb::UpdtrDel,
+    Verb::StrgpAdd,
+    Verb::Start,
+    Verb::Load,
+];
+
+/// A timeline that is being drawn.
+pub(crate) struct Draft {
+    pub(crate) timeline: Timeline,
+    pub(crate) dice: Dice,
+    pub(crate) cluster: Cluster,
+    /// When the period of the faults begins.
+    first_us: u64,
+}
+
+impl Draft {
+    pub(crate) fn new(seed: u64, version: LdmsVersion, layout: Layout) -> Draft {
+        let cluster = layout.cluster();
+        Draft { timeline: Timeline::new(seed, version, layout), dice: Dice::new(seed), cluster, first_us: 0 }
+    }
+
+    /// Draws one of the usual clusters, with its settings and slow daemons.
+    pub(crate) fn usual(seed: u64) -> Draft {
+        let layout = match seed / 3 % 16 {
+            0..5 => Layout::Fixture("basic-current".into()),
+            5..9 => Layout::Fixture("three-levels-current".into()),
+            9..14 => Layout::Fixture("two-groups-current".into()),
+            14 => Layout::Generated(12, 4, 2),
+            _ => Layout::Generated(24, 5, 2),
+        };
+        let mut draft = Draft::new(seed, VERSIONS[seed as usize % 3], layout);
+        // Batched work must give the same result for any batch size.
+        draft.timeline.max_daemons_per_step = (seed / 2 % 2 == 1).then_some(3);
+        draft.timeline.max_handovers = (seed / 4 % 2 == 1).then_some(2);
+        if (seed / 5).is_multiple_of(3) {
+            for _ in 0..3 {
+                let (daemon, us) = (draft.dice.pick(&draft.daemons()), draft.dice.roll(50 * MS_US..1_500 * MS_US));
+                draft.timeline.slow.insert(daemon, Time { us });
+            }
+        }
+        draft
+    }
+
+    /// Draws a cluster that is balanced by sets.
+    pub(crate) fn by_sets(seed: u64) -> Draft {
+        let layout = if (seed / 2).is_multiple_of(3) { Layout::Fixture("sets-current".into()) } else { Layout::Uneven };
+        // On 4.4 a plugin has one instance, and these clusters need several.
+        let mut draft = Draft::new(seed, VERSIONS[seed as usize % 2], layout);
+        draft.timeline.by_sets = true;
+        draft.timeline.standby = seed % 5 == 3;
+        draft
+    }
+
+    pub(crate) fn daemons(&self) -> Vec<Name> {
+        self.cluster.daemons.keys().cloned().collect()
+    }
+
+    pub(crate) fn aggregators(&self) -> Vec<Name> {
+        self.cluster.groups.values().flat_map(|group| group.aggregators.clone()).collect()
+    }
+
+    pub(crate) fn samplers(&self) -> Vec<Name> {
+        self.cluster.samplers.values().flat_map(|group| group.daemons.clone()).collect()
+    }
+
+    /// Lets the period of the faults begin after `seconds`.
+    pub(crate) fn begin_after(&mut self, seconds: u64) {
+        self.first_us = seconds * SECOND_US;
+        self.timeline.healed = Time { us: self.first_us + FAULTS_US + 5 * SECOND_US };
+    }
+
+    /// Lets the faults begin with maestro, or once the cluster has converged.
+    pub(crate) fn begin_early_or_late(&mut self) {
+        let seconds = self.dice.pick(&[0, 15]);
+        self.begin_after(seconds);
+    }
+
+    fn moment_us(&mut self) -> u64 {
+        self.first_us + self.dice.roll(0..FAULTS_US)
+    }
+
+    /// Draws the start and the end of a fault. A third of the faults are brief.
+    fn period_us(&mut self, longest_us: u64) -> (u64, u64) {
+        let at_us = self.moment_us();
+        let longest_us = if self.dice.one_in(3) { 3 * SECOND_US } else { longest_us };
+        (at_us, at_us + self.dice.roll(MS_US..longest_us))
+    }
+
+    /// Draws faults of daemons, edits, and outages of a single maestro.
+    pub(crate) fn draw_faults(&mut self) {
+        let (aggregators, samplers) = (self.aggregators(), self.samplers());
+        for _ in 0..self.dice.roll(1..9) {
+            let (at_us, until_us) = self.period_us(40 * SECOND_US);
+            let dice = &mut self.dice;
+            let from = if dice.one_in(3) { &samplers } else { &aggregators };
+            let daemon = dice.pick(from);
+            let lasting = |kind: FaultKind| Incident::lasting(at_us, until_us, kind, vec![daemon]);
+            self.timeline.faults.push(match dice.roll(0..13) {
+                0..3 => lasting(FaultKind::Dead),
+                3..5 => lasting(FaultKind::Hanging),
+                5..7 => lasting(FaultKind::OutOfReach { refuses: dice.one_in(2) }),
+                7 => lasting(FaultKind::Refusing(dice.pick(&REFUSED))),
+                8 => Incident::once(at_us, Fault::BrokenBatch(dice.roll(0..1_000)), vec![dice.pick(&aggregators)]),
+                9 => Incident::once(at_us, Fault::Meddling(dice.roll(0..1_000)), vec![dice.pick(&aggregators)]),
+                10 => Incident::once(at_us, Fault::Toggled, vec![dice.pick(&samplers)]),
+                11 => Incident::once(at_us, Fault::SampleEvery(dice.pick(&[1, 2])), Vec::new()),
+                _ if self.timeline.three_instances => continue,
+                _ => Incident::lasting(at_us, until_us, Fault::MaestroDown, Vec::new()),
+            });
         }
     }
-    world
-}
 
-/// The world of a seed, balanced by sets.
-pub(crate) fn world_by_sets(seed: u64) -> World {
-    let cluster = if (seed / 2).is_multiple_of(3) { fixture("sets-current") } else { uneven() };
-    // On 4.4 a plugin has one instance, and these clusters need several.
-    let mut world = by_sets(seed, [LdmsVersion::Main, LdmsVersion::V45][seed as usize % 2], cluster);
-    world.settings.standby = seed % 5 == 3;
-    world
-}
-
-pub(crate) fn by_sets(seed: u64, version: LdmsVersion, cluster: Cluster) -> World {
-    let mut world = World::new(seed, version, cluster);
-    world.settings.rebalance = Rebalance::Sets;
-    world
-}
-
-/// Runs a world through the faults of its seed.
-pub(crate) fn run_with_faults(world: &mut World, seed: u64) {
-    world.start_maestro();
-    let converges_first = seed.is_multiple_of(2);
-    if converges_first {
-        world.run_for(15 * SECOND_US);
-    }
-    world.draw_faults(FAULTS_US);
-    if seed % DRAINS_IN_ONE_OF == 4 {
-        world.draw_drains(FAULTS_US);
-    }
-    world.run_for(FAULTS_US + 5 * SECOND_US);
-}
-
-/// Runs the final checks. Then lets aggregators fail one at a time, which shows whether the earlier faults have left
-/// the cluster able to keep the loss limits. Returns the failed checks.
-pub(crate) fn end_with_lone_failures(world: &mut World) -> Vec<String> {
-    const KINDS: [FaultKind; 4] =
-        [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
-    let mut failed = world.end();
-    if !failed.is_empty() {
-        return failed;
-    }
-    for group in world.cluster.clone().groups.values() {
-        let mut working = group.aggregators.clone();
-        for _ in 1..working.len().min(3) {
-            let aggregator = working.remove(world.random(0..working.len() as u64) as usize);
-            let (kind, phase_us) = (KINDS[world.random(0..KINDS.len() as u64) as usize], world.random(0..SECOND_US));
-            world.begin_fault(&aggregator, kind);
-            world.run_for(20 * SECOND_US + phase_us);
+    /// Draws outages. Either one host stops responding, or maestro alone loses contact with all daemons or with half of
+    /// a group.
+    pub(crate) fn draw_silences(&mut self) {
+        let groups: Vec<Vec<Name>> = self.cluster.groups.values().map(|group| group.aggregators.clone()).collect();
+        for _ in 0..self.dice.roll(1..5) {
+            let at_us = self.moment_us();
+            let until_us = at_us + self.dice.roll(SECOND_US..60 * SECOND_US);
+            let group = self.dice.pick(&groups);
+            let from = if self.dice.one_in(4) { self.samplers() } else { group.clone() };
+            let daemon = self.dice.pick(&from);
+            let (kind, affected) = match self.dice.roll(0..9) {
+                0..3 => (FaultKind::WithoutNetwork, vec![daemon]),
+                3..6 => (FaultKind::WithoutPower, vec![daemon]),
+                6 => (FaultKind::Hanging, vec![daemon]),
+                7 => (FaultKind::OutOfReach { refuses: false }, self.daemons()),
+                _ => (FaultKind::OutOfReach { refuses: false }, group[..group.len().div_ceil(2)].to_vec()),
+            };
+            // With several instances, one of them may be running on the host that loses power.
+            if kind == FaultKind::WithoutPower && self.timeline.three_instances && self.dice.one_in(2) {
+                let dies = PeerFault::Stop { instance: self.dice.pick(&[1, 2, 3]), resigns: false };
+                self.timeline.faults.push(Incident::lasting(at_us, until_us, Fault::Peer(dies), Vec::new()));
+            }
+            self.timeline.faults.push(Incident::lasting(at_us, until_us, kind, affected));
         }
     }
-    record_loss_limits(world.count_loss_limits());
-    failed.extend(world.samples_lost_on_the_way(0));
-    failed.append(&mut world.history.violations);
-    failed
+
+    /// Draws drains. Some last until all faults are cleared.
+    pub(crate) fn draw_drains(&mut self) {
+        for _ in 0..self.dice.roll(1..5) {
+            let (aggregator, at_us) = (self.dice.pick(&self.aggregators()), self.moment_us());
+            let until_us = at_us + self.dice.roll(MS_US..FAULTS_US);
+            self.timeline.faults.push(Incident::lasting(at_us, until_us, FaultKind::Drained, vec![aggregator]));
+        }
+    }
+
+    /// Draws faults of the three instances and of etcd.
+    pub(crate) fn draw_peer_faults(&mut self) {
+        for _ in 0..self.dice.roll(1..7) {
+            let (at_us, until_us) = self.period_us(30 * SECOND_US);
+            let instance = self.dice.pick(&[1, 2, 3]);
+            let fault = match self.dice.roll(0..9) {
+                0..2 => PeerFault::Stop { instance, resigns: false },
+                2 => PeerFault::Stop { instance, resigns: true },
+                3..5 => PeerFault::Pause(instance),
+                5..7 => PeerFault::CutFromEtcd(instance),
+                7 => PeerFault::EtcdDown,
+                _ => PeerFault::Blind(instance),
+            };
+            self.timeline.faults.push(Incident::lasting(at_us, until_us, Fault::Peer(fault), Vec::new()));
+        }
+    }
+
+    /// Draws the usual mix of faults and drains, and finishes the timeline.
+    pub(crate) fn with_usual_faults(mut self) -> Timeline {
+        self.begin_early_or_late();
+        self.draw_faults();
+        if self.dice.one_in(DRAINS_IN_ONE_OF) {
+            self.draw_drains();
+        }
+        self.finish()
+    }
+
+    /// Draws up to two failovers of each recovered group, which show whether the faults have left the cluster able to
+    /// keep the loss limits.
+    pub(crate) fn finish(mut self) -> Timeline {
+        for group in self.cluster.groups.values() {
+            let mut working = group.aggregators.clone();
+            for _ in 1..working.len().min(3) {
+                let on = working.remove(self.dice.roll(0..working.len() as u64) as usize);
+                let (fault, after) = (self.dice.pick(&FaultKind::FAILURES), Time { us: self.dice.roll(0..SECOND_US) });
+                self.timeline.afterwards.push(LoneFailure { after, fault, on });
+            }
+        }
+        self.timeline.faults.sort_by_key(|incident| incident.at);
+        self.timeline
+    }
 }

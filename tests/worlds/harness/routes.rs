@@ -2,14 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::config::model::{AggregatorGroup, Plugin};
+use maestro::config::model::{AggregatorGroup, Cluster, Plugin, StoragePolicy, Updater, UpdaterMode};
 use maestro::ldmsd::Numbering;
-use maestro::util::Name;
+use maestro::simulation::PosixRegex;
+use maestro::util::{Interval, Name};
 
-use super::world::{MS_US, World};
+use super::world::{MS_US, SECOND_US, World};
 
 /// The longest transit time of a sample, in addition to the updater intervals.
 const TRANSIT_US: u64 = 500 * MS_US;
+/// By failover_rules.md, a move is exact only if each level fetches at least this long after the one before it, and at
+/// least [`BEFORE_NEXT_SAMPLE_US`] before the next sample.
+const AFTER_UPSTREAM_US: u64 = 100 * MS_US;
+const BEFORE_NEXT_SAMPLE_US: u64 = 1_300 * MS_US;
+/// An `auto_interval` updater fetches this long after the update hint.
+const AFTER_HINT_US: u64 = 100 * MS_US;
 
 /// A metric set and its aggregators, for as long as no change of the configuration concerns them.
 #[derive(Debug)]
@@ -21,10 +28,21 @@ pub(crate) struct Route {
     /// The producers that can carry the set, each with its daemon.
     pub(crate) producers: Vec<(Name, Name)>,
     pub(crate) hosts: BTreeMap<Name, String>,
-    pub(crate) top_hosts: BTreeSet<String>,
     /// The time between two samples on the top level.
     pub(crate) step_us: u64,
+    /// The time between two samples on the sampler.
+    pub(crate) sampled_us: u64,
+    /// The levels that fetch no later than their sources. Such a level gets each sample one interval late, and misses one
+    /// sample when a set moves to another aggregator.
     pub(crate) steps_behind: u64,
+    /// The offset at which the top level fetches.
+    pub(crate) last_offset_us: u64,
+    /// The set is sampled and fetched at one interval, level after level, as the table in failover.md assumes.
+    pub(crate) fits_table: bool,
+    /// The offsets and updaters let a move find the first sample that has not been stored.
+    pub(crate) is_in_step: bool,
+    /// The groups of the top level that store the set. Without any, their fetches stand for its rows.
+    pub(crate) storing_groups: usize,
     pub(crate) since_us: u64,
     pub(crate) until_us: Option<u64>,
     /// The route differs from its predecessor in more than the plugin.
@@ -46,6 +64,10 @@ impl Route {
     pub(crate) fn includes(&self, daemon: &Name) -> bool {
         *daemon == self.sampler || self.level_of(daemon).is_some()
     }
+
+    pub(crate) fn is_balanced_by_sets(&self, world: &World) -> bool {
+        world.group_of(&self.levels[0][0][0]).is_some_and(|(_, group)| world.is_balanced_by_sets(&group))
+    }
 }
 
 impl World {
@@ -54,14 +76,20 @@ impl World {
         let mut new = Vec::new();
         for entry in self.cluster.samplers.values() {
             for sampler in &entry.daemons {
-                new.extend(entry.plugins.iter().filter_map(|key| self.route(sampler, self.cluster.plugins.get(key)?)));
+                let plugins = entry.plugins.iter().filter_map(|key| self.cluster.plugins.get(key));
+                new.extend(plugins.filter_map(|plugin| self.route(sampler, plugin)));
             }
         }
         for old in self.history.routes.iter_mut().filter(|route| route.until_us.is_none()) {
             new.iter_mut()
                 .filter(|route| route.settings == old.settings)
                 .for_each(|route| route.has_new_connection = false);
-            match new.iter().position(|route| route.settings == old.settings && route.plugin == old.plugin) {
+            let is_same = |route: &Route| {
+                route.settings == old.settings
+                    && route.plugin == old.plugin
+                    && route.storing_groups == old.storing_groups
+            };
+            match new.iter().position(is_same) {
                 Some(unchanged) => drop(new.remove(unchanged)),
                 None => old.until_us = Some(self.network.now_us),
             }
@@ -80,16 +108,28 @@ impl World {
         if plugin.plugin == "slurm_sampler" {
             return None;
         }
-        let levels = self.levels_above(sampler);
+        let levels = levels_above(&self.topology, sampler);
         let groups = || levels.iter().flatten();
         let daemons: Vec<&Name> = groups().flat_map(|group| &group.aggregators).chain([sampler]).collect();
         let producers = groups().flat_map(|group| group.producers.values());
         let producers: Vec<_> = producers.filter(|producer| daemons.contains(&&producer.daemon)).collect();
         let fetched_us = groups().flat_map(|group| &group.updaters).filter_map(|updater| updater.interval.us()).max();
-        let tops = levels.last()?.iter().flat_map(|group| &group.aggregators);
         let of_daemons: Vec<_> = daemons.iter().map(|daemon| self.cluster.daemons.get(*daemon)).collect();
         let of_groups: Vec<_> =
             groups().map(|group| (&group.updaters, &group.listeners, &group.subscriptions)).collect();
+        let sampled_us = plugin.interval.as_ref()?.us()?;
+        let step_us = u64::try_from(sampled_us.max(fetched_us.unwrap_or_default())).unwrap();
+        let offsets_us = offsets_us(plugin, &levels_above(&self.resolved, sampler));
+        let steps_behind = offsets_us[1..].windows(2).filter(|pair| pair[1] <= pair[0]).count() as u64;
+        let last_offset_us = *offsets_us.last()?;
+        let is_polling = |updater: &Updater| matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto);
+        let mut updaters = groups().flat_map(|group| &group.updaters);
+        let is_uniform = updaters.all(|updater| is_polling(updater) && updater.interval.us() == Some(sampled_us));
+        let is_in_step = offsets_us.windows(2).all(|pair| pair[1] >= pair[0] + AFTER_UPSTREAM_US)
+            && (step_us < 2 * SECOND_US || last_offset_us + BEFORE_NEXT_SAMPLE_US <= step_us)
+            && levels.last()?.iter().all(|group| group.subscriptions.is_empty());
+        let schema = plugin.option("schema").unwrap_or(&plugin.plugin);
+        let stores = |group: &&&AggregatorGroup| group.stores.values().any(|policy| takes_all_of(policy, schema));
         Some(Route {
             set: format!("{sampler}/{}", self.set_suffix(plugin)),
             sampler: sampler.clone(),
@@ -99,9 +139,13 @@ impl World {
                 .iter()
                 .filter_map(|daemon| Some(((*daemon).clone(), self.hosts.get(*daemon)?.clone())))
                 .collect(),
-            top_hosts: tops.filter_map(|aggregator| self.hosts.get(aggregator).cloned()).collect(),
-            step_us: u64::try_from(plugin.interval.as_ref()?.us()?.max(fetched_us.unwrap_or_default())).unwrap(),
-            steps_behind: steps_behind(&levels),
+            step_us,
+            sampled_us: u64::try_from(sampled_us).unwrap(),
+            steps_behind,
+            last_offset_us,
+            fits_table: is_uniform && offsets_us.is_sorted_by(|earlier, later| earlier < later),
+            is_in_step,
+            storing_groups: levels.last()?.iter().filter(stores).count(),
             since_us: self.now_us(),
             until_us: None,
             has_new_connection: true,
@@ -114,31 +158,41 @@ impl World {
     pub(super) fn set_suffix<'p>(&self, plugin: &'p Plugin) -> &'p str {
         if self.numbering() == Numbering::V44 { &plugin.plugin } else { &plugin.instance }
     }
+}
 
-    /// Returns the aggregator groups that the samples of `sampler` pass through, level by level.
-    fn levels_above(&self, sampler: &Name) -> Vec<Vec<&AggregatorGroup>> {
-        let mut levels = Vec::new();
-        let mut below = BTreeSet::from([sampler.clone()]);
-        loop {
-            let collects =
-                |group: &&AggregatorGroup| group.producers.values().any(|producer| below.contains(&producer.daemon));
-            let level: Vec<&AggregatorGroup> = self.topology.groups.values().filter(collects).collect();
-            if level.is_empty() || levels.len() > self.topology.groups.len() {
-                return levels;
-            }
-            below = level.iter().flat_map(|group| group.aggregators.iter().cloned()).collect();
-            levels.push(level);
+/// Returns the aggregator groups that the samples of `sampler` pass through, level by level.
+fn levels_above<'c>(cluster: &'c Cluster, sampler: &Name) -> Vec<Vec<&'c AggregatorGroup>> {
+    let mut levels = Vec::new();
+    let mut below = BTreeSet::from([sampler.clone()]);
+    loop {
+        let collects =
+            |group: &&AggregatorGroup| group.producers.values().any(|producer| below.contains(&producer.daemon));
+        let level: Vec<&AggregatorGroup> = cluster.groups.values().filter(collects).collect();
+        if level.is_empty() || levels.len() > cluster.groups.len() {
+            return levels;
         }
+        below = level.iter().flat_map(|group| group.aggregators.iter().cloned()).collect();
+        levels.push(level);
     }
 }
 
-/// Counts the levels whose updater offset is not greater than that of their upstream level. Such a level gets each
-/// sample one interval late, and misses one sample when a set moves to another aggregator.
-fn steps_behind(levels: &[Vec<&AggregatorGroup>]) -> u64 {
-    let offset_us = |group: &&AggregatorGroup| {
-        let offsets = group.updaters.iter().map(|updater| updater.offset.as_ref().and_then(|offset| offset.us()));
-        offsets.flatten().max().unwrap_or_default()
-    };
-    let offsets: Vec<i64> = levels.iter().map(|level| level.iter().map(offset_us).max().unwrap_or_default()).collect();
-    offsets.windows(2).filter(|pair| pair[1] <= pair[0]).count() as u64
+/// Returns the offset of the samples, and then the latest offset of each level.
+fn offsets_us(plugin: &Plugin, levels: &[Vec<&AggregatorGroup>]) -> Vec<u64> {
+    let us = |offset: &Option<Interval>| offset.as_ref().and_then(Interval::us).map_or(0, |us| us.max(0) as u64);
+    let mut offsets_us = vec![us(&plugin.offset)];
+    for level in levels {
+        let hinted_us = offsets_us[offsets_us.len() - 1] + AFTER_HINT_US;
+        let own_us =
+            |updater: &Updater| if updater.mode == UpdaterMode::Auto { hinted_us } else { us(&updater.offset) };
+        offsets_us.push(level.iter().flat_map(|group| &group.updaters).map(own_us).max().unwrap_or_default());
+    }
+    offsets_us
+}
+
+/// Returns whether a policy stores the sets of a schema, whichever producer delivers them.
+pub(super) fn takes_all_of(policy: &StoragePolicy, schema: &str) -> bool {
+    let matches = |regex: &String| PosixRegex::new(regex).is_ok_and(|regex| regex.is_match(schema));
+    (policy.schema.as_deref() == Some(schema) || policy.regex.as_ref().is_some_and(matches))
+        && policy.container.is_some()
+        && policy.producers.iter().all(|regex| regex == ".*")
 }

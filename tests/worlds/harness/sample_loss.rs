@@ -1,9 +1,12 @@
-//! Checks that every sample of a live node reaches the top level, except for those that a fault excuses.
+//! Finds the samples that were lost or doubled. They are counted in the stored rows, or in the fetches of the top level
+//! if no policy stores their metric set.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::util::Name;
 
+use super::excuses::RouteFaults;
+use super::judgement::Rule;
 use super::routes::Route;
 use super::world::World;
 
@@ -15,12 +18,39 @@ pub(super) struct Gap {
     pub(super) samples: u64,
 }
 
+impl Gap {
+    /// Returns when each missing sample was due.
+    pub(super) fn due_us(&self, route: &Route) -> Vec<u64> {
+        (1..=self.samples).map(|step| self.between_us.0 + step * route.step_us).collect()
+    }
+}
+
 impl World {
-    /// Returns the gaps at the top level since `since_us` that are longer than the injected faults allow.
-    pub(crate) fn samples_lost_on_the_way(&self, since_us: u64) -> Vec<String> {
-        let excesses = self.gaps(since_us).map(|(route, gap)| (self.unexcused(route, &gap), route, gap));
-        let unexcused = excesses.filter(|(excess, ..)| *excess > 0);
-        unexcused.map(|(excess, route, gap)| format!("{}, {excess} too many", describe(route, &gap))).collect()
+    /// Checks that no metric set has lost or doubled more samples than the injected faults excuse.
+    pub(super) fn check_ceilings(&mut self) {
+        let mut failures = Vec::new();
+        for route in &self.history.routes {
+            let (faults, gaps) = (RouteFaults::of(self, route), self.gaps_of(route, 0));
+            for (gap, excess) in gaps.iter().zip(faults.excesses(&gaps)) {
+                let text = describe(route, gap);
+                match excess {
+                    None => failures.push((Rule::LostWithoutCause, text)),
+                    Some(0) => {}
+                    Some(excess) => failures.push((Rule::LostBeyondCeiling, format!("{text}, {excess} too many"))),
+                }
+            }
+            let doubled = faults.unexcused_duplicates(self.doubled(route));
+            if let Some(first_us) = doubled.first() {
+                let (set, count, first) = (&route.set, doubled.len(), World::seconds_at(*first_us));
+                failures.push((
+                    Rule::DoubledBeyondCeiling,
+                    format!("{set}: {count} samples are doubled from {first} s on"),
+                ));
+            }
+        }
+        for (rule, text) in failures {
+            self.history.fail(rule, text);
+        }
     }
 
     /// Returns all gaps at the top level since `since_us`, regardless of their cause.
@@ -35,19 +65,44 @@ impl World {
     }
 
     pub(super) fn gaps(&self, since_us: u64) -> impl Iterator<Item = (&Route, Gap)> {
-        self.history.routes.iter().flat_map(move |route| {
-            let (since_us, end_us) = (since_us.max(route.since_us), route.until_us.unwrap_or(self.now_us()));
-            let arrived = self.arrivals(route).filter(|time_us| (since_us..=end_us).contains(time_us)).collect();
-            holes(&arrived, route.step_us, since_us, end_us - route.transit_us())
-                .into_iter()
-                .map(move |gap| (route, gap))
-        })
+        let routes = self.history.routes.iter();
+        routes.flat_map(move |route| self.gaps_of(route, since_us).into_iter().map(move |gap| (route, gap)))
     }
 
-    /// Returns the timestamp of each sample of a set that an aggregator of the top level has fetched.
-    pub(super) fn arrivals(&self, route: &Route) -> impl Iterator<Item = u64> {
-        let series = |host: &String| self.history.series.get(&(host.clone(), route.set.clone()));
-        route.top_hosts.iter().filter_map(series).flatten().copied()
+    pub(super) fn gaps_of(&self, route: &Route, since_us: u64) -> Vec<Gap> {
+        let (since_us, end_us) = (since_us.max(route.since_us), route.until_us.unwrap_or(self.now_us()));
+        let arrived = self.arrivals(route).filter(|time_us| (since_us..=end_us).contains(time_us)).collect();
+        holes(&arrived, route.step_us, route.step_us - route.sampled_us, since_us, end_us - route.transit_us())
+    }
+
+    /// Returns the timestamp of each row of a set.
+    pub(crate) fn arrivals(&self, route: &Route) -> impl Iterator<Item = u64> {
+        self.destinations(route).into_iter().flat_map(|(times, _)| times)
+    }
+
+    /// Returns the timestamp of each sample of a set that has more rows than it should.
+    pub(super) fn doubled(&self, route: &Route) -> Vec<u64> {
+        let during_us = route.since_us..route.until_us.unwrap_or(u64::MAX);
+        let mut doubled = BTreeSet::new();
+        for (mut times, copies) in self.destinations(route) {
+            times.retain(|time_us| during_us.contains(time_us));
+            times.sort_unstable();
+            doubled.extend(times.chunk_by(u64::eq).filter(|equal| equal.len() > copies).map(|equal| equal[0]));
+        }
+        doubled.into_iter().collect()
+    }
+
+    /// Returns the timestamps of a set in each storage policy, or else in each group of the top level. Each list comes
+    /// with the number of times that it should contain a sample.
+    fn destinations(&self, route: &Route) -> Vec<(Vec<u64>, usize)> {
+        if route.storing_groups > 0 {
+            let policies = self.history.rows.get(&route.set).into_iter().flat_map(BTreeMap::values);
+            return policies.map(|times| (times.clone(), route.storing_groups)).collect();
+        }
+        let series =
+            |aggregator: &Name| self.history.series.get(&(route.hosts.get(aggregator)?.clone(), route.set.clone()));
+        let groups = route.levels.last().into_iter().flatten();
+        groups.map(|group| (group.iter().filter_map(series).flatten().copied().collect(), 1)).collect()
     }
 }
 
@@ -75,7 +130,7 @@ impl World {
             let sampled_us = plugin.and_then(|plugin| plugin.interval.as_ref()).and_then(|interval| interval.us());
             let step_us = u64::try_from(sampled_us.max(fetched_us).unwrap()).unwrap();
             let (first_us, last_us) = (times.first().copied(), times.last().copied());
-            let holes = holes(&times, step_us, first_us.unwrap_or_default(), last_us.unwrap_or_default());
+            let holes = holes(&times, step_us, 0, first_us.unwrap_or_default(), last_us.unwrap_or_default());
             (set, holes.iter().map(|hole| hole.samples).sum())
         });
         lost.collect()
@@ -115,11 +170,12 @@ fn is_of(set: &str, sampler: &Name) -> bool {
     set.split('/').next() == Some(sampler)
 }
 
-/// Returns the gaps between `since_us` and `until_us`, given that one sample is due every `step_us`.
-fn holes(arrived: &BTreeSet<u64>, step_us: u64, since_us: u64, until_us: u64) -> Vec<Gap> {
+/// Returns the gaps between `since_us` and `until_us`, given that one sample is due every `step_us`. If a set is sampled
+/// more often than it is fetched, a sample that is up to `slack_us` newer stands for the one that was due.
+fn holes(arrived: &BTreeSet<u64>, step_us: u64, slack_us: u64, since_us: u64, until_us: u64) -> Vec<Gap> {
     let times: Vec<u64> = [since_us].into_iter().chain(arrived.iter().copied()).chain([until_us]).collect();
     let hole = |pair: &[u64]| {
-        let steps = pair[1].saturating_sub(pair[0]).div_ceil(step_us);
+        let steps = pair[1].saturating_sub(pair[0] + slack_us).div_ceil(step_us);
         (steps > 1).then(|| Gap { between_us: (pair[0], pair[1]), samples: steps - 1 })
     };
     times.windows(2).filter_map(hole).collect()

@@ -3,16 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::config::model::Cluster;
+use maestro::controller::Rebalance;
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use super::clusters::read;
+use super::variants::{CurrentTest, Variant};
 use super::world::{SECOND_US, World};
 
-/// Returns a healthy world that has converged.
+/// Returns a healthy world that has converged. The name of the test and the seed choose LDMS 4.5 or the development
+/// branch. The long run meets both, because a forced variant also changes the choice.
 pub(crate) fn converged_world(seed: u64, cluster: Cluster) -> World {
-    converged(World::new(seed, LdmsVersion::Main, cluster), 20 * SECOND_US)
+    let forced = Variant::forced().map_or(0, |variant| variant as usize);
+    let choice = CurrentTest::get().number() / Variant::ALL.len() + forced + seed as usize;
+    converged_on([LdmsVersion::V45, LdmsVersion::Main][choice % 2], seed, cluster)
+}
+
+pub(crate) fn converged_on(version: LdmsVersion, seed: u64, cluster: Cluster) -> World {
+    converged(World::new(seed, version, cluster), 20 * SECOND_US)
 }
 
 /// Starts maestro, and asserts that the world has converged after `us`.
@@ -84,4 +93,10 @@ pub(crate) fn without_messages(world: &mut World, aggregators: &[&str]) -> Vec<S
         }
     }
     without
+}
+
+pub(crate) fn by_sets(seed: u64, version: LdmsVersion, cluster: Cluster) -> World {
+    let mut world = World::new(seed, version, cluster);
+    world.settings.rebalance = Rebalance::Sets;
+    world
 }

@@ -1,72 +1,145 @@
-//! Chooses the seeds of the random tests, and runs their worlds.
+//! Chooses the seeds of the random tests, draws their scenarios, and reports the failing ones.
 
-use std::cell::Cell;
 use std::num::NonZero;
-use std::panic::AssertUnwindSafe;
+use std::ops::Range;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
 
-use proptest::prelude::ProptestConfig;
+use maestro::simulation::testbed::golden;
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 
 use super::excuses::LimitCount;
-use super::variants::Scenario;
+use super::history::is_traced;
+use super::judgement::{Judgement, Totals};
+use super::open_defects::{EXCEPTIONS, enter_seed};
+use super::replay::{Scenario, as_test, shrink, try_judging};
+use super::scenario_text::{from_text, to_text};
+use super::variants::{CurrentTest, is_exhaustive};
 
-/// The environment variables that select a number or range of seeds, and a single seed.
+/// The environment variables that select a number or range of seeds, a single seed, and a file with a scenario.
 const SEEDS: &str = "MAESTRO_SIMULATION_SEEDS";
 const SEED: &str = "MAESTRO_SIMULATION_SEED";
+const SCENARIO: &str = "MAESTRO_SIMULATION_SCENARIO";
+/// The environment variable that turns shrinking off.
+const NO_SHRINKING: &str = "MAESTRO_SIMULATION_NO_SHRINKING";
 /// The step between the default seeds. Adjacent seeds use the same cluster.
 const SEED_STEP: usize = 7;
-/// The default number of cases of a property test.
-const DEFAULT_CASES: u32 = 7;
-/// The maximum number of failing worlds to show, and of failures for each world.
-const MAX_SHOWN: usize = 8;
 
-thread_local! {
-    /// The count of the world that has last ended on this thread.
-    static LOSS_LIMITS: Cell<LimitCount> = Cell::default();
+/// The generator from which a scenario is drawn. No world has access to it.
+pub(crate) struct Dice(StdRng);
+
+impl Dice {
+    pub(crate) fn new(seed: u64) -> Dice {
+        // The latencies of the scenario use the seed itself.
+        Dice(StdRng::seed_from_u64(!seed))
+    }
+
+    pub(crate) fn roll(&mut self, range: Range<u64>) -> u64 {
+        self.0.random_range(range)
+    }
+
+    pub(crate) fn one_in(&mut self, count: u64) -> bool {
+        self.roll(0..count) == 0
+    }
+
+    pub(crate) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.0.random_range(0..choices.len())].clone()
+    }
+
+    pub(crate) fn sample<S: Strategy>(&mut self, strategy: S) -> S::Value {
+        let config = Config { rng_seed: RngSeed::Fixed(self.0.random()), ..Config::default() };
+        strategy.new_tree(&mut TestRunner::new(config)).unwrap().current()
+    }
 }
 
-pub(super) fn record_loss_limits(count: LimitCount) {
-    LOSS_LIMITS.set(count);
-}
-
-/// Like [`run_seeds`], for worlds with random faults. Also fails if fewer than half of their aggregator failures had a
-/// loss limit, because the worlds then prove little. `tests/long_run.sh` adds the counts of single seeds up itself.
-pub(crate) fn run_seeds_with_loss_limits(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {
-    let total = Mutex::new(LimitCount::default());
-    run_seeds(seeds, |seed| {
-        let failed = run_seed(seed);
-        let (count, mut total) = (LOSS_LIMITS.take(), total.lock().unwrap());
-        total.failures += count.failures;
-        total.limited += count.limited;
-        failed
+/// Draws and judges a scenario for `default_count` fixed seeds, or for the seeds in the environment. Panics with the
+/// failures, and with the worst failing scenario as a test. `tests/long_run.py` finds the callers of this function.
+pub(crate) fn run_random_worlds<S: Scenario + Send, J: Fn(&S) -> Judgement + Sync>(
+    default_count: usize,
+    draw: impl Fn(u64) -> S + Sync,
+    judge: J,
+) -> LimitCount {
+    let chosen = chosen_seeds();
+    let seeds = chosen.clone().unwrap_or_else(|| (0..).step_by(SEED_STEP).take(default_count).collect());
+    if chosen.is_some() {
+        EXCEPTIONS.take();
+    }
+    let stored = std::env::var_os(SCENARIO).map(|path| std::fs::read_to_string(path).unwrap());
+    let results = in_parallel(&seeds, |seed| {
+        // Every scenario passes through its text, so the printed test is the one that has failed.
+        let scenario: S = from_text(&stored.clone().unwrap_or_else(|| to_text(&draw(seed))));
+        let judgement = try_judging(&scenario, &judge);
+        (seed, scenario, judgement)
     });
-    let LimitCount { failures, limited } = total.into_inner().unwrap();
-    println!("{limited} of {failures} aggregator failures had a loss limit");
-    assert!(seeds.len() == 1 || 2 * limited >= failures.max(1), "too few failures had a loss limit");
+
+    let (mut sum, mut failing) = (Judgement::default(), Vec::new());
+    for (seed, scenario, judgement) in results {
+        if let Some(rule) = judgement.worst() {
+            failing.push((rule, seed, judgement.lines().join("\n"), scenario));
+        }
+        sum += judgement;
+    }
+    for (defect, count) in &sum.ldmsd_defects {
+        println!("accepted {count} x the ldmsd defect {defect:?}");
+    }
+    failing.sort_by_key(|(rule, seed, ..)| (*rule, *seed));
+    let report: String = failing.iter().map(|(_, seed, lines, _)| format!("seed {seed}:\n{lines}\n")).collect();
+    if let Some((rule, seed, _, mut scenario)) = failing.into_iter().next() {
+        enter_seed(&EXCEPTIONS.take(), seed);
+        let mut heading = format!("The scenario of seed {seed}:");
+        if !is_traced() && std::env::var_os(NO_SHRINKING).is_none() {
+            scenario = shrink(scenario, rule, &judge);
+            heading = format!("Seed {seed} shrinks to:\n{}", try_judging(&scenario, &judge).lines().join("\n"));
+        }
+        let judge_name = std::any::type_name::<J>().rsplit("::").next().unwrap();
+        panic!("{report}\n{heading}\n\n{}\n", as_test(&scenario, judge_name));
+    }
+    if chosen.is_none() && !is_exhaustive() {
+        assert_totals_do_not_rise(sum.totals);
+    }
+    sum.loss_limits
 }
 
-/// Runs `run_seed` for the seeds in parallel. Panics if any run panics or returns a failed check.
+impl LimitCount {
+    /// Fails if fewer than half of the aggregator failures had a loss limit, because the worlds then prove little.
+    /// `tests/long_run.py` adds the counts of single seeds up itself.
+    pub(crate) fn assert_mostly_limited(self) {
+        let LimitCount { failures, limited } = self;
+        println!("{limited} of {failures} aggregator failures had a loss limit");
+        let is_one_world = chosen_seeds().is_some_and(|seeds| seeds.len() == 1);
+        assert!(is_one_world || 2 * limited >= failures.max(1), "too few failures had a loss limit");
+    }
+}
+
+/// Compares the cost of the current test's fixed scenarios with its golden file.
+fn assert_totals_do_not_rise(totals: Totals) {
+    let name = format!("worlds/totals/{}.txt", CurrentTest::get().name.rsplit("::").next().unwrap());
+    let before = std::fs::read_to_string(format!("{}/tests/golden/{name}", env!("CARGO_MANIFEST_DIR")));
+    let has_risen = before.ok().is_none_or(|text| totals.exceeds(from_text(&text)));
+    if has_risen || std::env::var_os("GOLDEN").is_some() {
+        golden::compare(&name, &to_text(&totals));
+    }
+}
+
+/// Runs the numbered trials of a fixed test in parallel. Panics if any trial panics or returns a failed check.
 pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {
-    let begin = Instant::now();
-    let next = AtomicUsize::new(0);
-    let failures = Mutex::new(Vec::new());
-    let scenario = Scenario::current();
+    let mut failures = in_parallel(seeds, |seed| (seed, run_seed(seed)));
+    failures.retain(|(_, failed)| !failed.is_empty());
+    assert!(failures.is_empty(), "these seeds fail: {failures:#?}");
+}
+
+fn in_parallel<T: Send>(seeds: &[u64], run_seed: impl Fn(u64) -> T + Sync) -> Vec<T> {
+    let (waiting, results, test) = (Mutex::new(seeds.iter()), Mutex::new(Vec::new()), CurrentTest::get());
+    let exceptions = EXCEPTIONS.with_borrow(Vec::clone);
+    let next_seed = || waiting.lock().unwrap().next().copied();
     let work = || {
-        scenario.enter();
-        while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let failed = std::panic::catch_unwind(AssertUnwindSafe(|| run_seed(*seed)))
-                .unwrap_or_else(|_| vec!["a panic, see above".into()]);
-            let mut failures = failures.lock().unwrap();
-            if !failed.is_empty() {
-                let text = format!("seed {seed}: {:#?}", &failed[..failed.len().min(MAX_SHOWN)]);
-                println!("{text}");
-                failures.push(text);
-            }
-            if failures.len() >= MAX_SHOWN {
-                return;
-            }
+        test.enter();
+        while let Some(seed) = next_seed() {
+            enter_seed(&exceptions, seed);
+            let result = run_seed(seed);
+            results.lock().unwrap().push(result);
         }
     };
     std::thread::scope(|scope| {
@@ -74,32 +147,19 @@ pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + S
             scope.spawn(work);
         }
     });
-    println!("{} worlds in {:.1} s", seeds.len(), begin.elapsed().as_secs_f64());
-    let failures = failures.into_inner().unwrap();
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    results.into_inner().unwrap()
 }
 
-/// Returns the seeds to run. [`SEED`] selects one seed. Otherwise `regressions` come first,
-/// followed by the count or range (`5000..6000`) in [`SEEDS`], or by `default_count` seeds.
-pub(crate) fn chosen_seeds(default_count: usize, regressions: &[u64]) -> Vec<u64> {
+/// Returns the seed in [`SEED`], or the count or range (`5000..6000`) in [`SEEDS`]. A [`SCENARIO`] runs once.
+fn chosen_seeds() -> Option<Vec<u64>> {
     let number = |text: &str| text.trim().parse::<u64>().unwrap();
-    if let Ok(seed) = std::env::var(SEED) {
-        return vec![number(&seed)];
+    if std::env::var_os(SCENARIO).is_some() {
+        return Some(vec![0]);
     }
-    let range = match std::env::var(SEEDS) {
-        Err(_) => return regressions.iter().copied().chain((0..).step_by(SEED_STEP).take(default_count)).collect(),
-        Ok(text) => match text.split_once("..") {
-            Some((first, end)) => number(first)..number(end),
-            None => 0..number(&text),
-        },
-    };
-    regressions.iter().copied().chain(range).collect()
-}
-
-/// Runs [`DEFAULT_CASES`] cases unless `PROPTEST_CASES` is set. Failures are not persisted, because proptest would
-/// write them into the source tree.
-pub(crate) fn proptest_config() -> ProptestConfig {
-    let default = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-    let is_overridden = std::env::var_os("PROPTEST_CASES").is_some();
-    if is_overridden { default } else { ProptestConfig { cases: DEFAULT_CASES, ..default } }
+    if let Ok(seed) = std::env::var(SEED) {
+        return Some(vec![number(&seed)]);
+    }
+    let text = std::env::var(SEEDS).ok()?;
+    let (first, end) = text.split_once("..").unwrap_or(("0", &text));
+    Some((number(first)..number(end)).collect())
 }

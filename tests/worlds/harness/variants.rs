@@ -13,6 +13,7 @@ use maestro::config::model::{
     Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, ProducerKind, ProducerListener, Relations,
 };
 use maestro::util::Name;
+use serde::{Deserialize, Serialize};
 
 use super::clusters::read;
 
@@ -20,7 +21,7 @@ const VARIANT: &str = "MAESTRO_SIMULATION_VARIANT";
 /// In [`Variant::Sets`], the metric sets of the first sampler seem to be this many times as large.
 pub(crate) const HEAVY_FACTOR: u32 = 100;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Variant {
     /// The cluster as the scenario writes it.
     Peers,
@@ -36,21 +37,22 @@ impl Variant {
     pub(crate) const ALL: [Variant; 4] = [Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets];
     pub(crate) const ADVERTISING: [Variant; 2] = [Variant::Advertise, Variant::Aliased];
 
-    /// Returns the variant for a world of the current scenario.
+    /// Returns the variant for a world of the current test.
     pub(crate) fn choose(seed: u64) -> Variant {
-        let Scenario { name, variants } = Scenario::current();
-        match std::env::var(VARIANT) {
-            Ok(word) => {
-                let is_named = |variant: &Variant| format!("{variant:?}").eq_ignore_ascii_case(&word);
-                let wanted = Variant::ALL.into_iter().find(is_named).unwrap_or_else(|| panic!("{VARIANT}={word}"));
-                if variants.contains(&wanted) { wanted } else { variants[0] }
-            }
+        let test = CurrentTest::get();
+        match Variant::forced() {
+            Some(wanted) if test.variants.contains(&wanted) => wanted,
+            Some(_) => test.variants[0],
             // The millions vary the choice among the seeds whose low bits select the same settings.
-            Err(_) => {
-                variants[(name.bytes().map(usize::from).sum::<usize>() + (seed + seed / 1_000_000) as usize)
-                    % variants.len()]
-            }
+            None => test.variants[(test.number() + (seed + seed / 1_000_000) as usize) % test.variants.len()],
         }
+    }
+
+    /// Returns the variant that the environment chooses for all tests.
+    pub(crate) fn forced() -> Option<Variant> {
+        let word = std::env::var(VARIANT).ok()?;
+        let is_named = |variant: &Variant| format!("{variant:?}").eq_ignore_ascii_case(&word);
+        Some(Variant::ALL.into_iter().find(is_named).unwrap_or_else(|| panic!("{VARIANT}={word}")))
     }
 
     /// Rewrites a cluster. A cluster that has been rewritten before stays as it is.
@@ -73,26 +75,31 @@ impl Variant {
 
 /// The test that the current thread runs.
 #[derive(Debug, Clone)]
-pub(crate) struct Scenario {
-    name: String,
+pub(crate) struct CurrentTest {
+    pub(super) name: String,
     variants: Vec<Variant>,
 }
 
 thread_local! {
-    static SCENARIO: RefCell<Scenario> = RefCell::new(Scenario {
+    static CURRENT_TEST: RefCell<CurrentTest> = RefCell::new(CurrentTest {
         name: std::thread::current().name().unwrap_or_default().to_owned(),
         variants: Variant::ALL.into(),
     });
 }
 
-impl Scenario {
-    pub(crate) fn current() -> Scenario {
-        SCENARIO.with_borrow(Scenario::clone)
+impl CurrentTest {
+    pub(crate) fn get() -> CurrentTest {
+        CURRENT_TEST.with_borrow(CurrentTest::clone)
     }
 
-    /// Continues the scenario on the current thread.
+    /// Returns a number that varies between tests.
+    pub(crate) fn number(&self) -> usize {
+        self.name.bytes().map(usize::from).sum()
+    }
+
+    /// Continues the test on the current thread.
     pub(crate) fn enter(&self) {
-        SCENARIO.set(self.clone());
+        CURRENT_TEST.set(self.clone());
     }
 }
 
@@ -105,14 +112,14 @@ pub(crate) fn is_exhaustive() -> bool {
 pub(crate) fn in_each(variants: &[Variant], run: impl Fn()) {
     for variant in variants {
         println!("variant {variant:?}");
-        SCENARIO.with_borrow_mut(|scenario| scenario.variants = vec![*variant]);
+        CURRENT_TEST.with_borrow_mut(|test| test.variants = vec![*variant]);
         run();
     }
 }
 
 /// States that the current scenario does not apply to some variants, and why.
 pub(crate) fn not_in(excluded: &[Variant], _reason: &str) {
-    SCENARIO.with_borrow_mut(|scenario| scenario.variants.retain(|variant| !excluded.contains(variant)));
+    CURRENT_TEST.with_borrow_mut(|test| test.variants.retain(|variant| !excluded.contains(variant)));
 }
 
 /// States that the current scenario applies only to the clusters as it writes them, and why.

@@ -1,7 +1,7 @@
 //! The simulation harness. A world runs the controller against simulated daemons on a virtual clock, and models the
 //! agents' connections and injected faults.
 //!
-//! All randomness comes from one seed and events run in a fixed order, so every failure is reproducible.
+//! The seed of a world determines only its latencies. Events run in a fixed order, so every failure is reproducible.
 
 mod control;
 mod disturbances;
@@ -9,7 +9,7 @@ mod exchanges;
 mod topology;
 mod wanted;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -28,7 +28,6 @@ use rand::{RngExt, SeedableRng};
 
 use super::agents::Agent;
 use super::digest::Digest;
-use super::faults::Fault;
 use super::history::History;
 use super::variants::Variant;
 use crate::harness::instances::fake_etcd::{Call, FakeEtcd};
@@ -36,8 +35,8 @@ use crate::harness::instances::instance::Message;
 
 pub(crate) const MS_US: u64 = 1_000;
 pub(crate) const SECOND_US: u64 = 1_000_000;
-/// The wall-clock time at which a world starts.
-const BEGIN_US: u64 = 1_795_328_000 * SECOND_US;
+/// The wall-clock time at which the clock of traces and messages shows 0. A world starts within the next second.
+pub(crate) const BEGIN_US: u64 = 1_795_328_000 * SECOND_US;
 /// The one-way latency between maestro and a daemon.
 const LATENCY_US: Range<u64> = 100..2_500;
 /// The error code (EINVAL) of an injected refusal.
@@ -46,7 +45,8 @@ pub(crate) const REFUSAL: i32 = 22;
 const MAX_EVENTS_PER_INSTANT: usize = 10_000;
 
 pub(crate) struct World {
-    random: StdRng,
+    /// The generator of latencies and jitter. Its draws depend on the traffic, so no fault may come from it.
+    latencies: StdRng,
     imitation: LdmsVersion,
     pub(crate) network: VirtualCluster,
     pub(crate) variant: Variant,
@@ -54,6 +54,8 @@ pub(crate) struct World {
     pub(crate) cluster: Arc<Cluster>,
     /// `cluster` with the producers under which its daemons advertise themselves. maestro has no part in it.
     pub(crate) topology: Arc<Cluster>,
+    /// `topology` with the offsets and the producer expressions that the configuration leaves implicit.
+    pub(super) resolved: Arc<Cluster>,
     /// The cluster with all its samplers, including those that are currently removed from the configuration.
     pub(crate) full_cluster: Cluster,
     /// The host of each daemon, which identifies the daemon in the virtual cluster.
@@ -85,7 +87,8 @@ pub(crate) struct World {
     /// Batches that reached a hung daemon and are executed when it resumes.
     held: BTreeMap<Name, Vec<Exchange>>,
     pub(crate) refusing: BTreeMap<Name, Verb>,
-    breaking: BTreeSet<Name>,
+    /// The daemons whose next batch breaks, each with the number that chooses the position.
+    breaking: BTreeMap<Name, u64>,
     /// The drains and pauses that operators have set.
     exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
@@ -136,7 +139,6 @@ pub(crate) enum SimEvent {
     },
     /// A report reaches a controller that is behind.
     LateReport(Event),
-    Fault(Fault),
     /// A request from an instance reaches etcd.
     Call(Call),
     /// An instance receives a message from etcd or from one of its own timers.
@@ -176,10 +178,13 @@ pub(crate) struct Answer {
 impl World {
     /// Creates a world in which the daemons are unconfigured and maestro is not running.
     pub(crate) fn new(seed: u64, imitation: LdmsVersion, cluster: Cluster) -> World {
-        let variant = Variant::choose(seed);
+        World::in_variant(seed, imitation, Variant::choose(seed), cluster)
+    }
+
+    pub(crate) fn in_variant(seed: u64, imitation: LdmsVersion, variant: Variant, cluster: Cluster) -> World {
         let cluster = variant.rewrite(cluster);
-        let mut random = StdRng::seed_from_u64(seed);
-        let begin_us = BEGIN_US + random.random_range(0..SECOND_US);
+        let mut latencies = StdRng::seed_from_u64(seed);
+        let begin_us = BEGIN_US + latencies.random_range(0..SECOND_US);
         let host = |name: &Name| cluster.daemons[name].host.clone();
         let hosts: BTreeMap<Name, String> = cluster.daemons.keys().map(|name| (name.clone(), host(name))).collect();
         let names: Vec<&str> = hosts.values().map(String::as_str).collect();
@@ -187,11 +192,12 @@ impl World {
         network.host_names = names.iter().map(|host| ((*host).to_owned(), variant.host_name(host))).collect();
         let rebalance = if variant == Variant::Sets { Rebalance::Sets } else { Rebalance::default() };
         let mut world = World {
-            random,
+            latencies,
             imitation,
             network,
             variant,
             topology: Arc::default(),
+            resolved: Arc::default(),
             processes: hosts.keys().map(|name| (name.clone(), 1)).collect(),
             full_cluster: cluster.clone(),
             cluster: Arc::new(cluster),
@@ -212,7 +218,7 @@ impl World {
             cut: BTreeMap::new(),
             held: BTreeMap::new(),
             refusing: BTreeMap::new(),
-            breaking: BTreeSet::new(),
+            breaking: BTreeMap::new(),
             exemptions: Exemptions::default(),
             slow: BTreeMap::new(),
             report_delay_us: 0,
@@ -221,6 +227,9 @@ impl World {
             history: History::default(),
             digest: Digest::from_env(),
         };
+        world
+            .history
+            .log(begin_us, || format!("*** a new world: LDMS {imitation:?}, variant {variant:?}, latencies {seed}"));
         world.update_topology();
         world.record_management();
         world
@@ -244,8 +253,8 @@ impl World {
         (time_us - BEGIN_US) as f64 / 1e6
     }
 
-    pub(crate) fn random(&mut self, range: Range<u64>) -> u64 {
-        self.random.random_range(range)
+    pub(super) fn jitter(&mut self, range: Range<u64>) -> u64 {
+        self.latencies.random_range(range)
     }
 
     pub(crate) fn numbering(&self) -> Numbering {
@@ -323,7 +332,7 @@ impl World {
     }
 
     fn latency_us(&mut self) -> u64 {
-        self.random.random_range(LATENCY_US)
+        self.jitter(LATENCY_US)
     }
 
     /// Makes `instance` the current instance.
@@ -373,6 +382,8 @@ impl World {
             let next_us = next_us.max(self.now_us());
             self.network.run_for(next_us - self.now_us());
             self.history.collected(self.network.samples.drain(..));
+            self.history.stored(&self.network.rows);
+            self.judge_crashes(None);
             self.count_moment();
             self.digest_reports();
             if by_queue.is_some_and(|at_us| at_us <= next_us) {
@@ -386,7 +397,7 @@ impl World {
             }
         }
         self.network.run_for(end_us - self.now_us());
-        assert!(self.network.ended.is_empty(), "daemons have died: {:?}", self.network.ended);
+        self.judge_crashes(None);
     }
 
     fn count_moment(&mut self) {
@@ -421,7 +432,6 @@ impl World {
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
             SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
             SimEvent::LateReport(event) => self.deliver_event(event),
-            SimEvent::Fault(fault) => self.inject(fault),
             SimEvent::Call(call) => self.take_call(call),
             SimEvent::Message(message) => self.take_message(message),
             SimEvent::Arrival(exchange) => self.arrive(exchange),

@@ -55,7 +55,7 @@ fn all_collected_once(world: &mut World) {
 fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
     assert_eq!(world.faults_of_state(), [""; 0]);
     assert_eq!(world.lost_samples(since_us), [""; 0]);
-    assert_eq!(world.history.violations, [""; 0]);
+    assert_eq!(world.history.violations, []);
 }
 
 #[test]
@@ -309,7 +309,7 @@ fn restart_of_all_instances_moves_nothing() {
         }
         world.run_for(30 * SECOND_US);
         assert_eq!(moves(&world, begin_us), [""; 0]);
-        assert_eq!(world.history.violations, [""; 0]);
+        assert_eq!(world.history.violations, []);
         world.assert_converges();
     }
 }

@@ -119,7 +119,7 @@ fn level_is_not_blamed_for_the_time_in_which_the_level_before_it_had_no_sets() {
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     let nodes = (1..=6).map(|number| name(&format!("node-{number}")));
     nodes.clone().for_each(|node| world.refuse(&node, Verb::Load));
-    world.slow.insert(name("top"), 900 * MS_US);
+    world.slow_down(&name("top"), 900 * MS_US);
     world.start_maestro();
     world.run_for(20 * SECOND_US);
     nodes.for_each(|node| world.accept(&node));

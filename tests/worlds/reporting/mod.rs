@@ -5,5 +5,5 @@ mod findings;
 mod golden;
 mod missing_sets;
 mod overload;
-mod status;
-mod truth;
+pub(crate) mod status;
+pub(crate) mod truth;

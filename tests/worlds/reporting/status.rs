@@ -8,11 +8,16 @@ use maestro::report::status::{DaemonState, Uncollected, UncollectedReason};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
-use crate::harness::clusters::{fixture, generated, read};
+use crate::harness::clusters::{Layout, fixture, generated, read};
+use crate::harness::faults::FaultKind;
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::random_worlds::{Draft, VERSIONS};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::seeds::{chosen_seeds, run_seeds};
+use crate::harness::seeds::run_random_worlds;
+use crate::harness::timeline::{Incident, Time, Timeline};
 use crate::harness::world::{SECOND_US, World};
 
+const DEFAULT_SEED_COUNT: usize = 5;
 /// A producer must be reported once its samples have been missing for this long. The limit covers one round of sample
 /// queries and the grace period for late samples.
 const REPORTED_WITHIN_S: u32 = 30;
@@ -203,7 +208,7 @@ struct Mismatch {
 
 /// Compares the status of the first-level group with the samples that its aggregators receive. Call it once a second.
 /// Returns a description of the first mismatch that has lasted too long.
-fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<String> {
+fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<(Rule, String)> {
     let (group, status) = (world.topology.groups.values().next()?, world.status());
     let missing = &status.groups.first()?.uncollected;
     for (producer, configured) in group.producers.iter() {
@@ -215,10 +220,11 @@ fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<S
         };
         let mut routes = world.history.routes.iter().filter(|route| route.sampler == configured.daemon);
         let is_arriving = routes.all(|route| is_fresh(&route.set));
-        let is_reported = missing
-            .iter()
-            .flat_map(|missing| &missing.producers)
-            .any(|each| world.daemon_of(each) == configured.daemon);
+        // A sampler that has never advertised itself is listed under its own name.
+        let daemon_of =
+            |name: &Name| if world.cluster.daemons.contains_key(name) { name.clone() } else { world.daemon_of(name) };
+        let is_reported =
+            missing.iter().flat_map(|missing| &missing.producers).any(|each| daemon_of(each) == configured.daemon);
         let mismatch = mismatches.entry(producer.clone()).or_default();
         let count = |is_wrong: bool, seconds: u32| if is_wrong { seconds + 1 } else { 0 };
         *mismatch = Mismatch {
@@ -226,41 +232,47 @@ fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<S
             false_negative_s: count(!is_arriving && !is_reported, mismatch.false_negative_s),
         };
         if mismatch.false_positive_s > CLEARED_WITHIN_S || mismatch.false_negative_s > REPORTED_WITHIN_S {
-            return Some(format!("after {:.0} s, {producer}: {mismatch:?}; {missing:?}", world.seconds()));
+            let rule = if is_reported { Rule::FalseAlarm } else { Rule::MissedAlarm };
+            return Some((rule, format!("{producer}: {mismatch:?}; {missing:?}")));
         }
     }
     None
 }
 
-/// Kills, hangs and recovers daemons at random, and returns the first lasting mismatch in the status, if any.
-fn check_status_under_random_faults(seed: u64) -> Vec<String> {
-    let mut world = converged_world(seed, fixture(["basic-current", "three-levels-current"][seed as usize % 2]));
-    let daemons: Vec<Name> = world.cluster.daemons.keys().cloned().collect();
-    let mut mismatches = BTreeMap::new();
-    let mut failed = Vec::new();
-    for _ in 0..200 {
-        if world.random(0..20) == 0 {
-            let daemon = daemons[world.random(0..daemons.len() as u64) as usize].clone();
-            match (world.is_up(&daemon), world.is_hung(&daemon)) {
-                (false, _) => world.restart(&daemon),
-                (true, true) => world.resume(&daemon),
-                (true, false) if world.random(0..2) == 0 => world.hang(&daemon),
-                (true, false) => world.kill(&daemon),
+/// Draws crashes and hangs that last until their daemon is drawn again.
+fn draw(seed: u64) -> Timeline {
+    let layout = Layout::Fixture(["basic-current", "three-levels-current"][seed as usize % 2].into());
+    let draft = Draft::new(seed, VERSIONS[seed as usize / 2 % 2], layout);
+    let daemons = draft.daemons();
+    let Draft { mut timeline, mut dice, .. } = draft;
+    for second in 20..220 {
+        if dice.one_in(20) {
+            let (on, at_us) = (vec![dice.pick(&daemons)], second * SECOND_US + dice.roll(0..SECOND_US));
+            match timeline.faults.iter_mut().find(|incident| incident.on == on && incident.until.is_none()) {
+                Some(incident) => incident.until = Some(Time { us: at_us }),
+                None => {
+                    timeline.faults.push(Incident::once(at_us, dice.pick(&[FaultKind::Dead, FaultKind::Hanging]), on))
+                }
             }
         }
-        world.run_for(SECOND_US);
-        if let Some(mismatch) = compare(&world, &mut mismatches) {
-            failed.push(mismatch);
-            break;
-        }
     }
-    world.assert_converges();
-    failed
+    Timeline { healed: Time { us: 220 * SECOND_US }, ..timeline }
+}
+
+/// Also reports the first lasting mismatch between the status and the samples that arrive.
+pub(crate) fn judge_status(timeline: &Timeline) -> Judgement {
+    let (mut mismatches, mut has_failed) = (BTreeMap::new(), false);
+    timeline.finish(timeline.play(|world| {
+        if !has_failed && let Some((rule, text)) = compare(world, &mut mismatches) {
+            has_failed = true;
+            world.violation(rule, text);
+        }
+    }))
 }
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
-    run_seeds(&chosen_seeds(0, &[0, 1, 2, 3, 4, 40_344_913, 98_324_973]), check_status_under_random_faults);
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_status);
 }
 
 /// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are

@@ -64,6 +64,8 @@ fn store_that_never_got_a_policy_is_not_unloaded_after_a_used_one() {
 
     world.accept(&name("top"));
     world.run_for(90 * SECOND_US);
+    // The policy is missing until maestro's next attempt to add it.
+    world.excuse_loss("top", 130);
     assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 2, "a policy has used the plugin, so the change is safe");
     world.assert_converges();
 }

@@ -229,7 +229,9 @@ fn start_restarts_no_advertiser_that_is_about_to_connect() {
     in_each(&Variant::ADVERTISING, || {
         let mut world = World::new(1, LdmsVersion::V45, read(&TREE.replace("reconnect: 1s", "reconnect: 20s")));
         // maestro learns of the listeners only after it has started the advertisers.
-        world.slow.extend(["agg-1", "agg-2", "agg-3"].map(|aggregator| (name(aggregator), 10 * MS_US)));
+        for aggregator in ["agg-1", "agg-2", "agg-3"] {
+            world.slow_down(&name(aggregator), 10 * MS_US);
+        }
         world.start_maestro();
         world.run_for(15 * SECOND_US);
 

@@ -6,9 +6,13 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 use proptest::prelude::*;
 use proptest::sample::select;
+use serde::{Deserialize, Serialize};
 
 use super::variants::{AGGREGATOR, ConfigVariant, OTHER_AGGREGATOR, SAMPLER, variant};
-use crate::harness::invariants::FINDINGS;
+use crate::harness::invariants::{LEFTOVERS, MISTAKES};
+use crate::harness::replay::{Scenario, changed, without_each};
+use crate::harness::timeline::VersionText;
+use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
 
 /// The duration of one [`Step::Pass`]. maestro deletes objects only between updater ticks, and not right after it
@@ -16,7 +20,7 @@ use crate::harness::world::{SECOND_US, World};
 const PASS_US: u64 = 2 * SECOND_US;
 
 /// The inputs, other than the configuration, that determine which producers an aggregator collects.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Placement {
     /// The aggregator that the operator has drained.
     drained: Option<&'static str>,
@@ -25,14 +29,14 @@ pub(crate) struct Placement {
 }
 
 /// One step in the history of the daemons.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Step {
     /// Another client sends a command line to the named daemon.
     Foreign(&'static str, String),
-    /// maestro runs for [`PASS_US`]. Its connection to the `interrupted` daemon breaks during the next batch of
-    /// commands.
+    /// maestro runs for [`PASS_US`]. Its connection to the `interrupted` daemon breaks after that number of
+    /// commands of the next batch.
     Pass {
-        interrupted: Option<&'static str>,
+        interrupted: Option<(&'static str, u64)>,
     },
     /// The running maestro gets a new configuration.
     Reconfigure(Box<ConfigVariant>, Placement),
@@ -50,16 +54,33 @@ pub(crate) enum Step {
 }
 
 /// A history of the daemons, and the final configuration to which they must converge.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, bound(deserialize = "'de: 'static"))]
 pub(crate) struct InitialState {
+    #[serde(with = "VersionText")]
+    version: LdmsVersion,
+    latencies: u64,
     first: (ConfigVariant, Placement),
     steps: Vec<Step>,
-    last: (ConfigVariant, Placement),
+    /// Without a configuration, the first one returns.
+    last: (Option<ConfigVariant>, Placement),
     last_maestro: LastMaestro,
 }
 
+impl Scenario for InitialState {
+    fn smaller(&self) -> Vec<InitialState> {
+        let mut smaller = without_each(self, |state| &mut state.steps);
+        smaller.extend(self.first.0.smaller().into_iter().map(|first| changed(self, |state| state.first.0 = first)));
+        if let Some(last) = &self.last.0 {
+            let others = [None].into_iter().chain(last.smaller().into_iter().map(Some));
+            smaller.extend(others.map(|last| changed(self, |state| state.last.0 = last)));
+        }
+        smaller
+    }
+}
+
 /// The maestro instance that applies the final configuration.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 enum LastMaestro {
     /// The instance that is already running.
     Same,
@@ -69,10 +90,10 @@ enum LastMaestro {
     NewWithCheckpoint,
 }
 
-pub(crate) fn any_initial_state() -> impl Strategy<Value = InitialState> {
+pub(crate) fn any_initial_state(version: LdmsVersion, latencies: u64) -> impl Strategy<Value = InitialState> {
     let step = prop_oneof![
         12 => (daemon(), foreign_command()).prop_map(|(daemon, command)| Step::Foreign(daemon, command)),
-        3 => proptest::option::of(daemon()).prop_map(|interrupted| Step::Pass { interrupted }),
+        3 => pass(),
         1 => (variant(), placement()).prop_map(|(variant, placement)| Step::Reconfigure(Box::new(variant), placement)),
         1 => Just(Step::RestartWithoutCheckpoint),
         1 => restart_with_checkpoint(),
@@ -85,18 +106,15 @@ pub(crate) fn any_initial_state() -> impl Strategy<Value = InitialState> {
     let last = (proptest::option::weighted(0.4, variant()), placement());
     let last_maestro =
         select(vec![LastMaestro::Same, LastMaestro::NewWithoutCheckpoint, LastMaestro::NewWithCheckpoint]);
-    ((variant(), placement()), steps, last, last_maestro).prop_map(
-        |(first, steps, (edited, placement), last_maestro)| {
-            let last = (edited.unwrap_or_else(|| first.0.clone()), placement);
-            InitialState { first, steps, last, last_maestro }
-        },
-    )
+    ((variant(), placement()), steps, last, last_maestro).prop_map(move |(first, steps, last, last_maestro)| {
+        InitialState { version, latencies, first, steps, last, last_maestro }
+    })
 }
 
 /// Generates histories in which only maestro configures the daemons and the checkpoint is never lost.
-pub(crate) fn maestro_only_state() -> impl Strategy<Value = InitialState> {
+pub(crate) fn maestro_only_state(version: LdmsVersion, latencies: u64) -> impl Strategy<Value = InitialState> {
     let step = prop_oneof![
-        4 => proptest::option::of(daemon()).prop_map(|interrupted| Step::Pass { interrupted }),
+        4 => pass(),
         2 => (variant(), placement()).prop_map(|(variant, placement)| Step::Reconfigure(Box::new(variant), placement)),
         4 => restart_with_checkpoint(),
         1 => daemon().prop_map(Step::DaemonRestarts),
@@ -104,12 +122,28 @@ pub(crate) fn maestro_only_state() -> impl Strategy<Value = InitialState> {
         2 => select(vec![100, 20_000, 1_200_000]).prop_map(|us| Step::Wait { us }),
     ];
     let last_maestro = select(vec![LastMaestro::Same, LastMaestro::NewWithCheckpoint]);
-    ((variant(), placement()), proptest::collection::vec(step, 0..12), (variant(), placement()), last_maestro)
-        .prop_map(|(first, steps, last, last_maestro)| InitialState { first, steps, last, last_maestro })
+    (
+        (variant(), placement()),
+        proptest::collection::vec(step, 0..12),
+        (variant().prop_map(Some), placement()),
+        last_maestro,
+    )
+        .prop_map(move |(first, steps, last, last_maestro)| InitialState {
+            version,
+            latencies,
+            first,
+            steps,
+            last,
+            last_maestro,
+        })
 }
 
 fn daemon() -> impl Strategy<Value = &'static str> {
     select(vec![AGGREGATOR, SAMPLER])
+}
+
+fn pass() -> impl Strategy<Value = Step> {
+    proptest::option::of((daemon(), 0..1_000_u64)).prop_map(|interrupted| Step::Pass { interrupted })
 }
 
 fn restart_with_checkpoint() -> impl Strategy<Value = Step> {
@@ -124,20 +158,23 @@ fn placement() -> impl Strategy<Value = Placement> {
 
 impl InitialState {
     /// Replays the history in a new world, up to the moment when maestro gets the final configuration.
-    pub(crate) fn replay(&self, version: LdmsVersion) -> World {
-        let mut world = World::new(1, version, self.first.0.cluster());
+    pub(crate) fn replay(&self) -> World {
+        // The states are drawn with and without advertisers, and with commands that name producers.
+        let mut world = World::in_variant(self.latencies, self.version, Variant::Peers, self.first.0.cluster());
         // Random configurations have mistakes, which maestro rightly reports.
-        world.history.expected_findings = FINDINGS.into();
+        world.history.expected_findings = [MISTAKES.as_slice(), &LEFTOVERS].concat();
         world.begin(&self.first);
         for step in &self.steps {
             match step {
                 // The other client would crash the daemon by starting this producer.
-                Step::Foreign(_, line) if version == LdmsVersion::V44 && line.contains("type=passive") => {}
+                Step::Foreign(_, line) if self.version == LdmsVersion::V44 && line.contains("type=passive") => {}
                 Step::Foreign(daemon, line) => {
                     world.meddle(&Name::from(*daemon), &Command::from_words(line.split(' ')).unwrap());
                 }
                 Step::Pass { interrupted } => {
-                    interrupted.iter().for_each(|daemon| world.break_next_batch(&Name::from(*daemon)));
+                    interrupted
+                        .iter()
+                        .for_each(|(daemon, position)| world.break_next_batch(&Name::from(*daemon), *position));
                     world.run_for(PASS_US);
                 }
                 Step::Reconfigure(variant, placement) => world.edit(variant, *placement),
@@ -162,14 +199,15 @@ impl InitialState {
                 Step::Wait { us } => world.run_for(*us),
             }
         }
+        let last = (self.last.0.as_ref().unwrap_or(&self.first.0).clone(), self.last.1);
         match self.last_maestro {
-            LastMaestro::Same => world.edit(&self.last.0, self.last.1),
+            LastMaestro::Same => world.edit(&last.0, last.1),
             LastMaestro::NewWithoutCheckpoint | LastMaestro::NewWithCheckpoint => {
                 world.stop_maestro();
                 if matches!(self.last_maestro, LastMaestro::NewWithoutCheckpoint) {
                     world.entries = CheckpointEntries::default();
                 }
-                world.begin(&self.last);
+                world.begin(&last);
             }
         }
         world

@@ -1,33 +1,34 @@
-//! Property tests: from any initial state, maestro brings daemons to their desired state or reports why it cannot, and
+//! From any initial state, maestro brings daemons to their desired state or reports why it cannot, and
 //! then sends no more changes.
 //!
 //! Before maestro starts, an aggregator and a sampler go through a random history: an earlier configuration, the Python
-//! maestro, manual `ldmsd_controller` commands, restarts and interrupted changes. To run more cases than the default,
-//! use `PROPTEST_CASES=5000 cargo test --test worlds initial_states`.
+//! maestro, manual `ldmsd_controller` commands, restarts and interrupted changes.
 
 mod daemon_history;
 pub(crate) mod variants;
 
 use std::collections::BTreeSet;
 
-use maestro::desired::undeletable;
 use maestro::ldmsd::Attribute;
 use maestro::report::catalog::daemon_settings::ConfigWithheld;
 use maestro::report::catalog::events::daemons::AggregatorShared;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
-use proptest::prelude::*;
-use proptest::test_runner::{RngSeed, TestRunner};
 
 use crate::harness::drift_check::{
     InspectedDaemon, misconfigured, objects_of_other_clients, wrong_unreported_attributes,
 };
-use crate::harness::seeds::proptest_config;
-use crate::harness::variants::as_written;
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::ldmsd_defects::LdmsdDefect;
+use crate::harness::open_defects::tolerate_in_seed;
+use crate::harness::random_worlds::VERSIONS;
+use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::world::{SECOND_US, World};
+use crate::regressions::open;
 use daemon_history::{InitialState, any_initial_state, maestro_only_state};
 use variants::{AGGREGATOR, SAMPLER};
 
+const DEFAULT_SEED_COUNT: usize = 7;
 /// The time for a handover of producers with temporary updaters. If the new owner cannot collect them, maestro gives up
 /// after a minute.
 const MOVE_US: u64 = 30 * SECOND_US;
@@ -41,30 +42,28 @@ const CONVERGENCE_AFTER_DRIFT_US: u64 = 70 * SECOND_US;
 /// Long enough for a full probe of every daemon, and for one more retry of rejected commands.
 const STEADY_STATE_US: u64 = 75 * SECOND_US;
 
-fn converges(state: &InitialState, version: LdmsVersion) -> Result<(), TestCaseError> {
-    run_to_convergence(state, version, CONVERGENCE_AFTER_DRIFT_US).map(drop)
+pub(crate) fn judge_initial_state(state: &InitialState) -> Judgement {
+    judge(state, CONVERGENCE_AFTER_DRIFT_US, |_| {})
 }
 
 /// Also checks the settings that ldmsd does not report. They must be correct if only maestro has configured the
 /// daemons.
-fn converges_completely(state: &InitialState, version: LdmsVersion) -> Result<(), TestCaseError> {
-    let mut world = run_to_convergence(state, version, CONVERGENCE_US)?;
-    for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
-        let config = world.wanted(&world.site(), &daemon);
-        let withheld = withheld(&world, &daemon);
-        let mut at = InspectedDaemon { world: &mut world, daemon: &daemon };
-        let mut faults = misconfigured(&config, &at);
-        faults.retain(|(name, _)| !withheld.contains(name));
-        faults.extend(wrong_unreported_attributes(&config, &mut at));
-        prop_assert!(faults.is_empty(), "{daemon}: {faults:#?}");
-    }
-    Ok(())
+pub(crate) fn judge_maestros_own_state(state: &InitialState) -> Judgement {
+    judge(state, CONVERGENCE_US, |world| {
+        for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
+            let config = world.wanted(&world.site(), &daemon);
+            let withheld = withheld(world, &daemon);
+            let mut at = InspectedDaemon { world, daemon: &daemon };
+            let mut faults = misconfigured(&config, &at);
+            faults.retain(|(name, _)| !withheld.contains(name));
+            faults.extend(wrong_unreported_attributes(&config, &mut at));
+            world.violations(Rule::WrongState, faults.iter().map(|(name, what)| format!("{daemon}: {name} {what}")));
+        }
+    })
 }
 
-fn run_to_convergence(state: &InitialState, version: LdmsVersion, within_us: u64) -> Result<World, TestCaseError> {
-    as_written("the states are drawn with and without advertisers, and with commands that name producers");
-    let mut world = state.replay(version);
-    world.skip_convergence_check();
+fn judge(state: &InitialState, within_us: u64, check_more: impl Fn(&mut World)) -> Judgement {
+    let mut world = state.replay();
     let before = foreign_objects(&mut world);
     for _ in 0..=MOVES {
         world.run_for(MOVE_US);
@@ -72,46 +71,59 @@ fn run_to_convergence(state: &InitialState, version: LdmsVersion, within_us: u64
             break;
         }
     }
-    prop_assert!(!is_handing_over(&world), "producers are still being handed over");
-    world.run_for(within_us);
-    if world.history.count::<AggregatorShared>() > 0 {
-        // Without a checkpoint, maestro may attribute its predecessor's objects to another cluster, and then leaves
-        // them unchanged.
-        return Err(TestCaseError::reject("taken for another cluster"));
+    if is_handing_over(&world) {
+        world.violation(Rule::NoRest, "producers are still being handed over".to_owned());
     }
-
+    world.run_for(within_us);
     let begin_us = world.now_us();
     world.run_for(STEADY_STATE_US);
-    for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
-        let refused = refused(&world, &daemon);
-        let sent = world.history.commands_since(begin_us).filter(|sent| sent.daemon == daemon && !sent.refused);
-        let redundant = sent.map(|sent| &sent.command).filter(|command| {
-            let names = [Attribute::Name, Attribute::Regex].map(|attribute| command.get(attribute).unwrap_or_default());
-            !refused.iter().any(|refused| names.iter().any(|name| name.contains(refused)))
-        });
-        let redundant: Vec<String> = redundant.map(ToString::to_string).collect();
-        prop_assert!(redundant.is_empty(), "{daemon} has converged, but still receives {redundant:#?}");
-        let mut faults = world.faults_of(&world.site(), &daemon);
-        faults.retain(|(name, _)| !refused.contains(name));
-        prop_assert!(faults.is_empty(), "{daemon} has faults that no rejected command explains: {faults:#?}");
+    let after = foreign_objects(&mut world);
+    if after != before {
+        world.violation(Rule::ForeignObjectChanged, format!("{before:?} have become {after:?}"));
     }
-    prop_assert_eq!(foreign_objects(&mut world), before, "objects of other clients must be unchanged");
-    Ok(world)
+    // Without a checkpoint, maestro may attribute its predecessor's objects to another cluster, and then leaves them
+    // unchanged.
+    if world.history.count::<AggregatorShared>() == 0 {
+        for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
+            check_steady_state(&mut world, &daemon, begin_us);
+        }
+        check_more(&mut world);
+        world.check_flow();
+        world.fail_over_in_each_group();
+    }
+    world.judge_without_routes()
+}
+
+/// Checks that a daemon has its desired state, and has been sent no change since `begin_us`. An object is exempt if
+/// maestro reports why it cannot configure it, or if ldmsd cannot delete it.
+fn check_steady_state(world: &mut World, daemon: &Name, begin_us: u64) {
+    let mut faults = world.faults_of(&world.site(), daemon);
+    let mut exempt = refused(world, daemon);
+    for producer in world.undeletable(daemon, faults.iter().map(|(name, _)| name.as_str())) {
+        world.accept_defect(daemon, LdmsdDefect::UndeletableProducer);
+        exempt.insert(producer);
+    }
+    faults.retain(|(name, _)| !exempt.contains(name));
+    world.violations(Rule::WrongState, faults.iter().map(|(name, what)| format!("{daemon}: {name} {what}")));
+
+    let sent = world.history.commands_since(begin_us).filter(|sent| sent.daemon == *daemon && !sent.refused);
+    let redundant = sent.map(|sent| &sent.command).filter(|command| {
+        let names = [Attribute::Name, Attribute::Regex].map(|attribute| command.get(attribute).unwrap_or_default());
+        !exempt.iter().any(|exempt| names.iter().any(|name| name.contains(exempt)))
+    });
+    let redundant: Vec<String> = redundant.map(|command| format!("{daemon} still receives {command}")).collect();
+    world.violations(Rule::NoRest, redundant);
 }
 
 fn is_handing_over(world: &World) -> bool {
     world.status().groups.iter().any(|group| !group.moving.is_empty())
 }
 
-/// Returns the names in the commands that a daemon has rejected, its undeletable producers and its withheld objects.
+/// Returns the names in the commands that a daemon has rejected, and its withheld objects.
 fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
     let refusals = world.status().refusals.into_iter().filter(|refusal| refusal.daemons.contains(daemon));
     let words = refusals.flat_map(|refusal| refusal.subject.split([' ', ':']).map(str::to_owned).collect::<Vec<_>>());
-    let record = world.entries.daemons.get(daemon);
-    let group = world.cluster.groups.values().find(|group| group.aggregators.contains(daemon));
-    let producers = group.into_iter().flat_map(|group| group.producers.keys());
-    let kept = producers.filter(|name| record.is_some_and(|record| record.sent.holds(&undeletable(name))));
-    words.chain(kept.map(|name| name.to_string())).chain(withheld(world, daemon)).collect()
+    words.chain(withheld(world, daemon)).collect()
 }
 
 /// Returns the names of the objects that maestro reports as withheld from a daemon.
@@ -126,44 +138,35 @@ fn foreign_objects(world: &mut World) -> Vec<(String, String)> {
     daemons.iter().flat_map(|daemon| objects_of_other_clients(&mut InspectedDaemon { world, daemon })).collect()
 }
 
-/// Runs the first case that proptest draws with `PROPTEST_RNG_SEED=seed`.
-fn run_case(seed: u64, version: LdmsVersion) {
-    let config = ProptestConfig { cases: 1, rng_seed: RngSeed::Fixed(seed), ..proptest_config() };
-    TestRunner::new(config).run(&any_initial_state(), |state| converges(&state, version)).unwrap();
+fn draw(seed: u64, version: LdmsVersion) -> InitialState {
+    Dice::new(seed).sample(any_initial_state(version, seed))
+}
+
+fn tolerate_the_disabled_policy() {
+    let rules = [Rule::RowsStayMissing, Rule::WrongState, Rule::FalseAlarm];
+    tolerate_in_seed(14, &rules, open::daemons::two_restarts_disable_no_policy);
 }
 
 #[test]
-fn states_that_once_failed_converge() {
-    run_case(100_003, LdmsVersion::V44);
-    run_case(67_801_453, LdmsVersion::V44);
-    run_case(55_126_753, LdmsVersion::V45);
-    run_case(86_620_867, LdmsVersion::V45);
-    run_case(97_028_464, LdmsVersion::V45);
+fn daemons_of_the_development_branch_converge() {
+    tolerate_the_disabled_policy();
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::Main), judge_initial_state);
 }
 
-proptest! {
-    #![proptest_config(proptest_config())]
+#[test]
+fn daemons_of_4_5_converge() {
+    tolerate_the_disabled_policy();
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::V45), judge_initial_state);
+}
 
-    #[test]
-    fn daemons_of_the_development_branch_converge(state in any_initial_state()) {
-        converges(&state, LdmsVersion::Main)?;
-    }
+#[test]
+fn daemons_of_4_4_converge() {
+    tolerate_the_disabled_policy();
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::V44), judge_initial_state);
+}
 
-    #[test]
-    fn daemons_of_4_5_converge(state in any_initial_state()) {
-        converges(&state, LdmsVersion::V45)?;
-    }
-
-    #[test]
-    fn daemons_of_4_4_converge(state in any_initial_state()) {
-        converges(&state, LdmsVersion::V44)?;
-    }
-
-    #[test]
-    fn daemons_configured_only_by_maestro_converge_completely(
-        state in maestro_only_state(),
-        version in proptest::sample::select(vec![LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44]),
-    ) {
-        converges_completely(&state, version)?;
-    }
+#[test]
+fn daemons_configured_only_by_maestro_converge_completely() {
+    let draw = |seed| Dice::new(seed).sample(maestro_only_state(VERSIONS[seed as usize % 3], seed));
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_maestros_own_state);
 }

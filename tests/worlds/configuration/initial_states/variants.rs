@@ -6,48 +6,67 @@ use maestro::config::model::Cluster;
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
+use serde::{Deserialize, Serialize};
 
 use crate::harness::clusters::read;
+use crate::harness::replay::{changed, without_each};
+use crate::harness::scenario_text::is_default;
 
 /// One combination of the settings that an operator can edit.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub(crate) struct ConfigVariant {
     peers: usize,
     /// Whether the last of the peers has an entry of its own, with an updater of its own.
+    #[serde(skip_serializing_if = "is_default")]
     splits_last_peer: bool,
     port: u16,
     reconnect: &'static str,
+    #[serde(skip_serializing_if = "is_default")]
     rail: Option<u32>,
     /// A producer option, in YAML, that ldmsd does not report in its status.
+    #[serde(skip_serializing_if = "is_default")]
     unreported_option: &'static str,
     updaters: Vec<UpdaterVariant>,
+    #[serde(skip_serializing_if = "is_default")]
     subscribes: bool,
-    listener: Option<Option<&'static str>>,
+    /// The listener's `regex`, which may be empty.
+    #[serde(skip_serializing_if = "is_default")]
+    listener: Option<&'static str>,
+    #[serde(skip_serializing_if = "is_default")]
     store: Option<StoreVariant>,
     /// The library, the interval and the offset of the instances `mem` and `net`.
     plugins: Vec<(&'static str, &'static str, &'static str)>,
     schema: &'static str,
     config: &'static str,
+    #[serde(skip_serializing_if = "is_default")]
     advertises: Option<&'static str>,
+    #[serde(skip_serializing_if = "is_default")]
     environment: Option<&'static str>,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct UpdaterVariant {
     interval: &'static str,
+    #[serde(skip_serializing_if = "is_default")]
     offset: Option<&'static str>,
     mode: &'static str,
+    #[serde(skip_serializing_if = "is_default")]
     producers: Option<&'static str>,
+    #[serde(skip_serializing_if = "is_default")]
     perm: Option<&'static str>,
     sets: Vec<(&'static str, &'static str)>,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct StoreVariant {
     library: &'static str,
+    #[serde(skip_serializing_if = "is_default")]
     container: Option<&'static str>,
     selection: &'static str,
+    #[serde(skip_serializing_if = "is_default")]
     flush: Option<&'static str>,
+    #[serde(skip_serializing_if = "is_default")]
     perm: Option<&'static str>,
     path: &'static str,
 }
@@ -110,7 +129,7 @@ pub(crate) fn variant() -> impl Strategy<Value = ConfigVariant> {
         ),
         proptest::collection::vec(updater, 1..3),
         any::<bool>(),
-        option::of(select(vec![None, Some("^node")])),
+        option::of(select(vec!["", "^node"])),
         option::of(store),
         proptest::collection::vec(plugin, 1..3),
         (select(vec!["meminfo", "other"]), select(CONFIGS.to_vec())),
@@ -153,6 +172,24 @@ fn perm() -> impl Strategy<Value = Option<&'static str>> {
 }
 
 impl ConfigVariant {
+    /// Returns the configurations that lack one optional setting of this one.
+    pub(crate) fn smaller(&self) -> Vec<ConfigVariant> {
+        let omissions: [fn(&mut ConfigVariant); 8] = [
+            |variant| variant.splits_last_peer = false,
+            |variant| variant.rail = None,
+            |variant| variant.unreported_option = "",
+            |variant| variant.subscribes = false,
+            |variant| variant.listener = None,
+            |variant| variant.store = None,
+            |variant| variant.advertises = None,
+            |variant| variant.environment = None,
+        ];
+        let mut smaller: Vec<ConfigVariant> = omissions.iter().map(|omit| changed(self, omit)).collect();
+        smaller.extend(without_each(self, |variant| &mut variant.updaters));
+        smaller.retain(|variant| !variant.updaters.is_empty() && variant.yaml() != self.yaml());
+        smaller
+    }
+
     pub(crate) fn cluster(&self) -> Cluster {
         read(&self.yaml())
     }
@@ -216,7 +253,7 @@ impl ConfigVariant {
             yaml.push_str("    subscribe : [ { stream : s, regex : '.*' }, { message_tag : t } ]\n");
         }
         if let Some(regex) = self.listener {
-            let regex = regex.map(|regex| format!(", regex : '{regex}'")).unwrap_or_default();
+            let regex = if regex.is_empty() { String::new() } else { format!(", regex : '{regex}'") };
             writeln!(yaml, "    prdcr_listen : [ {{ name : listen, reconnect : 1s{regex} }} ]").unwrap();
         }
         yaml.push_str("samplers :\n  - daemons : \"sampler-[1-4]\"\n    plugins : [ mem, net ]\n");

@@ -3,9 +3,9 @@
 use maestro::report::catalog::events::balancing::HandoverStarted;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::shape::{SHAPE, Shape};
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
+use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::world::{SECOND_US, World};
 
 /// Runs an action, and returns the code and the text of each event that the first level then logs.

@@ -2,21 +2,24 @@
 
 use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
-use maestro::util::Name;
 
-use super::losses::{TICKS_US, trace_time};
-use super::shape::{SHAPE, Shape};
-use crate::harness::faults::FaultKind;
+use crate::harness::clusters::Layout;
+use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::final_checks::REST_US;
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::random_worlds::VERSIONS;
 use crate::harness::scenarios::name;
-use crate::harness::seeds::{chosen_seeds, run_seeds};
-use crate::harness::variants::{Variant, in_each};
-use crate::harness::world::{SECOND_US, World};
+use crate::harness::seeds::{Dice, run_random_worlds, run_seeds};
+use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 12;
-/// Seeds that once failed.
-const REGRESSIONS: &[u64] = &[130, 59_684_879];
-const INTERVALS_S: [u64; 7] = [2, 5, 10, 2, 10, 20, 60];
+/// The status may report a loss for this long after a fault has begun.
+const ALARM_US: u64 = 8 * SECOND_US;
+/// A storing aggregator that wakes up stores again until maestro has stopped its producers.
+const MAX_DOUBLED_ON_WAKING: usize = 2;
+const INTERVALS_MS: [u64; 9] = [2_000, 5_000, 10_000, 2_000, 10_000, 20_000, 60_000, 1_000, 250];
 const EVENTS_PER_WORLD: usize = 3;
 const EVENTS: [FaultKind; 6] = [
     FaultKind::Drained,
@@ -27,116 +30,84 @@ const EVENTS: [FaultKind; 6] = [
     FaultKind::WithoutPower,
 ];
 
-/// The most samples of one metric set that an event may lose, and store twice.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Cost {
-    lost: usize,
-    doubled: usize,
-}
-
-const NOTHING: Cost = Cost { lost: 0, doubled: 0 };
-
 fn shape_of(seed: u64) -> Shape {
     Shape {
         nodes: 4,
         tops: 2,
         levels: [2, 3, 2, 1, 3][(seed / 2 % 5) as usize],
         is_auto: seed % 11 == 3,
-        interval_us: INTERVALS_S[(seed / 5 % 7) as usize] * SECOND_US,
+        interval_us: INTERVALS_MS[(seed / 5 % 9) as usize] * MS_US,
         reconnect_s: [20, 1][(seed / 4 % 2) as usize],
         ..SHAPE
     }
 }
 
-/// Returns the promised cost of an event that begins `phase_us` after a sample.
-fn promised(shape: Shape, aggregator: &Name, event: FaultKind, phase_us: u64) -> Cost {
-    let interval_s = shape.interval_us / SECOND_US;
-    let doubled = usize::from(phase_us < TICKS_US);
-    match event {
-        FaultKind::Drained => NOTHING,
-        FaultKind::Dead => Cost { lost: usize::from(interval_s < 5), doubled },
-        _ if aggregator.starts_with("top") => Cost { lost: 6_u64.div_ceil(interval_s) as usize, doubled: 1 },
-        _ if interval_s < 5 => Cost { lost: 2, doubled: 1 },
-        _ => Cost { lost: usize::from(interval_s < 10), doubled },
-    }
-}
-
-/// Runs until the moves since `begin_us` are over. Describes their cost if it exceeds `allowed`.
-fn excess_cost(world: &mut World, shape: Shape, begin_us: u64, allowed: Cost) -> Option<String> {
+/// Runs until the moves since `begin_us` are over. Describes their cost, if they have any.
+fn any_cost(world: &mut World, shape: Shape, begin_us: u64) -> Option<String> {
     world.run_for(2 * shape.interval_us);
     let during_us = begin_us - shape.interval_us..world.now_us() - shape.interval_us;
     let lost = shape.lost(world, during_us.clone()).into_values().max_by_key(Vec::len)?;
     let doubled = shape.doubled(world, during_us).into_values().max_by_key(Vec::len)?;
-    let times = |samples: &[u64]| samples.iter().copied().map(trace_time).collect::<Vec<_>>();
-    (lost.len() > allowed.lost || doubled.len() > allowed.doubled)
-        .then(|| format!("at {}: lost {:?}, doubled {:?}", trace_time(begin_us), times(&lost), times(&doubled)))
+    let times = |samples: &[u64]| samples.iter().copied().map(World::seconds_at).collect::<Vec<_>>();
+    (!lost.is_empty() || !doubled.is_empty()).then(|| format!("lost {:?}, doubled {:?}", times(&lost), times(&doubled)))
 }
 
-/// Runs for `us` microseconds, and returns the first status that claims a problem with the data.
-fn false_alarm(world: &mut World, us: u64) -> Option<String> {
-    let mut alarm = None;
-    for _ in 0..us / SECOND_US {
-        world.run_for(SECOND_US);
-        let (verdict, sentence) = world.verdict();
-        if verdict == Verdict::Critical || sentence.contains("not being collected") {
-            alarm.get_or_insert(format!("at {}, the status is {verdict}: {sentence}", trace_time(world.now_us())));
+/// Draws events that are far enough apart for the table to apply to each.
+fn draw(seed: u64) -> Timeline {
+    let (shape, mut dice) = (shape_of(seed), Dice::new(seed));
+    let interval_us = shape.interval_us;
+    let mut timeline = Timeline::new(seed, VERSIONS[seed as usize % 3], Layout::Shape(shape));
+    timeline.standby = seed.is_multiple_of(13);
+    timeline.max_handovers = (seed % 17 < 3).then_some(1);
+    timeline.three_instances = seed % 3 == seed / 3 % 3;
+    let mut calm_us = 40 * SECOND_US + 7 * interval_us;
+    for earlier in 0..EVENTS_PER_WORLD as u64 {
+        // The moments just before and after a tick are the difficult ones.
+        let near_tick_us = (8 * interval_us - 2 * SECOND_US + dice.roll(0..4 * SECOND_US)) % interval_us;
+        let phase_us = if dice.one_in(2) { dice.roll(0..interval_us) } else { near_tick_us };
+        let at_us = (BEGIN_US + calm_us).next_multiple_of(interval_us) - BEGIN_US + phase_us;
+        let (fault, daemon, lasts_us) = if dice.one_in(7) {
+            (FaultKind::Dead, name("node-1"), 10 * MS_US)
+        } else {
+            (dice.pick(&EVENTS), dice.pick(&shape.all_aggregators()), 12 * SECOND_US + 4 * interval_us)
+        };
+        timeline.faults.push(Incident::lasting(at_us, at_us + lasts_us, fault, vec![daemon]));
+        // Each failure can double the return delay, and TCP's backoff can last as long as an outage.
+        let backoff_us = if fault == FaultKind::WithoutPower { lasts_us } else { 0 };
+        calm_us = at_us + lasts_us + backoff_us + ((5 * SECOND_US) << earlier) + 15 * SECOND_US + 6 * interval_us;
+    }
+    Timeline { healed: Time { us: calm_us }, ..timeline }
+}
+
+/// Also checks that the status claims no problem with the data, except right after a fault has begun.
+pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
+    let Layout::Shape(shape) = timeline.cluster else { panic!("the cluster must be a `Shape`") };
+    let mut has_failed = false;
+    let mut world = timeline.play(|world| {
+        let latest = timeline.faults.iter().rfind(|incident| incident.at.wall_us() <= world.now_us());
+        let is_judged = latest.is_some_and(|incident| world.now_us() > incident.at.wall_us() + ALARM_US);
+        if is_judged && !has_failed {
+            let (verdict, sentence) = world.verdict();
+            has_failed = verdict == Verdict::Critical || sentence.contains("not being collected");
+            world.violations(Rule::FalseAlarm, has_failed.then(|| format!("the status is {verdict}: {sentence}")));
+        }
+    });
+    let wakes = |incident: &&Incident| incident.fault == Fault::Daemon(FaultKind::Hanging);
+    for woken_us in timeline.faults.iter().filter(wakes).filter_map(|incident| Some(incident.until?.wall_us())) {
+        let during_us = woken_us - shape.interval_us..woken_us + 15 * SECOND_US + 4 * shape.interval_us;
+        let most = shape.doubled(&world, during_us).into_values().map(|doubled| doubled.len()).max().unwrap_or(0);
+        if shape.interval_us >= 2 * SECOND_US && most > MAX_DOUBLED_ON_WAKING {
+            let text =
+                format!("{most} samples are doubled after the hang that ends at {} s", World::seconds_at(woken_us));
+            world.history.fail(Rule::DoubledBeyondCeiling, text);
         }
     }
-    alarm
-}
-
-fn run_seed(seed: u64) -> Vec<String> {
-    let shape = shape_of(seed);
-    let mut world = shape.world(seed);
-    world.settings.standby = seed.is_multiple_of(13);
-    world.settings.max_handovers = if seed % 17 < 3 { 1 } else { 500 };
-    if seed % 3 == seed / 3 % 3 {
-        world.start_instances(3);
-    }
-    shape.settle(&mut world, 0);
-    let mut failed = world.run_until_converged(REST_US);
-    let aggregators = shape.all_aggregators();
-    for _ in 0..EVENTS_PER_WORLD {
-        let aggregator = &aggregators[world.random(0..aggregators.len() as u64) as usize];
-        let event = EVENTS[world.random(0..EVENTS.len() as u64) as usize];
-        // The moments just before and after a tick are the difficult ones.
-        let anywhere_us = world.random(0..shape.interval_us);
-        let near_tick_us = (shape.interval_us - 2 * SECOND_US + world.random(0..4 * SECOND_US)) % shape.interval_us;
-        let phase_us = if world.random(0..2) == 0 { anywhere_us } else { near_tick_us };
-        world.run_until((world.now_us() + shape.interval_us).next_multiple_of(shape.interval_us) + phase_us);
-
-        let begin_us = world.now_us();
-        world.begin_fault(aggregator, event);
-        world.run_for(8 * SECOND_US);
-        let mut problems = Vec::from_iter(false_alarm(&mut world, 2 * shape.interval_us));
-        problems.extend(excess_cost(&mut world, shape, begin_us, promised(shape, aggregator, event, phase_us)));
-
-        let return_us = world.now_us();
-        world.recovers(aggregator, event);
-        problems.extend(false_alarm(&mut world, 10 * SECOND_US + 2 * shape.interval_us));
-        problems.extend(world.run_until_converged(REST_US));
-        // A storing aggregator that wakes up stores again until maestro has stopped its producers.
-        let has_woken = event == FaultKind::Hanging && aggregator.starts_with("top");
-        let allowed = if has_woken { Cost { lost: 0, doubled: 2 } } else { NOTHING };
-        problems.extend(excess_cost(&mut world, shape, return_us, allowed).map(|cost| format!("return {cost}")));
-        failed.extend(problems.into_iter().map(|problem| format!("{aggregator} {event:?} {problem}")));
-    }
-    failed.extend(world.end());
-    if !failed.is_empty() {
-        let Shape { levels, is_auto, interval_us, .. } = shape;
-        failed.push(format!("{} s, {levels} levels, auto: {is_auto}", interval_us / SECOND_US));
-    }
-    failed
+    timeline.finish(world)
 }
 
 #[test]
 fn drains_failures_and_returns_cost_what_the_manual_promises() {
-    run_seeds(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), run_seed);
-}
-
-#[test]
-fn standby_that_awaits_its_tick_raises_no_alarm() {
-    in_each(&[Variant::Sets], || run_seeds(&[130], run_seed));
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_lone_events);
 }
 
 /// Returns a world in which the sets of `aggregator` have moved, and are waiting for the next tick of the stores.
@@ -192,8 +163,8 @@ fn drain_that_ends_before_the_next_tick_costs_nothing() {
         world.drain(&name("agg-1"));
         world.run_for(4 * SECOND_US);
         world.undrain(&name("agg-1"));
-        let mut failures = world.run_until_converged(REST_US);
-        failures.extend(excess_cost(&mut world, SHAPE, begin_us, NOTHING));
+        world.converge(REST_US);
+        let mut failures = Vec::from_iter(any_cost(&mut world, SHAPE, begin_us));
         failures.extend(world.end());
         failures
     });
@@ -211,7 +182,7 @@ fn restart_of_the_only_aggregator_stores_no_sample_twice() {
         world.run_for(SECOND_US);
         world.restart(&aggregator);
         world.run_for(shape.interval_us);
-        let mut failures = Vec::from_iter(excess_cost(&mut world, shape, begin_us, NOTHING));
+        let mut failures = Vec::from_iter(any_cost(&mut world, shape, begin_us));
         failures.extend(world.end());
         failures
     });
@@ -241,7 +212,7 @@ fn hang_just_before_the_end_of_a_handover_stores_no_sample_twice() {
         world.run_until(stop.at_us - 1);
         world.hang(&stop.daemon);
         world.run_for(shape.interval_us);
-        let mut failures = Vec::from_iter(excess_cost(&mut world, shape, begin_us, NOTHING));
+        let mut failures = Vec::from_iter(any_cost(&mut world, shape, begin_us));
         failures.extend(world.end());
         failures
     });
@@ -258,7 +229,7 @@ fn hang_after_the_first_sample_of_a_move_stores_no_sample_twice() {
         let begin_us = world.now_us();
         world.hang(&name("agg-1"));
         world.run_for(shape.interval_us);
-        let mut failures = Vec::from_iter(excess_cost(&mut world, shape, begin_us, NOTHING));
+        let mut failures = Vec::from_iter(any_cost(&mut world, shape, begin_us));
         failures.extend(world.end());
         failures
     });

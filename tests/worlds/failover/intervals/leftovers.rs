@@ -5,9 +5,9 @@ use maestro::report::catalog::daemons::StoredTwice;
 use maestro::report::catalog::events::daemons::AggregatorShared;
 use maestro::report::status::Verdict;
 
-use super::shape::{SHAPE, Shape};
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
+use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::{Variant, not_in};
 use crate::harness::world::SECOND_US;
 

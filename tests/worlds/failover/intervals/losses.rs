@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use maestro::util::Name;
 
-use super::shape::{Shape, names};
+use crate::harness::shape::{Shape, names};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// After a failure in this first part of an interval, maestro cannot know whether the storing tick has completed.
@@ -38,11 +38,10 @@ impl Shape {
         during_us: Range<u64>,
         is_wanted: impl Fn(usize) -> bool,
     ) -> BTreeMap<Name, Vec<u64>> {
-        let tops = names("top", self.tops);
         let samples_of = |node: &Name| {
-            let series = tops.iter().map(|top| (top.to_string(), format!("{node}/meminfo")));
+            let route = world.history.routes.iter().rfind(|route| route.sampler == *node).unwrap();
             let mut rows: BTreeMap<u64, usize> = BTreeMap::new();
-            for time_us in series.filter_map(|key| world.history.series.get(&key)).flatten() {
+            for time_us in world.arrivals(route) {
                 *rows.entry(time_us / self.interval_us).or_default() += 1;
             }
             let due = during_us.start.div_ceil(self.interval_us)..during_us.end.div_ceil(self.interval_us);
@@ -65,7 +64,7 @@ impl Shape {
                 covered.take(allowance.samples as usize).for_each(drop);
             }
             if let (Some(first), Some(last)) = (lost.first(), lost.last()) {
-                let (excess, first, last) = (lost.len(), trace_time(*first), trace_time(*last));
+                let (excess, first, last) = (lost.len(), World::seconds_at(*first), World::seconds_at(*last));
                 failures.push(format!("{node} lost {total} samples, {excess} too many: {first}..{last}"));
             }
         }
@@ -85,9 +84,4 @@ impl Shape {
         failures.extend(world.end());
         failures
     }
-}
-
-/// Formats a time like the trace of a world.
-pub(super) fn trace_time(time_us: u64) -> String {
-    format!("{:.2}", (time_us % (10_000 * SECOND_US)) as f64 / 1e6)
 }

@@ -4,9 +4,9 @@ use maestro::report::catalog::events::aggregator_drains::{AggregatorDrainStarted
 use maestro::report::catalog::events::balancing::HandoverComplete;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::shape::{SHAPE, Shape};
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
+use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the YAML of a cluster whose first level subscribes to a stream.

@@ -4,23 +4,22 @@ use std::ops::Range;
 
 use maestro::ldmsd::Verb;
 use maestro::util::Name;
-use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 
-use super::losses::{Allowance, TICKS_US, trace_time};
-use super::shape::{SHAPE, Shape, names};
+use super::losses::{Allowance, TICKS_US};
+use crate::harness::clusters::Layout;
 use crate::harness::excuses::HANDOVER_GAP_US;
-use crate::harness::faults::FaultKind;
+use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::history::Sent;
-use crate::harness::seeds::{chosen_seeds, run_seeds_with_loss_limits};
-use crate::harness::world::{MS_US, SECOND_US, World};
+use crate::harness::judgement::{Judgement, Rule};
+use crate::harness::ldmsd_defects::LdmsdDefect;
+use crate::harness::random_worlds::VERSIONS;
+use crate::harness::seeds::{Dice, run_random_worlds};
+use crate::harness::shape::{SHAPE, Shape, names};
+use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 14;
-/// Seeds that once failed.
-const REGRESSIONS: &[u64] = &[6, 185, 265, 348, 375, 100_031, 100_087];
 const INTERVALS_MS: [u64; 8] = [250, 1_000, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000];
-const FAILURES: [FaultKind; 4] =
-    [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutNetwork, FaultKind::WithoutPower];
 /// A failure costs the samples of this period.
 const FAILOVER_US: u64 = 4 * SECOND_US;
 /// The period whose samples are lost if an unresponsive aggregator has no downstream aggregator to confirm the failure.
@@ -28,33 +27,28 @@ const UNWITNESSED_FAILOVER_US: u64 = 6 * SECOND_US;
 /// The longest time between two attempts of maestro to reach a sampler.
 const SAMPLER_RETRY_US: u64 = 5 * SECOND_US;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Fault(FaultKind),
-    Pause,
-}
-
 /// A fault or an operator's command that affects one daemon for a while.
 #[derive(Debug, Clone)]
 struct Episode {
     daemon: Name,
-    kind: Kind,
+    kind: Fault,
     begin_us: u64,
     end_us: u64,
 }
 
 impl Episode {
+    fn of(incident: &Incident) -> Episode {
+        let (begin_us, end_us) = (incident.at.wall_us(), incident.until.unwrap().wall_us());
+        Episode { daemon: incident.on[0].clone(), kind: incident.fault, begin_us, end_us }
+    }
+
     fn is_failure(&self) -> bool {
-        matches!(self.kind, Kind::Fault(fault) if FAILURES.contains(&fault))
+        matches!(self.kind, Fault::Daemon(fault) if FaultKind::FAILURES.contains(&fault))
     }
 
     fn level(&self) -> &str {
         self.daemon.split('-').next().unwrap()
     }
-}
-
-fn pick<T: Clone>(random: &mut StdRng, choices: &[T]) -> T {
-    choices[random.random_range(0..choices.len())].clone()
 }
 
 fn shape_of(seed: u64) -> Shape {
@@ -69,73 +63,47 @@ fn shape_of(seed: u64) -> Shape {
     }
 }
 
-/// Returns a world that has started, and has run to a random moment of its interval.
-fn settled_world(seed: u64, shape: Shape) -> World {
-    let mut world = shape.world(seed);
-    world.settings.standby = seed.is_multiple_of(13);
-    let phase_us = world.random(0..shape.interval_us);
-    shape.settle(&mut world, phase_us);
-    world
-}
-
-/// Draws an episode for one of `daemons`.
-fn draw_episode(random: &mut StdRng, daemons: &[Name], begin_us: u64) -> Episode {
-    let daemon = pick(random, daemons);
-    let kind = match random.random_range(0..8) {
-        _ if daemon.starts_with("node") => Kind::Fault(pick(random, &FAILURES)),
-        0 => Kind::Pause,
-        1 | 2 => Kind::Fault(FaultKind::Drained),
-        _ => Kind::Fault(pick(random, &FAILURES)),
+/// Draws a fault of one of `daemons`.
+fn draw_incident(dice: &mut Dice, daemons: &[Name], at_us: u64) -> Incident {
+    let daemon = dice.pick(daemons);
+    let fault = match dice.roll(0..8) {
+        0 if !daemon.starts_with("node") => Fault::Paused,
+        1 | 2 if !daemon.starts_with("node") => FaultKind::Drained.into(),
+        _ => dice.pick(&FaultKind::FAILURES).into(),
     };
-    let longest_us = pick(random, &[3 * SECOND_US, 40 * SECOND_US]);
-    Episode { daemon, kind, begin_us, end_us: begin_us + random.random_range(100 * MS_US..longest_us) }
+    let longest_us = dice.pick(&[3 * SECOND_US, 40 * SECOND_US]);
+    Incident::lasting(at_us, at_us + dice.roll(100 * MS_US..longest_us), fault, vec![daemon])
 }
 
-/// Draws two episodes. A trial run of the first shows when maestro starts and stops producers, and the second begins
-/// close to one of these times.
-fn draw_episodes(seed: u64, shape: Shape) -> [Episode; 2] {
-    let random = &mut StdRng::seed_from_u64(seed);
-    let mut rehearsal = settled_world(seed, shape);
+/// Draws two faults. The second begins close to a moment at which the first makes producers start or stop.
+fn draw(seed: u64) -> Timeline {
+    let (shape, mut dice) = (shape_of(seed), Dice::new(seed));
+    let tick_after = |at_us: u64| (BEGIN_US + at_us).next_multiple_of(shape.interval_us) - BEGIN_US;
     let mut daemons = [names("agg", shape.aggregators), names("top", shape.tops), names("node", 1)].concat();
-    let first = draw_episode(random, &daemons, rehearsal.now_us());
-    run_episodes(&mut rehearsal, std::slice::from_ref(&first));
-    rehearsal.run_for(20 * SECOND_US);
-    rehearsal.skip_convergence_check();
+    let begin_us = tick_after(21 * SECOND_US + shape.interval_us) + dice.roll(0..shape.interval_us);
+    let first = draw_incident(&mut dice, &daemons, begin_us);
+    let end_us = first.until.unwrap().us;
 
-    let commands = rehearsal.history.commands_since(first.begin_us);
-    let moves = commands.filter(|sent| matches!(sent.command.verb, Verb::PrdcrStartRegex | Verb::PrdcrStop));
-    let moments: Vec<u64> = moves.map(|sent| sent.at_us).chain([first.begin_us, first.end_us]).collect();
-    let spread_us = pick(random, &[200 * MS_US, 2 * SECOND_US, 6 * SECOND_US]);
-    let begin_us = pick(random, &moments) - spread_us / 4 + random.random_range(0..spread_us);
-    let begin_us = begin_us.max(first.begin_us + 1);
-    if begin_us <= first.end_us {
-        daemons.retain(|daemon| *daemon != first.daemon);
+    // Moves begin at once, after the detection of a hang, or after the return delay. They end two seconds later, or
+    // after a tick.
+    let move_us = dice.pick(&[begin_us, begin_us + 2 * SECOND_US, end_us, end_us + 5 * SECOND_US]);
+    let moment_us = dice.pick(&[move_us, move_us + 2 * SECOND_US, tick_after(move_us + SECOND_US) + 500 * MS_US]);
+    let spread_us = dice.pick(&[200 * MS_US, 2 * SECOND_US, 6 * SECOND_US]);
+    let second_us = (moment_us - spread_us / 4 + dice.roll(0..spread_us)).max(begin_us + 1);
+    if second_us <= end_us {
+        daemons.retain(|daemon| *daemon != first.on[0]);
     }
-    let mut second = draw_episode(random, &daemons, begin_us);
-    // A storing daemon of the development branch crashes if it wakes up to a stop that was sent as it began to hang.
-    if rehearsal.is_development_branch() && second.level() == "top" && second.kind == Kind::Fault(FaultKind::Hanging) {
-        second.kind = Kind::Fault(FaultKind::WithoutPower);
-    }
-    [first, second]
-}
-
-fn run_episodes(world: &mut World, episodes: &[Episode]) {
-    let mut steps: Vec<(u64, &Episode)> =
-        episodes.iter().flat_map(|episode| [(episode.begin_us, episode), (episode.end_us, episode)]).collect();
-    steps.sort_by_key(|(at_us, _)| *at_us);
-    for (at_us, Episode { daemon, kind, begin_us, .. }) in steps {
-        world.run_until(at_us);
-        match *kind {
-            Kind::Fault(fault) if at_us == *begin_us => world.begin_fault(daemon, fault),
-            Kind::Fault(fault) => world.recovers(daemon, fault),
-            Kind::Pause if at_us == *begin_us => world.pause_daemons(Some(daemon)),
-            Kind::Pause => world.end_pauses(),
-        }
+    let second = draw_incident(&mut dice, &daemons, second_us);
+    Timeline {
+        standby: seed.is_multiple_of(13),
+        healed: Time { us: end_us.max(second.until.unwrap().us) + 30 * SECOND_US + 2 * shape.interval_us },
+        faults: vec![first, second],
+        ..Timeline::new(seed, VERSIONS[seed as usize % 3], Layout::Shape(shape))
     }
 }
 
 /// Returns the losses that the manual permits for a failure. `other` is the other episode of the world.
-fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) -> Allowance {
+fn allowance(world: &World, shape: Shape, failure: &Episode, other: Option<&Episode>) -> Allowance {
     let interval_us = shape.interval_us;
     // The newest sample may still be on its way.
     let from_us = failure.begin_us - SECOND_US;
@@ -145,26 +113,31 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: &Episode) ->
             world.history.commands_since(failure.end_us).filter(|sent| is_start(&sent.daemon, sent.command.verb));
         let sampling_us = starts.map(|sent| sent.at_us).min().unwrap_or(failure.end_us + SAMPLER_RETRY_US);
         // TCP backoff can delay a connection attempt that began during the outage by the duration of the outage.
-        let is_cut_off = failure.kind == Kind::Fault(FaultKind::WithoutNetwork);
-        let may_be_in_backoff = (is_cut_off && shape.advertises) || other.daemon == failure.daemon;
+        let is_cut_off = failure.kind == Fault::Daemon(FaultKind::WithoutNetwork);
+        let may_be_in_backoff =
+            (is_cut_off && shape.advertises) || other.is_some_and(|other| other.daemon == failure.daemon);
         let sampling_us = sampling_us + if may_be_in_backoff { failure.end_us - failure.begin_us } else { 0 };
         // A sample waits in its set only until the next one is taken.
         let until_us = sampling_us + UNWITNESSED_FAILOVER_US.saturating_sub(interval_us);
         return Allowance { node: Some(failure.daemon.clone()), during_us: from_us..until_us, samples: u64::MAX };
     }
-    let overlaps = other.begin_us < failure.end_us + FAILOVER_US && failure.begin_us < other.end_us + FAILOVER_US;
-    let unlimited = |until_us| Allowance { node: None, during_us: from_us..until_us, samples: u64::MAX };
-    // maestro cannot make a paused daemon connect, disconnect or fetch sooner.
-    if overlaps && other.kind == Kind::Pause && (other.level() == "top" || other.daemon == failure.daemon) {
-        return unlimited(other.end_us.max(failure.begin_us) + 2 * FAILOVER_US);
+    let overlaps = |other: &&Episode| {
+        other.begin_us < failure.end_us + FAILOVER_US && failure.begin_us < other.end_us + FAILOVER_US
+    };
+    if let Some(other) = other.filter(overlaps) {
+        let unlimited = |until_us| Allowance { node: None, during_us: from_us..until_us, samples: u64::MAX };
+        // maestro cannot make a paused daemon connect, disconnect or fetch sooner.
+        if other.kind == Fault::Paused && (other.level() == "top" || other.daemon == failure.daemon) {
+            return unlimited(other.end_us.max(failure.begin_us) + 2 * FAILOVER_US);
+        }
+        let is_other_unavailable = other.kind != Fault::Daemon(FaultKind::Drained) && other.daemon != failure.daemon;
+        let is_pair = other.level() == failure.level() && (failure.level() == "top" || shape.aggregators == 2);
+        if is_pair && is_other_unavailable {
+            // When an aggregator stops responding, maestro also waits a few seconds for the rest of its group.
+            return unlimited(failure.end_us.min(other.end_us).max(failure.begin_us) + 3 * FAILOVER_US);
+        }
     }
-    let is_other_unavailable = other.kind != Kind::Fault(FaultKind::Drained) && other.daemon != failure.daemon;
-    let is_pair = other.level() == failure.level() && (failure.level() == "top" || shape.aggregators == 2);
-    if overlaps && is_pair && is_other_unavailable {
-        // When an aggregator stops responding, maestro also waits a few seconds for the rest of its group.
-        return unlimited(failure.end_us.min(other.end_us).max(failure.begin_us) + 3 * FAILOVER_US);
-    }
-    let is_unwitnessed = failure.level() == "top" && failure.kind != Kind::Fault(FaultKind::Dead);
+    let is_unwitnessed = failure.level() == "top" && failure.kind != Fault::Daemon(FaultKind::Dead);
     let gap_us = if is_unwitnessed { UNWITNESSED_FAILOVER_US } else { FAILOVER_US };
     let until_us = failure.begin_us + 2 * gap_us;
     Allowance { node: None, during_us: from_us..until_us, samples: gap_us.div_ceil(interval_us) }
@@ -203,57 +176,50 @@ fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<
 }
 
 /// Describes the samples that were stored twice although maestro could know which tick the stores would miss.
-fn duplicates(world: &World, shape: Shape, episodes: &[Episode; 2], during_us: Range<u64>) -> Option<String> {
-    let [first, second] = episodes;
+fn duplicates(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<u64>) -> Option<String> {
     // A second event finds maestro in doubt until the moves of the first are over.
-    let overlaps = second.begin_us < first.end_us + 15 * SECOND_US + 2 * shape.interval_us;
+    let overlaps =
+        episodes.windows(2).any(|pair| pair[1].begin_us < pair[0].end_us + 15 * SECOND_US + 2 * shape.interval_us);
     let allowed_for = |episode: &Episode| match episode.kind {
-        Kind::Fault(FaultKind::Drained) => 0,
-        Kind::Pause => usize::MAX * usize::from(overlaps),
-        Kind::Fault(fault) if episode.level() == "top" && fault != FaultKind::Dead => 3,
-        Kind::Fault(_) if overlaps || episode.level() == "node" => 2,
-        Kind::Fault(_) => usize::from(episode.begin_us % shape.interval_us < TICKS_US),
+        Fault::Daemon(FaultKind::Drained) => 0,
+        Fault::Paused => usize::MAX * usize::from(overlaps),
+        Fault::Daemon(fault) if episode.level() == "top" && fault != FaultKind::Dead => 3,
+        _ if overlaps || episode.level() == "node" => 2,
+        _ => usize::from(episode.begin_us % shape.interval_us < TICKS_US),
     };
-    let allowed = allowed_for(first).saturating_add(allowed_for(second));
+    let allowed = episodes.iter().map(allowed_for).fold(0, usize::saturating_add);
     let (node, doubled) = shape.doubled(world, during_us).into_iter().max_by_key(|(_, doubled)| doubled.len())?;
-    let times: Vec<String> = doubled.into_iter().map(trace_time).collect();
+    let times: Vec<f64> = doubled.into_iter().map(World::seconds_at).collect();
     (shape.interval_us >= 2 * SECOND_US && times.len() > allowed)
         .then(|| format!("{node} is stored twice at {times:?}"))
 }
 
-fn run_seed(seed: u64) -> Vec<String> {
-    let shape = shape_of(seed);
-    let episodes = draw_episodes(seed, shape);
-    let mut world = settled_world(seed, shape);
-    run_episodes(&mut world, &episodes);
-    world.run_for(30 * SECOND_US + 2 * shape.interval_us);
-
-    let [first, second] = &episodes;
-    let failures = [(first, second), (second, first)].into_iter().filter(|(episode, _)| episode.is_failure());
-    let mut allowances: Vec<Allowance> = failures.map(|(one, other)| allowance(&world, shape, one, other)).collect();
-    allowances.extend(handover_allowances(&world, shape, first.begin_us));
-    allowances.extend(reconnection_allowances(&world, first.begin_us));
-    let during_us = first.begin_us - shape.interval_us..world.now_us() - 5 * SECOND_US;
-    let mut failed = shape.unexcused(&world, during_us.clone(), &allowances);
-    failed.truncate(2);
-    failed.extend(duplicates(&world, shape, &episodes, during_us.clone()));
-    // The outages of samplers are not counted, and the count misses sets that move away during a failure.
-    if episodes.iter().all(|episode| episode.level() != "node" && episode.kind != Kind::Fault(FaultKind::Drained)) {
-        failed.extend(miscount(&world, shape, &episodes, during_us));
+/// Also applies the tighter ceilings that hold for two faults, and checks the reported loss.
+pub(crate) fn judge_two_faults(timeline: &Timeline) -> Judgement {
+    let Layout::Shape(shape) = timeline.cluster else { panic!("the cluster must be a `Shape`") };
+    let episodes: Vec<Episode> = timeline.faults.iter().map(Episode::of).collect();
+    let mut world = timeline.play(|_| {});
+    // Such a crash is a third fault.
+    let has_crashed = world.history.ldmsd_defects.contains_key(&LdmsdDefect::CrashOnWaking);
+    if let Some(first) = episodes.first().filter(|_| !has_crashed) {
+        let pairs = [(Some(first), episodes.get(1)), (episodes.get(1), Some(first))].into_iter();
+        let failures = pairs.filter_map(|(one, other)| Some((one.filter(|one| one.is_failure())?, other)));
+        let mut allowances: Vec<_> = failures.map(|(one, other)| allowance(&world, shape, one, other)).collect();
+        allowances.extend(handover_allowances(&world, shape, first.begin_us));
+        allowances.extend(reconnection_allowances(&world, first.begin_us));
+        let during_us = first.begin_us - shape.interval_us..world.now_us() - 5 * SECOND_US;
+        world.violations(Rule::LostBeyondCeiling, shape.unexcused(&world, during_us.clone(), &allowances));
+        world.violations(Rule::DoubledBeyondCeiling, duplicates(&world, shape, &episodes, during_us.clone()));
+        // The outages of samplers are not counted, and the count misses sets that move away during a failure.
+        let is_counted = |episode: &Episode| episode.level() != "node" && episode.kind != FaultKind::Drained.into();
+        if episodes.iter().all(is_counted) {
+            world.violations(Rule::WrongEstimate, miscount(&world, shape, &episodes, during_us));
+        }
     }
-    failed.extend(world.end());
-    if !failed.is_empty() {
-        let describe = |one: &Episode| {
-            format!("{} {:?} {}..{}", one.daemon, one.kind, trace_time(one.begin_us), trace_time(one.end_us))
-        };
-        let Shape { interval_us, reconnect_s, advertises, .. } = shape;
-        let settings = format!("{} ms, reconnect {reconnect_s} s, advertises: {advertises}", interval_us / MS_US);
-        failed.push(format!("{settings}; {}; {}", describe(first), describe(second)));
-    }
-    failed
+    timeline.finish(world)
 }
 
 #[test]
 fn two_faults_cost_no_more_than_the_manual_promises() {
-    run_seeds_with_loss_limits(&chosen_seeds(DEFAULT_SEED_COUNT, REGRESSIONS), run_seed);
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_two_faults).assert_mostly_limited();
 }

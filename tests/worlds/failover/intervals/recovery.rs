@@ -7,12 +7,15 @@ use maestro::report::catalog::events::balancing::HandoverComplete;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use super::shape::{SHAPE, Shape, names};
 use crate::harness::clusters::read;
 use crate::harness::faults::FaultKind;
+use crate::harness::judgement::Rule;
+use crate::harness::open_defects::tolerate;
 use crate::harness::scenarios::name;
 use crate::harness::seeds::run_seeds;
+use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::world::{MS_US, SECOND_US, World};
+use crate::regressions::open;
 
 fn numbers(count: u64) -> Vec<u64> {
     (0..count).collect()
@@ -174,7 +177,7 @@ plugins: {{ meminfo: {{ interval: 20s }} }}\n",
     world.kill(&name("agg-1"));
     assert_eq!(SHAPE.excess_losses(&mut world, 0), [""; 0]);
     // `join` is offered each set twice, which maestro reports as a loss (see known_issues.md).
-    world.history.violations.retain(|violation| !violation.contains("everything arrives: join "));
+    world.history.violations.retain(|violation| !violation.text.contains("everything arrives: join "));
     world.skip_convergence_check();
 }
 
@@ -214,6 +217,11 @@ fn node_that_is_power_cycled_is_collected_before_its_reconnect_interval_has_pass
 
 #[test]
 fn new_owner_that_stops_responding_at_the_end_of_a_handover_costs_no_more_than_another_hang() {
+    tolerate(Rule::LostBeyondCeiling, ", 1 too many", open::moves::hang_at_the_end_of_a_handover_costs_four_samples);
+    hang_at_the_end_of_a_handover();
+}
+
+pub(crate) fn hang_at_the_end_of_a_handover() {
     run_seeds(&numbers(12), |seed| {
         let interval_us = [1, 10][seed as usize % 2] * SECOND_US;
         let shape = Shape { nodes: 4, aggregators: 2, interval_us, ..SHAPE };

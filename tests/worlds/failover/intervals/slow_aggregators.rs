@@ -2,9 +2,9 @@
 
 use maestro::report::catalog::events::failover::{AggregatorFailed, AggregatorUp, Rejoin};
 
-use super::shape::{SHAPE, Shape};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::world::{MS_US, SECOND_US};
 
 #[test]
@@ -15,7 +15,7 @@ fn slow_aggregator_keeps_its_producers_if_only_some_of_its_sets_are_sampled_ofte
         world.run_for(seed * 900 * MS_US);
         let slow = world.busiest("agg-[1-3]");
         let producers = world.collected_on(&slow);
-        world.slow.insert(slow, 3_500 * MS_US);
+        world.slow_down(&slow, 3_500 * MS_US);
         world.kill(&world.daemon_of(producers.last().unwrap()));
         world.run_for(40 * SECOND_US);
         assert_eq!(world.history.count::<AggregatorFailed>(), 0, "seed {seed}");
@@ -29,7 +29,7 @@ fn slow_aggregator_keeps_its_producers_if_no_sample_is_due_while_it_is_silent() 
     for seed in 0..3 {
         let mut world = SHAPE.world(seed);
         SHAPE.settle(&mut world, (2 + 5 * seed) * SECOND_US);
-        world.slow.insert(name("agg-1"), 3_500 * MS_US);
+        world.slow_down(&name("agg-1"), 3_500 * MS_US);
         assert_eq!(SHAPE.excess_losses(&mut world, 0), [""; 0]);
         assert_eq!(world.history.count::<AggregatorFailed>(), 0, "seed {seed}");
         world.slow.clear();

@@ -5,8 +5,8 @@ use maestro::report::catalog::events::failover::{FailoverComplete, FailoverRetri
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
 
-use super::shape::{SHAPE, Shape};
 use crate::harness::scenarios::name;
+use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::{Variant, as_written, not_in};
 use crate::harness::world::{SECOND_US, World};
 

@@ -106,7 +106,7 @@ impl World {
 
     /// Sends a request from the current instance to etcd.
     pub(crate) fn call(&mut self, call: Call) {
-        let mut at_us = self.now_us() + self.random(LATENCY_US);
+        let mut at_us = self.now_us() + self.jitter(LATENCY_US);
         // A publication never overtakes an earlier one.
         if matches!(call, Call::Publish { .. }) {
             let instance = self.instance;
@@ -251,7 +251,7 @@ impl World {
         if !self.etcd().reaches(instance) {
             return self.etcd().undelivered.entry(instance).or_default().push(message);
         }
-        let at_us = self.now_us() + self.random(LATENCY_US);
+        let at_us = self.now_us() + self.jitter(LATENCY_US);
         let last_us = self.etcd().last_message_us.entry(instance).or_default();
         *last_us = at_us.max(*last_us);
         let at_us = *last_us;

@@ -1,9 +1,10 @@
-//! Generates random faults of maestro instances and of etcd from a world's seed.
+//! The faults of maestro instances and of etcd.
 
-use crate::harness::faults::Fault;
-use crate::harness::world::{SECOND_US, SimEvent, World};
+use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, Copy)]
+use crate::harness::world::World;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PeerFault {
     /// An instance is killed or, if `resigns` is set, shuts down cleanly.
     Stop {
@@ -25,27 +26,21 @@ pub(crate) enum PeerFault {
     See(usize),
 }
 
-impl World {
-    pub(crate) fn draw_peer_faults(&mut self, during_us: u64) {
-        let members = self.etcd().names.len() as u64;
-        for _ in 0..self.random(1..7) {
-            let at_us = self.now_us() + self.random(0..during_us);
-            let lasts_us = if self.random(0..3) == 0 { 3 * SECOND_US } else { 30 * SECOND_US };
-            let end_us = at_us + self.random(1_000..lasts_us);
-            let instance = self.random(1..members + 1) as usize;
-            let (fault, end) = match self.random(0..9) {
-                0..2 => (PeerFault::Stop { instance, resigns: false }, PeerFault::Start(instance)),
-                2 => (PeerFault::Stop { instance, resigns: true }, PeerFault::Start(instance)),
-                3..5 => (PeerFault::Pause(instance), PeerFault::Wake(instance)),
-                5..7 => (PeerFault::CutFromEtcd(instance), PeerFault::ReachEtcd(instance)),
-                7 => (PeerFault::EtcdDown, PeerFault::EtcdUp),
-                _ => (PeerFault::Blind(instance), PeerFault::See(instance)),
-            };
-            self.at(at_us, SimEvent::Fault(Fault::Peer(fault)));
-            self.at(end_us, SimEvent::Fault(Fault::Peer(end)));
+impl PeerFault {
+    /// Returns the step that ends this fault.
+    pub(crate) fn end(self) -> PeerFault {
+        match self {
+            PeerFault::Stop { instance, .. } => PeerFault::Start(instance),
+            PeerFault::Pause(instance) => PeerFault::Wake(instance),
+            PeerFault::CutFromEtcd(instance) => PeerFault::ReachEtcd(instance),
+            PeerFault::EtcdDown => PeerFault::EtcdUp,
+            PeerFault::Blind(instance) => PeerFault::See(instance),
+            _ => panic!("{self:?} has no end"),
         }
     }
+}
 
+impl World {
     pub(crate) fn inject_peer_fault(&mut self, fault: PeerFault) {
         let now_us = self.now_us();
         self.history.log(now_us, || format!("*** {fault:?}"));

@@ -12,6 +12,7 @@ use maestro::report::EventRecorder;
 use maestro::util::Name;
 
 use super::fake_etcd::{Call, FakeEtcd, LEASE_US};
+use crate::harness::judgement::Rule;
 use crate::harness::world::{MS_US, SECOND_US, SimEvent, World};
 
 /// An instance stops sending changes this long before its lease can expire.
@@ -250,7 +251,7 @@ impl World {
             self.call(Call::Publish { since_revision, topic: Topic::Itself, text: Some(text) });
         }
         if let Some(Arrivals { daemons, delay }) = arrivals {
-            let at_us = now_us + u64::try_from(delay.as_micros()).unwrap() + self.random(MS_US..60 * MS_US);
+            let at_us = now_us + u64::try_from(delay.as_micros()).unwrap() + self.jitter(MS_US..60 * MS_US);
             self.member().unwrap().read_ends_us = at_us;
             self.at(at_us, SimEvent::Message(Message::CheckpointRead { process, daemons, at_us }));
         }
@@ -293,9 +294,15 @@ impl World {
         let Some(shard) = self.controller_here().map(|controller| controller.shard().clone()) else { return };
         let (instance, is_configured) = (self.instance, self.cluster.daemons.contains_key(daemon));
         if shard.is_suspended {
-            self.violation(format!("{instance} orders something for {daemon} while it is suspended"));
+            self.violation(
+                Rule::UnauthorizedCommand,
+                format!("{instance} orders something for {daemon} while it is suspended"),
+            );
         } else if is_configured && !shard.has(daemon) {
-            self.violation(format!("{instance} orders something for {daemon}, which is not its own"));
+            self.violation(
+                Rule::UnauthorizedCommand,
+                format!("{instance} orders something for {daemon}, which is not its own"),
+            );
         }
     }
 
@@ -320,16 +327,16 @@ impl World {
         let changed_us = etcd.shared_us.max(started_us);
         let before = etcd.commanders.insert(daemon.clone(), (instance, now_us));
         if !holds_lease {
-            self.violation(format!("{instance} sends to {daemon} without a lease"));
+            self.violation(Rule::UnauthorizedCommand, format!("{instance} sends to {daemon} without a lease"));
         }
         if !has_quorum {
-            self.violation(format!("{instance} sends to {daemon} without quorum"));
+            self.violation(Rule::UnauthorizedCommand, format!("{instance} sends to {daemon} without quorum"));
         }
         if let Some((other, last_us)) = before
             && other != instance
             && (now_us < last_us + OVERLAP_US && last_us > changed_us + OVERLAP_US)
         {
-            self.violation(format!("{instance} sends to {daemon}, and so does {other}"));
+            self.violation(Rule::UnauthorizedCommand, format!("{instance} sends to {daemon}, and so does {other}"));
         }
     }
 

@@ -13,6 +13,7 @@ use maestro::util::Name;
 
 use super::super::agents::Agent;
 use super::super::history::FaultCategory;
+use super::super::judgement::Rule;
 use super::{MS_US, SimEvent, World};
 
 impl World {
@@ -23,6 +24,10 @@ impl World {
         self.record_management();
         self.conditions = BTreeMap::new();
         self.restore_previous_objects();
+        let (instance, settings) = (self.instance, &self.settings);
+        self.history.log(self.network.now_us, || {
+            format!("*** maestro {instance} starts: {:?} balanced, standby {}", settings.rebalance, settings.standby)
+        });
         self.history.maestro_started(self.network.now_us);
         self.send_initial_shard();
         if !self.decompositions.is_empty() {
@@ -170,7 +175,7 @@ impl World {
 
     pub(super) fn look_up(&mut self, daemon: Name, set: &str) {
         if self.network.version_of(self.host(&daemon)) == LdmsVersion::Main {
-            self.violation(format!("{set} is looked up on the development branch"));
+            self.violation(Rule::HazardousLookup, format!("{set} is looked up on the development branch"));
         }
         let Some(found) = self.network.daemon(self.host(&daemon)).filter(|_| !self.is_cut(&daemon)) else { return };
         if let Some(set) = found.directory_sets(self.now_us()).iter().find(|listed| listed.instance == set) {

@@ -8,6 +8,7 @@ use maestro::util::Name;
 
 use super::super::agents::Agent;
 use super::super::history::FaultCategory;
+use super::super::ldmsd_defects::{CRASH_ON_WAKING, LdmsdDefect};
 use super::World;
 
 impl World {
@@ -38,11 +39,15 @@ impl World {
 
     /// Kills a daemon, which loses all its state.
     pub(crate) fn kill(&mut self, daemon: &Name) {
-        if !self.is_up(daemon) {
-            return;
+        if self.is_up(daemon) {
+            self.network.kill(&self.hosts[daemon]);
+            self.record_exit(daemon, "is killed");
         }
-        self.fails(daemon, FaultCategory::Crashes, "is killed");
-        self.network.kill(&self.hosts[daemon]);
+    }
+
+    /// Records that the process of a daemon has ended, which closes its connections.
+    pub(crate) fn record_exit(&mut self, daemon: &Name, what: &str) {
+        self.fails(daemon, FaultCategory::Crashes, what);
         self.held.remove(daemon);
         self.executed.remove(daemon);
         if !self.is_cut(daemon) {
@@ -101,8 +106,12 @@ impl World {
         }
         self.disturb(daemon, "goes on");
         self.network.resume(&self.hosts[daemon]);
-        for exchange in self.held.remove(daemon).unwrap_or_default() {
+        self.judge_crashes(None);
+        for (index, exchange) in self.held.remove(daemon).unwrap_or_default().into_iter().enumerate() {
             self.arrive(exchange);
+            let is_waking_crash = |(_, reason): &(String, &str)| *reason == CRASH_ON_WAKING;
+            let is_unavoidable = index == 0 && self.network.ended.iter().all(is_waking_crash);
+            self.judge_crashes(is_unavoidable.then_some(LdmsdDefect::CrashOnWaking));
         }
         self.record_if_recovered(daemon);
     }
@@ -179,27 +188,36 @@ impl World {
 
     /// Makes a daemon refuse every command with `verb` until [`World::accept`] is called.
     pub(crate) fn refuse(&mut self, daemon: &Name, verb: Verb) {
+        self.accept(daemon);
         self.disturb(daemon, &format!("refuses {verb}"));
         self.refusing.insert(daemon.clone(), verb);
-        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Refuses);
+        self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Refuses(verb));
     }
 
     pub(crate) fn accept(&mut self, daemon: &Name) {
-        if self.refusing.remove(daemon).is_some() {
+        if let Some(verb) = self.refusing.remove(daemon) {
             self.disturb(daemon, "refuses no more");
-            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Refuses);
+            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Refuses(verb));
         }
     }
 
-    /// Breaks the connection during the next batch that contains a change, after a random number of its commands.
-    pub(crate) fn break_next_batch(&mut self, daemon: &Name) {
+    /// Breaks the connection during the next batch that contains a change, after `position` of its commands. The
+    /// position wraps around.
+    pub(crate) fn break_next_batch(&mut self, daemon: &Name, position: u64) {
         self.disturb(daemon, "will lose its next batch");
-        self.breaking.insert(daemon.clone());
+        self.breaking.insert(daemon.clone(), position);
+    }
+
+    /// Delays each reply of a daemon.
+    pub(crate) fn slow_down(&mut self, daemon: &Name, delay_us: u64) {
+        self.history.log(self.network.now_us, || format!("*** {daemon} is slow by {:.3} s", delay_us as f64 / 1e6));
+        self.slow.insert(daemon.clone(), delay_us);
     }
 
     /// Reports to the controller that an aggregator's storage disks are full.
     pub(crate) fn fill_disk(&mut self, aggregator: &Name) {
         self.disturb(aggregator, "has a full disk");
+        self.history.record_fault_start(self.network.now_us, Some(aggregator), FaultCategory::Drained);
         self.handle(Event::FullDisks([aggregator.clone()].into_iter().collect()));
     }
 
@@ -221,7 +239,9 @@ impl World {
 
     pub(crate) fn drain_as(&mut self, daemon: &Name, exemption: Exemption) {
         self.disturb(daemon, "is drained");
-        self.exemptions.drained.insert(daemon.clone(), exemption);
+        if self.exemptions.drained.insert(daemon.clone(), exemption).is_none() {
+            self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::Drained);
+        }
         self.broadcast_exemptions();
     }
 
@@ -232,6 +252,7 @@ impl World {
     pub(crate) fn undrain(&mut self, aggregator: &Name) {
         if self.exemptions.drained.remove(aggregator).is_some() {
             self.disturb(aggregator, "is drained no more");
+            self.history.record_fault_end(self.network.now_us, Some(aggregator), FaultCategory::Drained);
             self.broadcast_exemptions();
         }
     }
@@ -273,6 +294,7 @@ impl World {
             self.heal(daemon);
             self.accept(daemon);
             self.undrain(daemon);
+            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Drained);
         }
         self.end_pauses();
         self.handle(Event::FullDisks(Default::default()));

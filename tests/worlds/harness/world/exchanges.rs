@@ -62,10 +62,10 @@ impl World {
         }
         let Batch { commands, directory } = exchange.batch;
         let changing = commands.iter().any(|command| !command.verb.is_query());
-        let breaks = changing && self.breaking.remove(&daemon);
-        let received = if breaks { self.random(0..commands.len() as u64 + 1) as usize } else { commands.len() };
+        let break_position = if changing { self.breaking.remove(&daemon) } else { None };
+        let received = break_position.map_or(commands.len(), |position| position as usize % (commands.len() + 1));
         let replies = commands[..received].iter().map(|command| self.execute(&daemon, command)).collect();
-        if breaks {
+        if break_position.is_some() {
             self.disturb(&daemon, "loses its connection to maestro");
             self.history.record_momentary_fault(self.network.now_us, Some(&daemon), FaultCategory::OutOfReach);
             if self.is_current(&daemon, connection) {

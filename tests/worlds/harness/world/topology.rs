@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use maestro::config::model::{Relations, parse_share_name};
+use maestro::report::ClusterEvent;
+use maestro::report::catalog::events::daemons::FileColumnsChanged;
 use maestro::simulation::daemon::{Daemon, MetricSet};
 use maestro::util::Name;
 
@@ -20,7 +22,12 @@ impl World {
                 topology.add_advertised(group, &format!("{host_name}:1").into(), name);
             }
         }
-        self.topology = Arc::new(topology);
+        let mut resolved = Arc::unwrap_or_clone(Arc::clone(&self.cluster).resolved_for_daemons());
+        for (name, group) in &mut resolved.groups {
+            group.producers = topology.groups[name].producers.clone();
+        }
+        (self.topology, self.resolved) = (Arc::new(topology), Arc::new(resolved));
+        self.history.configurations_us.push(self.now_us());
         self.update_routes();
     }
 
@@ -41,6 +48,16 @@ impl World {
         let factor = if self.is_heavy(name) { HEAVY_FACTOR } else { 1 };
         let sets = daemon.directory_sets(self.now_us()).into_iter();
         sets.map(|set| MetricSet { data_size_bytes: set.data_size_bytes * factor, ..set }).collect()
+    }
+
+    /// Returns whether an event reports that a file has rows of two sizes, and the file holds a set of the heavy sampler.
+    /// That is true of the sizes that [`World::weighed_sets`] shows.
+    pub(crate) fn is_about_inflated_rows(&self, event: &ClusterEvent) -> bool {
+        let Some(changed) = event.details.get::<FileColumnsChanged>() else { return false };
+        let mut heavy = self.history.routes.iter().filter(|route| self.is_heavy(&route.sampler));
+        heavy.any(|route| {
+            self.history.rows.get(&route.set).is_some_and(|rows| rows.contains_key(changed.policy.as_str()))
+        })
     }
 
     pub(super) fn is_heavy(&self, daemon: &Name) -> bool {

@@ -2,12 +2,20 @@
 
 use maestro::ldmsd::Verb;
 use maestro::simulation::daemon::{Conditions, NodeImage};
+use serde::{Deserialize, Serialize};
 
 use super::site::{Site, YAML, nodes};
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "NodeImage")]
+struct NodeImageText {
+    added_metrics: u32,
+    revision: u32,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) enum Change {
     Nothing,
     AllJobsEnd,
@@ -15,14 +23,14 @@ pub(super) enum Change {
     /// The first text is replaced by the second in the YAML file.
     Edit(&'static str, &'static str),
     /// This number of nodes reboot into another image.
-    Image(usize, NodeImage),
+    Image(usize, #[serde(with = "NodeImageText")] NodeImage),
     /// A plugin fails at each sample on one node.
     PluginFails(&'static str),
     /// All nodes reject the new configuration of a plugin.
     PluginRejected,
     StoreRejected,
-    /// These aggregators are down for half a minute.
-    Outage(&'static [&'static str]),
+    /// These aggregators, separated by commas, are down for half a minute.
+    Outage(&'static str),
 }
 
 const MORE_METRICS: NodeImage = NodeImage { added_metrics: 1, revision: 0 };
@@ -50,9 +58,9 @@ pub(super) const CHANGES: [Change; 23] = [
     Change::PluginFails("linux_proc_sampler"),
     Change::PluginRejected,
     Change::StoreRejected,
-    Change::Outage(&["agg-2"]),
-    Change::Outage(&["agg-1", "agg-2", "agg-3"]),
-    Change::Outage(&["top"]),
+    Change::Outage("agg-2"),
+    Change::Outage("agg-1,agg-2,agg-3"),
+    Change::Outage("top"),
 ];
 
 impl Site {
@@ -79,7 +87,7 @@ impl Site {
             }
             Change::PluginFails(plugin) => {
                 self.is_scheduling = false;
-                self.start_job(&node);
+                self.start_job(&node, 2);
                 self.run(5);
                 self.world.set_conditions(
                     &node,
@@ -103,9 +111,9 @@ impl Site {
                 // maestro cannot see a job that ends while nobody collects it.
                 self.is_scheduling = false;
                 self.run(15);
-                aggregators.iter().for_each(|aggregator| self.world.kill(&name(aggregator)));
+                aggregators.split(',').for_each(|aggregator| self.world.kill(&name(aggregator)));
                 self.run(30);
-                aggregators.iter().for_each(|aggregator| self.world.restart(&name(aggregator)));
+                aggregators.split(',').for_each(|aggregator| self.world.restart(&name(aggregator)));
             }
         }
     }

@@ -10,6 +10,7 @@ use maestro::report::status::{self, Verdict};
 use maestro::util::Name;
 
 use super::site::{INTERVAL_US, Site, nodes};
+use crate::harness::judgement::{Failure, Rule};
 use crate::harness::world::SECOND_US;
 
 /// A metric set that should be sampled is missing if it has had no row for this long.
@@ -34,7 +35,7 @@ impl Site {
     }
 
     /// Returns the ways in which `status`, `status NAME` and `nodes` are wrong.
-    pub(super) fn untruths(&mut self) -> Vec<String> {
+    pub(super) fn untruths(&mut self) -> Vec<Failure> {
         let status = self.world.joined_status();
         let (cluster, relations) = (&self.world.topology, Relations::of(&self.world.topology));
         let told: Vec<String> = status.assessment.matters.iter().map(|condition| condition.line()).collect();
@@ -51,12 +52,20 @@ impl Site {
                 format_daemon_details(&status::daemon_details(cluster, &relations, &status, &node).unwrap(), &status);
             let tone = status::nodes(cluster, &relations, &status, Some(&node)).unwrap()[0].tone;
             if text.starts_with("OK") != missing.is_empty() || (tone == Severity::Well) != missing.is_empty() {
-                wrong.push(format!("a view is wrong: {missing:?} lack rows, the tone is {tone:?}, and {text}"));
+                let rule = if missing.is_empty() { Rule::FalseAlarm } else { Rule::MissedAlarm };
+                let text = format!("a view is wrong: {missing:?} lack rows, the tone is {tone:?}, and {text}");
+                wrong.push(Failure { rule, text });
             }
         }
         match (status.verdict(0) == Verdict::Ok, is_complete) {
-            (true, false) => vec![format!("the status is OK while rows are missing: {told:?} {wrong:?}")],
-            (false, true) => vec![format!("the status is not OK while all rows arrive: {told:?}")],
+            (true, false) => vec![Failure {
+                rule: Rule::MissedAlarm,
+                text: format!("the status is OK while rows are missing: {told:?} {wrong:?}"),
+            }],
+            (false, true) => vec![Failure {
+                rule: Rule::FalseAlarm,
+                text: format!("the status is not OK while all rows arrive: {told:?}"),
+            }],
             _ => wrong,
         }
     }

@@ -48,10 +48,10 @@ fn sampler_that_was_split_earlier_delivers_its_jobs_and_forgets_them() {
         site.is_scheduling = false;
         site.end_job(&name("node-1"));
         site.run(5);
-        site.start_job(&name("node-1"));
+        site.start_job(&name("node-1"), 4);
         site.run(30);
 
-        assert_eq!(site.untruths(), [""; 0]);
+        assert_eq!(site.untruths(), []);
         assert_eq!(site.world.verdict().0, Verdict::Ok);
         let updaters = ["agg-1", "agg-2", "agg-3"]
             .map(|aggregator| site.world.query(&name(aggregator), Verb::UpdtrMatchList).unwrap());
@@ -67,7 +67,7 @@ fn node_without_sets_does_not_hide_the_loss_of_the_others() {
     site.world.start_maestro();
     site.run(40);
     let since_us = site.world.now_us();
-    site.apply(Change::Outage(&["agg-1", "agg-2", "agg-3"]));
+    site.apply(Change::Outage("agg-1,agg-2,agg-3"));
     // Without sets, a producer of an unknown host name cannot be identified, and is awaited for a minute.
     site.run(if site.world.variant == Variant::Aliased { 70 } else { 20 });
     assert_eq!(site.misreported_loss(since_us, 1), None);
@@ -92,19 +92,19 @@ fn restart_that_changes_the_columns_of_a_file_is_logged_with_the_old_ones() {
     site.run(20);
     assert_eq!(site.world.history.count::<FileColumnsChanged>(), 0);
 
-    site.apply(Change::Outage(&["top"]));
+    site.apply(Change::Outage("top"));
     site.run(30);
 
     let [changed] = site.world.history.reported::<FileColumnsChanged>()[..] else { panic!("expected one event") };
     assert_eq!((&*changed.path, &*changed.previous[3]), ("/data/all/memory", "metric_3"));
-    assert_eq!(site.untruths(), [""; 0]);
+    assert_eq!(site.untruths(), []);
 }
 
 #[test]
 fn starting_cluster_is_not_called_collected_before_a_row_is_stored() {
     in_each(&Variant::ALL, || {
         let Site { mut world, .. } = Site::new(1, LdmsVersion::V45, TREE);
-        world.slow.extend(nodes().map(|node| (node, 500 * MS_US)));
+        nodes().for_each(|node| world.slow_down(&node, 500 * MS_US));
         world.start_maestro();
         while world.network.rows.is_empty() {
             let (verdict, sentence) = world.verdict();

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use maestro::ldmsd::LdmsVersion;
 use maestro::simulation::daemon::JobEvent;
 use maestro::util::Name;
+use serde::{Deserialize, Serialize};
 
 use crate::harness::clusters::read;
-use crate::harness::invariants::FINDINGS;
+use crate::harness::invariants::MISTAKES;
 use crate::harness::scenarios::name;
+use crate::harness::seeds::Dice;
 use crate::harness::world::{SECOND_US, World};
 
 /// Every metric set has a storage policy. `node-6` runs only plugins for jobs.
@@ -46,8 +48,33 @@ pub(super) fn nodes() -> impl Iterator<Item = Name> {
     (1..=6).map(|number| name(&format!("node-{number}")))
 }
 
+/// A job on one node. The times count the seconds that the site has run.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Job {
+    on: Name,
+    from: u64,
+    to: u64,
+    tasks: u64,
+}
+
+/// Draws the jobs that start within `seconds`. A job and the pause after it each last 15 s on average.
+pub(super) fn draw_jobs(dice: &mut Dice, seconds: u64) -> Vec<Job> {
+    let next_after = |dice: &mut Dice, second: u64| (second + 1..).find(|_| dice.one_in(15)).unwrap();
+    let mut jobs = Vec::new();
+    for node in nodes() {
+        let mut from = next_after(dice, 0);
+        while from < seconds {
+            let to = next_after(dice, from);
+            jobs.push(Job { on: node.clone(), from, to, tasks: dice.roll(1..5) });
+            from = next_after(dice, to);
+        }
+    }
+    jobs
+}
+
 pub(super) struct Site {
     pub(super) world: World,
+    jobs: Vec<Job>,
     /// The times of the samples that the nodes have taken, by metric set.
     pub(super) taken: BTreeMap<String, BTreeSet<u64>>,
     /// Whether jobs start and end.
@@ -58,12 +85,16 @@ pub(super) struct Site {
 }
 
 impl Site {
+    /// Creates a site with ten minutes of jobs.
     pub(super) fn new(seed: u64, version: LdmsVersion, yaml: &str) -> Site {
-        let mut world = World::new(seed, version, read(yaml));
-        // The oracle of these worlds judges the conditions, and its faults last to the end.
-        world.history.expected_findings = FINDINGS.into();
+        Site::of(World::new(seed, version, read(yaml)), draw_jobs(&mut Dice::new(seed), 600))
+    }
+
+    pub(super) fn of(mut world: World, jobs: Vec<Job>) -> Site {
+        // The oracle of these worlds judges these conditions, and its faults last to the end.
+        world.history.expected_findings = MISTAKES.into();
         world.skip_convergence_check();
-        Site { world, taken: BTreeMap::new(), is_scheduling: true, tasks: BTreeMap::new(), seconds: 0 }
+        Site { world, jobs, taken: BTreeMap::new(), is_scheduling: true, tasks: BTreeMap::new(), seconds: 0 }
     }
 
     pub(super) fn run(&mut self, seconds: u64) {
@@ -72,8 +103,9 @@ impl Site {
             self.seconds += 1;
             for node in nodes() {
                 self.record_samples(&node);
-                if self.is_scheduling && self.world.random(0..15) == 0 {
-                    if self.tasks.contains_key(&node) { self.end_job(&node) } else { self.start_job(&node) }
+                let is_due = |job: &&Job| job.on == node && [job.from, job.to].contains(&self.seconds);
+                if let Some(job) = self.jobs.iter().find(is_due).filter(|_| self.is_scheduling) {
+                    if job.to == self.seconds { self.end_job(&node) } else { self.start_job(&node, job.tasks) }
                 }
                 // The application has a timer of its own, which happens to match the plugin's interval.
                 if self.tasks.contains_key(&node) && self.seconds.is_multiple_of(2) {
@@ -83,8 +115,8 @@ impl Site {
         }
     }
 
-    pub(super) fn start_job(&mut self, node: &Name) {
-        for rank in 0..self.world.random(1..5) {
+    pub(super) fn start_job(&mut self, node: &Name, tasks: u64) {
+        for rank in 0..tasks {
             let task = 10 * self.seconds + rank;
             self.tell(node, JobEvent::Starts(task));
             self.tasks.entry(node.clone()).or_default().push(task);

@@ -1,31 +1,30 @@
 //! Builds cluster configurations from the settings that vary between sites.
 
-use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
+use serde::{Deserialize, Serialize};
 
-use crate::harness::clusters::read;
-use crate::harness::world::{MS_US, SECOND_US, World};
-
-const VERSIONS: [LdmsVersion; 3] = [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44];
+use super::clusters::read;
+use super::random_worlds::VERSIONS;
+use super::world::{MS_US, SECOND_US, World};
 
 /// Samplers `node-N`, a group of aggregators `agg-N`, and a group of storing aggregators `top-N` downstream.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Shape {
-    pub(super) nodes: usize,
-    pub(super) aggregators: usize,
-    pub(super) tops: usize,
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Shape {
+    pub(crate) nodes: usize,
+    pub(crate) aggregators: usize,
+    pub(crate) tops: usize,
     /// With 1, the storing aggregators collect the samplers. With 3, two aggregators `mid-N` come before them.
-    pub(super) levels: usize,
+    pub(crate) levels: usize,
     /// The updaters follow the update hints of the metric sets.
-    pub(super) is_auto: bool,
+    pub(crate) is_auto: bool,
     /// The interval of the samplers and of all updaters.
-    pub(super) interval_us: u64,
-    pub(super) reconnect_s: u64,
+    pub(crate) interval_us: u64,
+    pub(crate) reconnect_s: u64,
     /// The samplers advertise themselves, instead of being listed under `peers`.
-    pub(super) advertises: bool,
+    pub(crate) advertises: bool,
 }
 
-pub(super) const SHAPE: Shape = Shape {
+pub(crate) const SHAPE: Shape = Shape {
     nodes: 6,
     aggregators: 3,
     tops: 1,
@@ -37,7 +36,7 @@ pub(super) const SHAPE: Shape = Shape {
 };
 
 impl Shape {
-    pub(super) fn yaml(self) -> String {
+    pub(crate) fn yaml(self) -> String {
         let Shape { nodes, aggregators, tops, levels, is_auto, interval_us, reconnect_s, advertises } = self;
         let interval = format!("interval: {}ms", interval_us / MS_US);
         let reconnect = format!("reconnect: {reconnect_s}s");
@@ -79,19 +78,19 @@ stores: {{ meminfo: {{ daemons: {tops}, plugin: store_csv, container: c, schema:
     }
 
     /// Returns the aggregators of all levels.
-    pub(super) fn all_aggregators(self) -> Vec<Name> {
+    pub(crate) fn all_aggregators(self) -> Vec<Name> {
         let mut levels = vec![names("agg", self.aggregators), names("mid", 2)];
         levels.truncate(self.levels - 1);
         [levels.concat(), names("top", self.tops)].concat()
     }
 
     /// Creates a world, with the LDMS version that follows from the seed.
-    pub(super) fn world(self, seed: u64) -> World {
+    pub(crate) fn world(self, seed: u64) -> World {
         World::new(seed, VERSIONS[seed as usize % 3], read(&self.yaml()))
     }
 
     /// Starts maestro, and runs until `phase_us` after a sample that has been stored.
-    pub(super) fn settle(self, world: &mut World, phase_us: u64) {
+    pub(crate) fn settle(self, world: &mut World, phase_us: u64) {
         if !world.is_maestro_up() {
             world.start_maestro();
         }
@@ -101,6 +100,6 @@ stores: {{ meminfo: {{ daemons: {tops}, plugin: store_csv, container: c, schema:
 }
 
 /// Returns the names `PREFIX-1` to `PREFIX-COUNT`.
-pub(super) fn names(prefix: &str, count: usize) -> Vec<Name> {
+pub(crate) fn names(prefix: &str, count: usize) -> Vec<Name> {
     (1..=count).map(|number| Name::from(format!("{prefix}-{number}"))).collect()
 }

@@ -1,0 +1,55 @@
+//! Reads the table of expected data loss from the manual, so that the tests and the promise cannot differ.
+
+use std::sync::LazyLock;
+
+use maestro::util::time::micros;
+
+const PAGE: &str = include_str!("../../../src/guide/failover.md");
+
+/// The rows of the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Event {
+    Move { on_last_level: bool },
+    Crash,
+    Hang { on_last_level: bool },
+    SamplerRestart,
+}
+
+/// The most samples of one metric set that an event may lose, and store twice.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Cost {
+    pub(crate) lost: u64,
+    pub(crate) doubled: u64,
+}
+
+/// The cells of each line, beginning with the header.
+static TABLE: LazyLock<Vec<Vec<&str>>> = LazyLock::new(|| {
+    let lines = PAGE.lines().skip_while(|line| !line.starts_with("| Event |")).take_while(|line| !line.is_empty());
+    lines.map(|line| line.trim_matches('|').split('|').map(str::trim).collect()).collect()
+});
+
+impl Event {
+    fn label(self) -> &'static str {
+        match self {
+            Event::Move { on_last_level: false } => "Drain, return or rebalancing, below the last level",
+            Event::Move { on_last_level: true } => "Drain, return or rebalancing, on the last level",
+            Event::Crash => "Crash",
+            Event::Hang { on_last_level: false } => "Hang, power loss or network loss, below the last level",
+            Event::Hang { on_last_level: true } => "Hang, power loss or network loss, on the last level",
+            Event::SamplerRestart => "A sampler is restarted at once",
+        }
+    }
+
+    /// Returns the cell for an interval, or `None` if the table has no column for it.
+    pub(crate) fn promised(self, interval_us: u64) -> Option<Cost> {
+        let us = |text: &str| micros(humantime::parse_duration(text).unwrap());
+        let covers = |heading: &&str| {
+            let (shortest, longest) = heading.split_once(" to ").unwrap_or((heading, heading));
+            (us(shortest)..=us(longest)).contains(&interval_us)
+        };
+        let column = 1 + TABLE[0][1..].iter().position(covers)?;
+        let row = TABLE.iter().find(|row| row[0] == self.label()).unwrap_or_else(|| panic!("no row for {self:?}"));
+        let (lost, doubled) = row[column].split_once(" / ").unwrap();
+        Some(Cost { lost: lost.parse().unwrap(), doubled: doubled.parse().unwrap() })
+    }
+}

@@ -1,0 +1,228 @@
+//! A scenario in which faults begin and end at fixed times.
+
+use std::collections::BTreeMap;
+
+use maestro::controller::{Rebalance, Settings};
+use maestro::simulation::daemon::LdmsVersion;
+use maestro::util::Name;
+use serde::{Deserialize, Serialize};
+
+use super::clusters::Layout;
+use super::faults::{Fault, FaultKind};
+use super::final_checks::REST_US;
+use super::judgement::Judgement;
+use super::replay::{Scenario, changed, without_each};
+use super::scenario_text::is_default;
+use super::variants::Variant;
+use super::world::{BEGIN_US, SECOND_US, World};
+
+/// A duration, or a time on the clock of traces and messages. Its text is in seconds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "f64", into = "f64")]
+pub(crate) struct Time {
+    pub(crate) us: u64,
+}
+
+impl Time {
+    /// Returns the time in the form of [`World::now_us`].
+    pub(crate) fn wall_us(self) -> u64 {
+        BEGIN_US + self.us
+    }
+}
+
+impl From<f64> for Time {
+    fn from(seconds: f64) -> Time {
+        Time { us: (seconds * 1e6).round() as u64 }
+    }
+}
+
+impl From<Time> for f64 {
+    fn from(time: Time) -> f64 {
+        time.us as f64 / 1e6
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "LdmsVersion")]
+pub(crate) enum VersionText {
+    Main,
+    V45,
+    V44,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Timeline {
+    pub(crate) cluster: Layout,
+    #[serde(with = "VersionText")]
+    pub(crate) version: LdmsVersion,
+    pub(crate) variant: Variant,
+    /// The seed of the latencies.
+    pub(crate) latencies: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) three_instances: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) standby: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) by_sets: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) max_daemons_per_step: Option<usize>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) max_handovers: Option<usize>,
+    /// The delay of each overloaded daemon's replies.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) slow: BTreeMap<Name, Time>,
+    pub(crate) faults: Vec<Incident>,
+    /// When all remaining faults are cleared.
+    pub(crate) healed: Time,
+    /// The failovers of the recovered cluster. Without any, the busiest aggregator of each group crashes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) afterwards: Vec<LoneFailure>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Incident {
+    pub(crate) at: Time,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) until: Option<Time>,
+    pub(crate) fault: Fault,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) on: Vec<Name>,
+}
+
+impl Incident {
+    pub(crate) fn lasting(at_us: u64, until_us: u64, fault: impl Into<Fault>, on: Vec<Name>) -> Incident {
+        Incident { at: Time { us: at_us }, until: Some(Time { us: until_us }), fault: fault.into(), on }
+    }
+
+    pub(crate) fn once(at_us: u64, fault: impl Into<Fault>, on: Vec<Name>) -> Incident {
+        Incident { at: Time { us: at_us }, until: None, fault: fault.into(), on }
+    }
+}
+
+/// The failure of an aggregator that does not return.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LoneFailure {
+    /// The wait before the failure, which varies its distance from the ticks.
+    pub(crate) after: Time,
+    pub(crate) fault: FaultKind,
+    pub(crate) on: Name,
+}
+
+impl Timeline {
+    /// Returns a timeline without faults, in the variant that the current test and the seed choose.
+    pub(crate) fn new(seed: u64, version: LdmsVersion, cluster: Layout) -> Timeline {
+        Timeline {
+            cluster,
+            version,
+            variant: Variant::choose(seed),
+            latencies: seed,
+            three_instances: false,
+            standby: false,
+            by_sets: false,
+            max_daemons_per_step: None,
+            max_handovers: None,
+            slow: BTreeMap::new(),
+            faults: Vec::new(),
+            healed: Time::default(),
+            afterwards: Vec::new(),
+        }
+    }
+
+    /// Creates the world, and starts maestro.
+    pub(crate) fn start(&self) -> World {
+        let variant = Variant::forced().unwrap_or(self.variant);
+        let mut world = World::in_variant(self.latencies, self.version, variant, self.cluster.cluster());
+        let usual = world.settings.clone();
+        world.settings = Settings {
+            standby: self.standby,
+            rebalance: if self.by_sets { Rebalance::Sets } else { usual.rebalance },
+            max_daemons_per_step: self.max_daemons_per_step.unwrap_or(usual.max_daemons_per_step),
+            max_handovers: self.max_handovers.unwrap_or(usual.max_handovers),
+            ..usual
+        };
+        for (daemon, delay) in &self.slow {
+            world.slow_down(daemon, delay.us);
+        }
+        if self.three_instances {
+            world.start_instances(3);
+        } else {
+            world.start_maestro();
+        }
+        world
+    }
+
+    /// Runs a new world until its faults are due to be cleared, and calls `watch` once a second.
+    pub(crate) fn play(&self, mut watch: impl FnMut(&mut World)) -> World {
+        enum Step<'t> {
+            Begin(&'t Incident),
+            End(&'t Incident),
+            Watch,
+        }
+        let mut world = self.start();
+        let (start_us, healed_us) = (world.now_us(), self.healed.wall_us());
+        let seconds = (start_us + SECOND_US..=healed_us).step_by(SECOND_US as usize);
+        let mut steps: Vec<_> = seconds.map(|at_us| (at_us, Step::Watch)).collect();
+        for incident in &self.faults {
+            steps.push((incident.at.wall_us(), Step::Begin(incident)));
+            steps.extend(incident.until.map(|until| (until.wall_us(), Step::End(incident))));
+        }
+        steps.retain(|(at_us, _)| *at_us <= healed_us);
+        steps.sort_by_key(|(at_us, _)| *at_us);
+        for (at_us, step) in steps {
+            world.run_until(at_us.max(start_us));
+            match step {
+                Step::Begin(incident) => world.inject(incident.fault, &incident.on),
+                Step::End(incident) => world.revert(incident.fault, &incident.on),
+                Step::Watch => watch(&mut world),
+            }
+        }
+        world.run_until(healed_us);
+        world
+    }
+
+    /// Clears the faults of a world that has played this timeline, and judges it.
+    pub(crate) fn finish(&self, mut world: World) -> Judgement {
+        world.recover(REST_US);
+        self.fail_over(&mut world);
+        world.judge()
+    }
+
+    /// Lets the aggregators of [`Timeline::afterwards`] fail, one at a time.
+    pub(crate) fn fail_over(&self, world: &mut World) {
+        if self.afterwards.is_empty() {
+            world.fail_over_in_each_group();
+        }
+        for failure in &self.afterwards {
+            world.run_for(failure.after.us);
+            world.fail_over(&failure.on, failure.fault);
+        }
+    }
+}
+
+impl Scenario for Timeline {
+    fn smaller(&self) -> Vec<Timeline> {
+        let mut smaller = without_each(self, |timeline| &mut timeline.faults);
+        smaller.extend(without_each(self, |timeline| &mut timeline.afterwards));
+        for index in (0..self.faults.len()).filter(|index| self.faults[*index].on.len() > 1) {
+            smaller.extend(without_each(self, |timeline| &mut timeline.faults[index].on));
+        }
+        for daemon in self.slow.keys() {
+            smaller.push(changed(self, |timeline| timeline.slow.retain(|other, _| other != daemon)));
+        }
+        if self.max_daemons_per_step.is_some() || self.max_handovers.is_some() {
+            smaller.push(Timeline { max_daemons_per_step: None, max_handovers: None, ..self.clone() });
+        }
+        if self.three_instances && !self.faults.iter().any(|incident| matches!(incident.fault, Fault::Peer(_))) {
+            smaller.push(Timeline { three_instances: false, ..self.clone() });
+        }
+        smaller
+    }
+}
+
+/// Judges a timeline by the rules of every world.
+pub(crate) fn judge_timeline(timeline: &Timeline) -> Judgement {
+    timeline.finish(timeline.play(|_| {}))
+}

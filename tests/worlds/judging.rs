@@ -1,0 +1,188 @@
+//! Tests the harness itself: it notices planted harm, and turns a failing scenario into a short test.
+
+use maestro::ldmsd::{Command, Verb};
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
+
+use crate::harness::clusters::{Layout, TREE, read};
+use crate::harness::faults::{Fault, FaultKind};
+use crate::harness::judgement::{Class, Judgement, Rule};
+use crate::harness::ldmsd_defects::LdmsdDefect;
+use crate::harness::loss_table::Event;
+use crate::harness::random_worlds::Draft;
+use crate::harness::replay::{as_test, shrink};
+use crate::harness::scenario_text::{from_text, to_text};
+use crate::harness::scenarios::{converged_on, name};
+use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::variants::{Variant, as_written};
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+fn healthy_world() -> World {
+    as_written("the planted harm names daemons and producers");
+    let mut world = converged_on(LdmsVersion::V45, 1, read(TREE));
+    world.run_for(20 * SECOND_US);
+    world
+}
+
+fn judged(mut world: World) -> Judgement {
+    world.recover(100 * SECOND_US);
+    world.fail_over_in_each_group();
+    world.judge()
+}
+
+/// Stops the storage policy of `top` for a while, as no recorded fault does. The fetches continue.
+fn drop_rows(world: &mut World, us: u64) {
+    let send = |world: &mut World, verb: &str| {
+        let policy = world.cluster.groups.values().flat_map(|group| group.stores.keys()).next().unwrap().clone();
+        let command = Command::from_words([verb, &format!("name={policy}")].into_iter()).unwrap();
+        for top in ["top", "top-1"] {
+            world.network.request_from_other_client(top, &command);
+        }
+    };
+    let end_us = world.now_us() + us;
+    // maestro would start the policy again.
+    while world.now_us() < end_us {
+        send(world, "strgp_stop");
+        world.run_for(10 * MS_US);
+    }
+    send(world, "strgp_start");
+}
+
+#[test]
+fn row_that_is_fetched_but_not_stored_is_lost() {
+    let mut world = healthy_world();
+    let begin_us = world.now_us();
+    drop_rows(&mut world, SECOND_US);
+    world.run_for(5 * SECOND_US);
+    assert!(world.lost_on(&[name("top")], begin_us - SECOND_US).values().all(|lost| *lost == 0));
+    assert!(judged(world).breaks(Rule::LostWithoutCause));
+}
+
+#[test]
+fn hang_may_cost_only_the_cell_of_the_table() {
+    as_written("the planted harm names daemons");
+    // The table allows no loss at this interval, and the ceiling one sample.
+    let shape = Shape { interval_us: 10 * SECOND_US, ..SHAPE };
+    for is_planted in [false, true] {
+        let mut world = shape.world(1);
+        world.start_maestro();
+        world.run_for(100 * SECOND_US);
+        shape.settle(&mut world, 7 * SECOND_US);
+        world.hang(&name("agg-1"));
+        if is_planted {
+            drop_rows(&mut world, 10 * SECOND_US);
+        }
+        world.run_for(40 * SECOND_US);
+        assert_eq!(judged(world).worst(), is_planted.then_some(Rule::LostBeyondTable));
+    }
+}
+
+#[test]
+fn table_has_a_cell_for_each_event_at_the_drawn_intervals() {
+    let on_levels = |event: fn(bool) -> Event| [event(false), event(true)];
+    let moves = on_levels(|on_last_level| Event::Move { on_last_level });
+    let hangs = on_levels(|on_last_level| Event::Hang { on_last_level });
+    for event in [[Event::Crash, Event::SamplerRestart], moves, hangs].concat() {
+        for interval_ms in [250, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000] {
+            assert!(event.promised(interval_ms * MS_US).is_some(), "{event:?} at {interval_ms} ms");
+        }
+        assert_eq!(event.promised(3 * SECOND_US), None);
+    }
+}
+
+#[test]
+fn aggregator_that_cannot_take_over_fails_the_recovery() {
+    let mut world = healthy_world();
+    for host in ["a-1", "a-2", "a-3"] {
+        world.network.set_conditions(host, Conditions { ignores_producer_starts: true, ..Conditions::default() });
+    }
+    assert_eq!(world.faults_of_state(), [""; 0]);
+    world.fail_over_in_each_group();
+    assert_eq!(world.judge().worst(), Some(Rule::RowsStayMissing));
+}
+
+#[test]
+fn all_classes_are_judged_and_the_worst_comes_first() {
+    let mut world = healthy_world();
+    world.violation(Rule::NeedlessStop, "planted".to_owned());
+    drop_rows(&mut world, SECOND_US);
+    world.run_for(30 * SECOND_US);
+    world.recover(100 * SECOND_US);
+    world.network.request("h-1", &Command::from_words(["daemon_exit"].into_iter()).unwrap());
+    world.converge(20 * SECOND_US);
+
+    let judgement = world.judge();
+    let line_of = |class: Class| judgement.lines().iter().position(|line| line.starts_with(&format!("[{class:?}")));
+    let lines = [Class::Safety, Class::Recovery, Class::PromisedCost, Class::Efficiency].map(line_of);
+    assert!(lines[0] == Some(0) && lines.is_sorted(), "{:#?}", judgement.lines());
+}
+
+#[test]
+fn faults_do_not_depend_on_the_traffic() {
+    let mut draft = Draft::usual(282);
+    draft.begin_after(15);
+    draft.draw_faults();
+    let timeline = draft.finish();
+    let faults_in = |variant, latencies| {
+        let mut world = Timeline { variant, latencies, ..timeline.clone() }.play(|_| {});
+        world.skip_convergence_check();
+        let periods = world.history.fault_periods.iter().filter(|fault| fault.category.is_failure());
+        periods.map(|fault| (fault.daemon.clone(), fault.since_us, fault.until_us)).collect::<Vec<_>>()
+    };
+    assert_ne!(faults_in(Variant::Peers, 1), []);
+    assert_eq!(faults_in(Variant::Peers, 1), faults_in(Variant::Sets, 2));
+}
+
+#[test]
+fn failing_scenario_shrinks_to_a_test_with_the_faults_that_matter() {
+    let on = |daemons: &[&str]| daemons.iter().copied().map(name).collect();
+    let mut timeline = Timeline::new(1, LdmsVersion::V45, Layout::Tree);
+    timeline.slow.insert(name("node-1"), Time { us: 100 * MS_US });
+    timeline.faults = vec![
+        Incident::lasting(5 * SECOND_US, 6 * SECOND_US, FaultKind::Hanging, on(&["agg-1"])),
+        Incident::lasting(8_000_001, 9 * SECOND_US, FaultKind::Dead, on(&["node-2", "top"])),
+        Incident::once(10 * SECOND_US, Fault::Meddling(1), on(&["agg-2"])),
+    ];
+    timeline.healed = Time { us: 11 * SECOND_US };
+    let forbids_restarts_of_top = |timeline: &Timeline| {
+        let mut world = timeline.play(|_| {});
+        let restart = (world.process(&name("top")) > 1).then(|| "top has restarted".to_owned());
+        world.violations(Rule::DaemonCrashed, restart);
+        world.judge_without_routes()
+    };
+
+    let test = as_test(&shrink(timeline, Rule::DaemonCrashed, forbids_restarts_of_top), "judge");
+
+    let text = test.split_once("r#\"").unwrap().1.split_once("\"#").unwrap().0;
+    let pasted: Timeline = from_text(text);
+    assert!(forbids_restarts_of_top(&pasted).breaks(Rule::DaemonCrashed));
+    assert!(pasted.slow.is_empty(), "{test}");
+    assert_eq!(to_text(&pasted.faults), "- { at: 8.000001, until: 9.0, fault: Dead, on: [top] }\n");
+}
+
+#[test]
+fn crash_on_waking_is_accepted_and_counted() {
+    as_written("it waits for the stop of one producer");
+    let draining = || {
+        let mut world =
+            converged_on(LdmsVersion::Main, 1, read(&Shape { tops: 2, interval_us: SECOND_US, ..SHAPE }.yaml()));
+        world.drain(&name("top-1"));
+        world
+    };
+    // Worlds are deterministic, so a run without the hang gives the time of the handover's `prdcr_stop`.
+    let mut first = draining();
+    first.run_for(10 * SECOND_US);
+    first.skip_convergence_check();
+    let stop = first.history.commands.iter().find(|sent| sent.command.verb == Verb::PrdcrStop).unwrap();
+
+    let mut world = draining();
+    world.run_until(stop.at_us - 1);
+    world.hang(&stop.daemon);
+    world.run_for(SECOND_US / 2);
+    world.resume(&stop.daemon);
+
+    assert!(!world.is_up(&stop.daemon));
+    let judgement = judged(world);
+    judgement.assert_passes();
+    assert_eq!(judgement.ldmsd_defects, [(LdmsdDefect::CrashOnWaking, 1)].into());
+}

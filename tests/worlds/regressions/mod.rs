@@ -1,0 +1,12 @@
+//! Stored scenarios. Each has failed once. A failing random test prints its scenario as a test for these files.
+
+mod by_sets;
+mod daemon_faults;
+mod initial_states;
+mod instances;
+mod intervals;
+pub(crate) mod open;
+mod oracles;
+mod restarts;
+mod standbys;
+mod status;

@@ -1,0 +1,9 @@
+//! Scenarios that show a defect of maestro. Each is ignored, with its cause, until the defect is fixed.
+//!
+//! `cargo test --test worlds regressions::open -- --ignored` runs them.
+
+pub(crate) mod daemons;
+pub(crate) mod moves;
+mod status;
+mod takeovers;
+pub(crate) mod updaters;

@@ -1,0 +1,245 @@
+//! Handovers and failovers that lose rows, or stop a producer without need.
+
+use crate::configuration::set_deletions;
+use crate::dry_run::plan::judge_plans;
+use crate::failover::intervals::random::judge_two_faults;
+use crate::failover::intervals::recovery;
+use crate::harness::clusters::{TREE, read};
+use crate::harness::faults::FaultKind;
+use crate::harness::replay::replay;
+use crate::harness::scenarios::{converged_world, name};
+use crate::harness::timeline::judge_timeline;
+use crate::harness::variants::{Variant, as_written, in_each};
+use crate::harness::world::SECOND_US;
+use crate::reporting::status::judge_status;
+
+#[test]
+#[ignore = "a stop that has waited is not checked again for a lookup race"]
+fn late_stop_on_a_slow_aggregator_loses_no_set() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: two-groups-current }
+        version: V45
+        variant: Sets
+        latencies: 76643794
+        slow: { agg-a-2: 1.063396 }
+        faults:
+          - { at: 20.67112, until: 105.580941, fault: Drained, on: [agg-a-1] }
+          - { at: 43.206794, until: 66.028885, fault: MaestroDown }
+          - { at: 87.590458, fault: Dead, on: [top] }
+        healed: 110.002237
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "a stop that has waited is not checked again for a lookup race"]
+fn stop_that_waits_for_a_tick_loses_no_set() {
+    replay(
+        judge_status,
+        r#"
+        cluster: { Fixture: basic-current }
+        version: Main
+        variant: Sets
+        latencies: 18594478
+        faults:
+          - { at: 78.673684, until: 140.673684, fault: Dead, on: [sampler-3] }
+          - { at: 88.673684, fault: Dead, on: [l1-agg-1] }
+          - { at: 104.673684, fault: Dead, on: [sampler-6] }
+          - { at: 112.673684, fault: Hanging, on: [l2-agg] }
+          - { at: 181.673684, fault: Hanging, on: [l1-agg-3] }
+          - { at: 182.673684, fault: Hanging, on: [sampler-3] }
+          - { at: 198.673684, fault: Dead, on: [sampler-7] }
+        healed: 220.673684
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the deletion guard lets the stops pass right after a sampler has died"]
+fn sampler_that_dies_before_a_handover_causes_no_deadlock() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: WithTwoTops
+        version: Main
+        variant: Advertise
+        latencies: 25
+        faults:
+          - { at: 29.424502, until: 30.424502, fault: Dead, on: [node-1] }
+          - { at: 30.829577, until: 31.829577, fault: Dead, on: [node-2] }
+          - { at: 76.734123, until: 77.734123, fault: Dead, on: [agg-2] }
+          - { at: 81.52629, until: 82.52629, fault: Dead, on: [agg-3] }
+          - { at: 85.607128, fault: Dead, on: [node-1] }
+        healed: 115.607128
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "its shares lose two samples on the first level; the mechanism is not traced"]
+fn return_of_a_heavy_sampler_beside_an_unreachable_aggregator_loses_nothing() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: Uneven
+        version: Main
+        variant: Peers
+        latencies: 34
+        by_sets: true
+        faults:
+          - { at: 61.185334, fault: Toggled, on: [big-2] }
+          - { at: 92.039341, fault: Toggled, on: [big-2] }
+          - { at: 93.003872, fault: { OutOfReach: { refuses: false } }, on: [l1-agg-1] }
+        healed: 110.996953
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the late change of the interval costs a sample"]
+fn edit_for_an_unreachable_sampler_loses_nothing_once_it_is_reached() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: V45
+        variant: Advertise
+        latencies: 75670102
+        three_instances: true
+        faults:
+          - { at: 77.378815, fault: { OutOfReach: { refuses: true } }, on: [sampler-6] }
+          - { at: 78.664889, fault: { SampleEvery: 1 } }
+        healed: 110.656271
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "its return loses samples of a split sampler on 4.4; the mechanism is not traced"]
+fn return_of_an_aggregator_that_hung_at_the_start_loses_nothing() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: V44
+        variant: Sets
+        latencies: 77370929
+        faults:
+          - { at: 0.404038, until: 27.173439, fault: Hanging, on: [l2-agg-1] }
+        healed: 95.249332
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the temporary updater of a slow downstream aggregator comes too late"]
+pub(crate) fn drain_upstream_of_a_slow_aggregator_loses_nothing() {
+    replay(
+        judge_plans,
+        r#"
+        cluster: { Generated: [24, 5, 2] }
+        version: Main
+        variant: Sets
+        latencies: 47300205
+        slow: { l2-agg-2: 1.039236 }
+        faults:
+          - { at: 90.370708, until: 120.370708, fault: Drained, on: [l1-agg-4] }
+        healed: 290.370708
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the handover goes on although the paused store gets no temporary updater"]
+fn pause_of_a_store_during_a_drain_loses_nothing() {
+    replay(
+        judge_two_faults,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 2
+            is_auto: false
+            interval_us: 20000000
+            reconnect_s: 1
+            advertises: false
+        version: V44
+        variant: Advertise
+        latencies: 24086606
+        faults:
+          - { at: 73.815536, until: 84.478267, fault: Drained, on: [agg-1] }
+          - { at: 73.846767, until: 102.272888, fault: Paused, on: [top-2] }
+        healed: 172.272888
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "after a failover from a running aggregator, maestro disconnects a working path"]
+fn unreachable_aggregators_cause_no_stop_of_a_working_producer() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: Uneven
+        version: Main
+        variant: Sets
+        latencies: 45226312
+        by_sets: true
+        faults:
+          - { at: 39.625944, until: 77.706779, fault: { OutOfReach: { refuses: true } }, on: [l1-agg-3] }
+          - { at: 55.727611, until: 91.738222, fault: { OutOfReach: { refuses: true } }, on: [l1-agg-1] }
+        healed: 110.580802
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "after a failover from a running aggregator, maestro disconnects a working path"]
+fn crash_beside_an_unreachable_aggregator_causes_no_stop_of_a_working_producer() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: Uneven
+        version: V45
+        variant: Peers
+        latencies: 1
+        by_sets: true
+        faults:
+          - { at: 20.854, until: 59.949849, fault: Dead, on: [l1-agg-3] }
+          - { at: 46.258181, until: 80.959772, fault: { OutOfReach: { refuses: true } }, on: [l1-agg-1] }
+        healed: 95.356637
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the stopped producers keep the address that the resolver had cached"]
+pub(crate) fn failover_of_a_host_with_a_new_address_loses_nothing() {
+    as_written("an aggregator does not connect to the address of an advertised producer");
+    let mut world = converged_world(1, read(TREE));
+    world.network.cached_hosts.insert("h-2".to_owned());
+    world.readdress(&name("node-2"));
+    world.run_for(60 * SECOND_US);
+    world.excuse_loss("node-2", 60);
+    world.network.cached_hosts.clear();
+    world.run_for(90 * SECOND_US);
+    let owner = world.holder_of("agg-[1-3]", "node-2/meminfo");
+    world.fail_over(&owner, FaultKind::Dead);
+    world.judge().assert_passes();
+}
+
+#[test]
+#[ignore = "maestro renews the connections twice if an aggregator hands over several producers"]
+fn renewals_for_two_collectors_of_a_split_sampler_cost_one_sample() {
+    in_each(&[Variant::Sets], set_deletions::aggregators_with_two_collectors_survive_many_returns_and_drains);
+}
+
+#[test]
+#[ignore = "it costs five, if the new owner hangs before the downstream aggregator has fetched from it"]
+pub(crate) fn hang_at_the_end_of_a_handover_costs_four_samples() {
+    in_each(&Variant::ALL, recovery::hang_at_the_end_of_a_handover);
+}

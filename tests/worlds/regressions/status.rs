@@ -1,0 +1,75 @@
+//! The status under faults.
+
+use crate::harness::replay::replay;
+use crate::reporting::status::judge_status;
+use crate::reporting::truth::judge_truth;
+
+#[test]
+fn status_is_true_while_crashed_and_hung_daemons_stay_down() {
+    replay(
+        judge_status,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: Main
+        variant: Peers
+        latencies: 40344913
+        faults:
+          - { at: 32.872154, until: 37.872154, fault: Dead, on: [sampler-4] }
+          - { at: 57.872154, fault: Dead, on: [sampler-2] }
+          - { at: 90.872154, fault: Hanging, on: [l1-agg-1] }
+          - { at: 106.872154, fault: Hanging, on: [sampler-4] }
+          - { at: 122.872154, fault: Dead, on: [l1-agg-2] }
+          - { at: 208.872154, fault: Dead, on: [l2-agg-2] }
+        healed: 220.872154
+        "#,
+    );
+}
+
+#[test]
+fn status_is_true_while_many_daemons_hang() {
+    replay(
+        judge_status,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: Main
+        variant: Aliased
+        latencies: 98324973
+        faults:
+          - { at: 29.930711, fault: Hanging, on: [sampler-1] }
+          - { at: 31.930711, until: 91.930711, fault: Hanging, on: [l1-agg-3] }
+          - { at: 39.930711, fault: Hanging, on: [sampler-3] }
+          - { at: 52.930711, until: 93.930711, fault: Hanging, on: [l1-agg-2] }
+          - { at: 78.930711, fault: Hanging, on: [l2-agg-2] }
+          - { at: 124.930711, fault: Hanging, on: [l1-agg-2] }
+          - { at: 178.930711, fault: Hanging, on: [l1-agg-3] }
+          - { at: 191.930711, fault: Hanging, on: [l2-agg-1] }
+        healed: 220.930711
+        "#,
+    );
+}
+
+#[test]
+fn idle_job_plugin_counts_as_configured() {
+    replay(
+        judge_truth,
+        r#"
+        version: V44
+        variant: Advertise
+        latencies: 73498544
+        three_instances: true
+        background: AggregatorIsDrained
+        change: { Outage: agg-2 }
+        from_start: false
+        jobs:
+          - { on: node-6, from: 3, to: 19, tasks: 1 }
+          - { on: node-3, from: 16, to: 21, tasks: 1 }
+          - { on: node-2, from: 17, to: 22, tasks: 2 }
+          - { on: node-5, from: 20, to: 23, tasks: 3 }
+          - { on: node-6, from: 21, to: 32, tasks: 2 }
+          - { on: node-3, from: 22, to: 300, tasks: 3 }
+          - { on: node-4, from: 28, to: 31, tasks: 2 }
+          - { on: node-5, from: 32, to: 300, tasks: 1 }
+          - { on: node-1, from: 35, to: 300, tasks: 4 }
+        "#,
+    );
+}
