@@ -34,7 +34,7 @@ fn judged(mut world: World) -> Judgement {
 fn drop_rows(world: &mut World, us: u64) {
     let send = |world: &mut World, verb: &str| {
         let policy = world.cluster.groups.values().flat_map(|group| group.stores.keys()).next().unwrap().clone();
-        let command = Command::from_words([verb, &format!("name={policy}")].into_iter()).unwrap();
+        let command = Command::from_words([verb, &format!("name={policy}")]).unwrap();
         for top in ["top", "top-1"] {
             world.network.request_from_other_client(top, &command);
         }
@@ -108,7 +108,7 @@ fn all_classes_are_judged_and_the_worst_comes_first() {
     drop_rows(&mut world, SECOND_US);
     world.run_for(30 * SECOND_US);
     world.recover(100 * SECOND_US);
-    world.network.request("h-1", &Command::from_words(["daemon_exit"].into_iter()).unwrap());
+    world.network.request("h-1", &Command::from_words(["daemon_exit"]).unwrap());
     world.converge(20 * SECOND_US);
 
     let judgement = world.judge();

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use maestro::agent::{AgentSettings, ConnectionInfo, LeaseCheck, Message, Report, Target};
 use maestro::controller;
-use maestro::desired::{Change, Subject};
 use maestro::ldmsd::Numbering;
 use maestro::report::DownReason;
 use maestro::simulation::VirtualAgent;
@@ -27,23 +26,15 @@ pub(crate) struct Agent {
     pub(crate) process: u32,
     /// The result that the lease checks of the agent's apply requests return.
     may_send: Arc<AtomicBool>,
-    /// Whether the last apply request contains commands with a longer timeout.
-    takes_time: bool,
 }
 
 impl Agent {
     pub(crate) fn new(target: Shared<Target>, connection: u64) -> Agent {
         let inner = VirtualAgent::new(target, Arc::default());
-        Agent { inner, connection, process: 0, may_send: Arc::default(), takes_time: false }
+        Agent { inner, connection, process: 0, may_send: Arc::default() }
     }
 
     pub(crate) fn take(&mut self, message: Message, now_us: u64) {
-        let takes_time = |change: &Change| {
-            matches!(change.subject, Subject::Plugin(_) | Subject::StoragePolicy(_) | Subject::Listener(_))
-        };
-        if let Message::ApplyRequest(order) = &message {
-            self.takes_time = order.changes.iter().any(takes_time);
-        }
         let may_send = Arc::clone(&self.may_send);
         let lease = LeaseCheck::new(Arc::new(move || may_send.load(Ordering::Relaxed)));
         self.inner.on_message(message, lease, now_us);
@@ -52,11 +43,6 @@ impl Agent {
     /// Returns whether the connection has been reported to the controller.
     pub(crate) fn is_up(&self) -> bool {
         self.inner.is_up()
-    }
-
-    /// Returns whether the current timeout may be longer than the probe deadline.
-    pub(crate) fn has_long_timeout(&self) -> bool {
-        !self.is_up() || self.takes_time
     }
 }
 

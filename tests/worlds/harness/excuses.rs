@@ -175,7 +175,7 @@ impl<'a> RouteFaults<'a> {
     pub(super) fn unexcused_duplicates(&self, mut doubled: Vec<u64>) -> Vec<u64> {
         let faults = self.faults.iter().map(|fault| self.effect(fault));
         let stops = self.stops().map(|(at_us, _)| at_us - self.repair_us() - self.slowness_us(Repair::Move)..at_us);
-        for cause in faults.chain(stops).chain([self.route.since_us..self.route.since_us]) {
+        for cause in faults.chain(stops).chain(std::iter::once(self.route.since_us..self.route.since_us)) {
             let period = self.until_reconfigured(cause);
             doubled.retain(|due_us| !overlap(&(*due_us..due_us + self.route.transit_us()), &period));
         }

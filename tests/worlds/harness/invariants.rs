@@ -152,10 +152,12 @@ impl World {
     pub(crate) fn expect_replacement(&mut self, hung: &Name) {
         let Some((group, config)) = self.group_of(hung) else { return };
         let settled_us = self.now_us() - 20 * SECOND_US;
-        let uses_long_timeout = self.agent_of(hung).is_none_or(|agent| agent.has_long_timeout());
+        // A daemon that is being connected or configured has a longer timeout.
+        let has_settled =
+            self.history.maestro_started_us < settled_us && self.history.undisturbed_since(hung, settled_us);
         let others = config.aggregators.iter().filter(|other| *other != hung);
         let ready = others.into_iter().any(|other| self.is_healthy(other));
-        if ready && self.history.maestro_started_us < settled_us && !uses_long_timeout && self.is_healthy(hung) {
+        if ready && has_settled && self.is_healthy(hung) {
             let at_us = self.now_us() + PROBE_DEADLINE_US + AFTER_DEADLINE_US;
             let hung_us = self.now_us();
             self.at(at_us, SimEvent::ReplacementDue { group, hung: hung.clone(), hung_us });

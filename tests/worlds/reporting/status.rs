@@ -251,7 +251,7 @@ fn draw(seed: u64) -> Timeline {
             match timeline.faults.iter_mut().find(|incident| incident.on == on && incident.until.is_none()) {
                 Some(incident) => incident.until = Some(Time { us: at_us }),
                 None => {
-                    timeline.faults.push(Incident::once(at_us, dice.pick(&[FaultKind::Dead, FaultKind::Hanging]), on))
+                    timeline.faults.push(Incident::once(at_us, dice.pick(&[FaultKind::Dead, FaultKind::Hanging]), on));
                 }
             }
         }

@@ -157,6 +157,12 @@ fn placement() -> impl Strategy<Value = Placement> {
 }
 
 impl InitialState {
+    /// Returns whether the daemons can have objects that no checkpoint of maestro knows.
+    pub(crate) fn has_unknown_objects(&self) -> bool {
+        matches!(self.last_maestro, LastMaestro::NewWithoutCheckpoint)
+            || self.steps.iter().any(|step| matches!(step, Step::Foreign(..) | Step::RestartWithoutCheckpoint))
+    }
+
     /// Replays the history in a new world, up to the moment when maestro gets the final configuration.
     pub(crate) fn replay(&self) -> World {
         // The states are drawn with and without advertisers, and with commands that name producers.

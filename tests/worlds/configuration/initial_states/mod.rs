@@ -83,7 +83,7 @@ fn judge(state: &InitialState, within_us: u64, check_more: impl Fn(&mut World)) 
     }
     // Without a checkpoint, maestro may attribute its predecessor's objects to another cluster, and then leaves them
     // unchanged.
-    if world.history.count::<AggregatorShared>() == 0 {
+    if !state.has_unknown_objects() || world.history.count::<AggregatorShared>() == 0 {
         for daemon in [AGGREGATOR, SAMPLER].map(Name::from) {
             check_steady_state(&mut world, &daemon, begin_us);
         }
