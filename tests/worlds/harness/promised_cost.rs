@@ -1,8 +1,9 @@
 //! Holds the lost and doubled samples of each metric set against the table in failover.md.
 //!
-//! The faults of a route fall into *episodes*. Faults that overlap share an episode, and an episode lasts until the next
-//! begins. If the table has a row for each of its faults, and the manual makes no exception, the episode may cost the sum
-//! of their cells. All of this follows from the configuration and the injected faults, and not from what maestro did.
+//! The faults of a route fall into *episodes*. Faults that overlap share an episode, and an episode lasts until the
+//! next begins. If the table has a row for each of its faults, and the manual makes no exception, the episode may cost
+//! the sum of their cells. All of this follows from the configuration and the injected faults, and not from what
+//! maestro did.
 
 use std::ops::Range;
 
@@ -19,6 +20,8 @@ use super::world::{MS_US, SECOND_US, World};
 const MOVE_US: u64 = 10 * SECOND_US;
 /// The same for a failure that a closed connection or a downstream aggregator reveals.
 const FAILOVER_US: u64 = 6 * SECOND_US;
+/// Within this time, an instance that has got its daemons has reached them.
+const RESUMING_US: u64 = 5 * SECOND_US;
 /// The default `--return-delay`, its cap, and the period in which failures make it double.
 const RETURN_DELAY_US: u64 = 5 * SECOND_US;
 const LONGEST_RETURN_DELAY_US: u64 = 300 * SECOND_US;
@@ -102,6 +105,16 @@ impl World {
         for at_us in self.history.configurations_us.iter().copied() {
             causes.push(unpromised(faults.until_reconfigured(at_us..at_us), at_us == route.since_us));
         }
+        // By failover.md, an outage of maestro alone loses nothing. It matters only if it meets another cause.
+        let is_of_maestro = |cause: &Cause<'_>| cause.fault.is_some_and(|fault| fault.daemon.is_none());
+        let others = causes.iter().filter(|cause| !is_of_maestro(cause));
+        let others: Vec<_> = others.map(|cause| cause.during_us.clone()).collect();
+        causes.retain(|cause| {
+            let Some(outage) = cause.fault.filter(|_| is_of_maestro(cause)).map(|fault| faults.effect(fault)) else {
+                return true;
+            };
+            others.iter().any(|other| overlap(other, &(outage.start..outage.end + RESUMING_US)))
+        });
         // failover_rules.md lists a handover that coincides with another move, or with a change of metric sets.
         let elsewhere: Vec<_> = causes.extract_if(.., |cause| !cause.is_on_route).collect();
         for cause in causes.iter_mut().filter(|cause| cause.is_move()) {
@@ -151,7 +164,9 @@ impl World {
             }
             (daemon, _) => {
                 let delay_us = daemon.as_ref().map_or(RETURN_DELAY_US, |daemon| self.return_delay_us(daemon, since_us));
-                vec![cause(since_us, faults.until_reconfigured(effect).end + delay_us, None)]
+                let moves = cause(since_us, effect.end + delay_us + MOVE_US, None);
+                let until_us = moves.during_us.end.max(faults.until_reconfigured(effect).end);
+                vec![Cause { during_us: since_us..until_us, ..moves }]
             }
         }
     }
@@ -185,6 +200,7 @@ impl World {
         if moves > 1 || (moves == 1 && (!is_one_fault || needs_renewals)) || last_hangs > 1 {
             return None;
         }
+        // A group that is balanced by sets can rebalance after any event, which has its own cell.
         let rebalancing =
             route.is_balanced_by_sets(self).then_some(Event::Move { on_last_level: route.levels.len() == 1 });
         let mut sum = Cost::default();

@@ -77,8 +77,8 @@ impl World {
         Flow { collected, stored, doubled, sets }
     }
 
-    /// Checks the metric sets that the configuration selects. None may arrive twice, and the status may be OK only if all
-    /// are collected and stored.
+    /// Checks the metric sets that the configuration selects. None may arrive twice, and the status may be OK only if
+    /// all are collected and stored.
     pub(crate) fn check_flow(&mut self) {
         let (flow, cluster) = (self.flow(), Arc::clone(&self.resolved));
         let (mut missing, mut doubled) = (BTreeSet::new(), BTreeSet::new());

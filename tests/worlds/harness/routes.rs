@@ -32,8 +32,8 @@ pub(crate) struct Route {
     pub(crate) step_us: u64,
     /// The time between two samples on the sampler.
     pub(crate) sampled_us: u64,
-    /// The levels that fetch no later than their sources. Such a level gets each sample one interval late, and misses one
-    /// sample when a set moves to another aggregator.
+    /// The levels that fetch no later than their sources. Such a level gets each sample one interval late, and misses
+    /// one sample when a set moves to another aggregator.
     pub(crate) steps_behind: u64,
     /// The offset at which the top level fetches.
     pub(crate) last_offset_us: u64,

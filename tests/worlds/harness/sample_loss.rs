@@ -170,8 +170,8 @@ fn is_of(set: &str, sampler: &Name) -> bool {
     set.split('/').next() == Some(sampler)
 }
 
-/// Returns the gaps between `since_us` and `until_us`, given that one sample is due every `step_us`. If a set is sampled
-/// more often than it is fetched, a sample that is up to `slack_us` newer stands for the one that was due.
+/// Returns the gaps between `since_us` and `until_us`, given that one sample is due every `step_us`. If a set is
+/// sampled more often than it is fetched, a sample that is up to `slack_us` newer stands for the one that was due.
 fn holes(arrived: &BTreeSet<u64>, step_us: u64, slack_us: u64, since_us: u64, until_us: u64) -> Vec<Gap> {
     let times: Vec<u64> = [since_us].into_iter().chain(arrived.iter().copied()).chain([until_us]).collect();
     let hole = |pair: &[u64]| {

@@ -50,8 +50,8 @@ impl World {
         sets.map(|set| MetricSet { data_size_bytes: set.data_size_bytes * factor, ..set }).collect()
     }
 
-    /// Returns whether an event reports that a file has rows of two sizes, and the file holds a set of the heavy sampler.
-    /// That is true of the sizes that [`World::weighed_sets`] shows.
+    /// Returns whether an event reports that a file has rows of two sizes, and the file holds a set of the heavy
+    /// sampler. That is true of the sizes that [`World::weighed_sets`] shows.
     pub(crate) fn is_about_inflated_rows(&self, event: &ClusterEvent) -> bool {
         let Some(changed) = event.details.get::<FileColumnsChanged>() else { return false };
         let mut heavy = self.history.routes.iter().filter(|route| self.is_heavy(&route.sampler));
