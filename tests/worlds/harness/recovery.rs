@@ -196,7 +196,8 @@ impl World {
         }
         let (verdict, sentence) = self.verdict();
         let is_unchanged = before.collected == after.collected && before.stored == after.stored;
-        let is_false_alarm = is_unchanged && alarms.is_empty() && !self.reported_losses().is_empty();
+        let is_complete = after.sets.keys().all(|set| after.collected.iter().any(|(_, collected)| collected == set));
+        let is_false_alarm = is_unchanged && is_complete && alarms.is_empty() && !self.reported_losses().is_empty();
         let mut aggregators = self.joined_status().groups.into_iter().flat_map(|group| group.aggregators);
         if is_false_alarm || aggregators.any(|each| each.name == *failed && each.state == DaemonState::Up) {
             failures.push((Rule::StatusStaysWrong, format!("the status is {verdict}: {sentence}")));

@@ -2,6 +2,7 @@
 
 use crate::configuration::set_deletions;
 use crate::dry_run::plan::judge_plans;
+use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::random::judge_two_faults;
 use crate::failover::intervals::recovery;
 use crate::harness::clusters::{TREE, read};
@@ -242,4 +243,31 @@ fn renewals_for_two_collectors_of_a_split_sampler_cost_one_sample() {
 #[ignore = "it costs five, if the new owner hangs before the downstream aggregator has fetched from it"]
 pub(crate) fn hang_at_the_end_of_a_handover_costs_four_samples() {
     in_each(&Variant::ALL, recovery::hang_at_the_end_of_a_handover);
+}
+
+#[test]
+#[ignore = "the stop deletes sets while an `auto_interval` updater of the development branch is fetching them"]
+fn drain_at_a_short_automatic_interval_crashes_no_store() {
+    replay(
+        judge_lone_events,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 3
+            is_auto: true
+            interval_us: 250000
+            reconnect_s: 1
+            advertises: false
+        version: Main
+        variant: Aliased
+        latencies: 10140342
+        faults:
+          - { at: 41.969022, until: 41.979022, fault: Dead, on: [node-1] }
+          - { at: 116.462161, until: 129.462161, fault: Drained, on: [mid-1] }
+        healed: 165.962161
+        "#,
+    );
 }
