@@ -63,10 +63,11 @@ check cargo clippy --all-targets --locked -- -D warnings
 # Without a selection, cargo also builds the simulated daemons that the tests start.
 check cargo test --locked --no-run
 # The simulated worlds only compute: they get what everything else leaves of the processors.
+# Optimizing them takes less time than running them unoptimized.
 log="$(mktemp)"
 # As a group of processes of its own, which ends together.
 set -m
-nice -n 19 cargo test --locked --test worlds >"$log" 2>&1 &
+nice -n 19 cargo test --locked --profile long-run --test worlds >"$log" 2>&1 &
 background=$!
 set +m
 tests="$(targets_except test worlds)"
@@ -101,6 +102,6 @@ check cargo test --locked --doc
 # tests/long_run.sh runs the scale benchmark, which needs an optimized build.
 benchmarks="$(targets_except bench scale)"
 check cargo test --locked $benchmarks --example '*'
-step="cargo test --locked --test worlds"
+step="cargo test --locked --profile long-run --test worlds"
 wait "$background" || { cat "$log" && false; }
 echo "run.sh: $step" && grep '^test result' "$log"
