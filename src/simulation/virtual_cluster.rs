@@ -3,10 +3,12 @@
 //! - `links`: the connections between the daemons, and their subscriptions.
 //! - `packets`: the messages in transit between the daemons.
 //! - `silence`: hosts that lose network or power, and the effect on their connections.
+//! - `work`: the time that daemons need for their metric sets.
 
 mod links;
 mod packets;
 mod silence;
+mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -19,6 +21,7 @@ use crate::ldmsd::{Attribute, Command, Verb};
 use links::Link;
 use packets::Packet;
 use silence::Outages;
+use work::Worker;
 
 /// How long a fetch can be outstanding on a connection that carries several sets
 /// ([`crate::ldmsd::operations::deadly`]).
@@ -50,6 +53,8 @@ pub struct VirtualCluster {
     busy_at_us: BTreeMap<String, u64>,
     /// The options and injected faults, by daemon. Daemons without an entry use the default.
     conditions: BTreeMap<String, Conditions>,
+    /// Daemons without an entry work in no time.
+    workers: BTreeMap<String, Worker>,
     links: BTreeMap<u64, Link>,
     /// The connection IDs, by daemon and by the name of its producer or advertiser.
     links_by_producer: BTreeMap<(String, String), BTreeSet<u64>>,
@@ -108,6 +113,7 @@ impl VirtualCluster {
             daemons: names.iter().map(|name| ((*name).to_owned(), Daemon::new(imitation))).collect(),
             timers: BTreeSet::new(),
             busy_at_us: BTreeMap::new(),
+            workers: BTreeMap::new(),
             links: BTreeMap::new(),
             links_by_producer: BTreeMap::new(),
             links_by_source: BTreeMap::new(),
@@ -163,6 +169,7 @@ impl VirtualCluster {
             self.record_tags(name, command);
             self.record_host_lookup(name, command);
         }
+        self.spend_on_reply(name, &reply);
         self.run_actions_with_cause(name, by_command);
         Some(reply)
     }
@@ -217,8 +224,9 @@ impl VirtualCluster {
         self.default_auth.contains_key(host) && offered != self.auth_of_listener(host, port)
     }
 
-    /// Discards a daemon's listeners, resolved addresses, subscriptions and connection attempts.
+    /// Discards a daemon's listeners, resolved addresses, subscriptions, connection attempts and work.
     fn forget(&mut self, name: &str) {
+        self.abandon_work(name);
         self.listener_auth.retain(|(daemon, _), _| daemon != name);
         self.resolved_hosts.retain(|(collector, _), _| collector != name);
         self.tags.retain(|(collector, _), _| collector != name);
@@ -423,6 +431,7 @@ impl VirtualCluster {
                     }
                 }
                 Action::Withdraw { instance } => {
+                    self.spend_on_deletion(name);
                     if self.over_release(name, &instance) && by_command {
                         self.ended.push((name.to_owned(), "it hangs, since it has deleted too many sets"));
                         return self.kill(name);

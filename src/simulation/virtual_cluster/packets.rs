@@ -46,6 +46,17 @@ pub(super) enum Packet {
         daemon: String,
         producer: String,
     },
+    /// A response that has reached its collector, which handles it even if the connection has closed since.
+    Received {
+        daemon: String,
+        producer: String,
+        listing: Listing,
+    },
+    /// A message has waited for the work of its recipient.
+    Queued {
+        daemon: String,
+        mail: Box<Packet>,
+    },
     Retry {
         link: u64,
         end: End,
@@ -72,7 +83,9 @@ impl VirtualCluster {
             waiting.push(mail);
             return;
         }
+        let Some(mail) = self.unless_queued(mail) else { return };
         match mail {
+            Packet::Queued { mail, .. } => self.deliver(*mail),
             Packet::Connect { caller, producer, host, advertise, .. } => {
                 self.connect(caller, producer, host, advertise);
             }
@@ -99,6 +112,9 @@ impl VirtualCluster {
             Packet::Listing { link, listing } => {
                 let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
                 self.with_daemon(&collector, |daemon, now_us| daemon.listing(&producer, listing, now_us));
+            }
+            Packet::Received { daemon, producer, listing } => {
+                self.with_daemon(&daemon, |daemon, now_us| daemon.listing(&producer, listing, now_us));
             }
             Packet::SetDeleted { link, instance, by_command } => {
                 let Some(Link { collector, producer, .. }) = self.links.get(&link).cloned() else { return };
@@ -215,7 +231,10 @@ impl VirtualCluster {
         match mail {
             Packet::Retry { .. } | Packet::KeepAlive { .. } => None,
             Packet::Connect { host, .. } => Some(host.clone()),
-            Packet::Refused { caller: daemon, .. } | Packet::Broken { daemon, .. } => Some(daemon.clone()),
+            Packet::Refused { caller: daemon, .. }
+            | Packet::Broken { daemon, .. }
+            | Packet::Received { daemon, .. }
+            | Packet::Queued { daemon, .. } => Some(daemon.clone()),
             Packet::ReadDirectory { link: id, .. } => link(id).map(|link| link.source.clone()),
             Packet::Listing { link: id, .. } | Packet::SetDeleted { link: id, .. } => {
                 link(id).map(|link| link.collector.clone())

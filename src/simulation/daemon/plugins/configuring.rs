@@ -56,6 +56,8 @@ impl Daemon {
             set.hint = v44.then(|| format!("{interval_us}:{offset_us}"));
             self.actions.push(Action::Announce { kind: 2, set: set.to_json('L') });
         }
+        let count = option(options, "num_sets").and_then(|count| count.parse().ok());
+        self.actions.extend(plugin.multiply_set(count.unwrap_or(1)));
         Ok(Reply::ok())
     }
 

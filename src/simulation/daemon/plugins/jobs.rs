@@ -5,6 +5,7 @@
 //! | `linux_proc_sampler` | One for each job, until the job ends | On the timer |
 //! | `slurm_sampler` | One, from `config` on | When a job starts or ends |
 //! | `json_stream_sampler` | One, from the first message on | With each message |
+//! | Any sampler with the option `num_sets` | That many, from `config` on | On the timer |
 
 use super::Plugin;
 use crate::simulation::daemon::{Action, Daemon, MetricSet};
@@ -33,6 +34,18 @@ impl Plugin {
             let latest_us = latest_us.filter(|latest_us| timed_since_us.is_some_and(|since_us| since_us < *latest_us));
             MetricSet { sampled_us: latest_us.unwrap_or(set.sampled_us), ..set.clone() }
         })
+    }
+
+    /// Adds copies of the plugin's set until there are `count` sets. Returns their announcements.
+    pub(super) fn multiply_set(&mut self, count: u64) -> Vec<Action> {
+        let Some(first) = &self.set else { return Vec::new() };
+        let add = |number: u64| {
+            let set = MetricSet { instance: format!("{}/{number}", first.instance), ..first.clone() };
+            let announcement = Action::Announce { kind: 2, set: set.to_json('L') };
+            self.job_sets.insert(number, JobSet { set, timed_since_us: Some(0) });
+            announcement
+        };
+        (1..count).map(add).collect()
     }
 
     fn on_job_event(&mut self, event: JobEvent, now_us: u64) -> Option<Action> {

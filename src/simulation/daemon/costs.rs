@@ -1,0 +1,46 @@
+//! The time that a daemon needs for each metric set.
+
+use serde::{Deserialize, Serialize};
+
+use super::producers::SetState;
+use super::{Daemon, Listing};
+
+/// The microseconds that each kind of work takes for one metric set. By default, a daemon works in no time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SetCosts {
+    pub lookup_us: u64,
+    pub fetch_us: u64,
+    /// Added to a fetch that finds a new sample, if the daemon stores.
+    pub store_us: u64,
+    pub deletion_us: u64,
+    /// For each entry in the response to `prdcr_status` or `prdcr_set_status`.
+    pub listing_us: u64,
+}
+
+impl SetCosts {
+    /// The CPU time of LDMS 4.5.3 with 50,000 sets of one metric and `store_csv`, divided by that number.
+    pub const MEASURED: SetCosts = SetCosts { lookup_us: 36, fetch_us: 10, store_us: 2, deletion_us: 3, listing_us: 2 };
+}
+
+impl Daemon {
+    /// Returns the microseconds for the lookups and fetches that a producer's response completes.
+    pub(in crate::simulation) fn time_for_listing(&self, producer: &str, listing: &Listing, costs: SetCosts) -> u64 {
+        let (Listing::Whole { ticket: answered, sets }, Some(producer)) = (listing, self.producers.get(producer))
+        else {
+            return 0;
+        };
+        let store_us = if self.stores() { costs.store_us } else { 0 };
+        let times = sets.iter().filter_map(|listed| {
+            let set = producer.sets.get(&listed.instance)?;
+            match &set.state {
+                SetState::Lookup { ticket, .. } if ticket == answered => Some(costs.lookup_us),
+                SetState::Updating { ticket, .. } if ticket == answered => {
+                    Some(costs.fetch_us + if listed.sampled_us > set.copy.sampled_us { store_us } else { 0 })
+                }
+                _ => None,
+            }
+        });
+        times.sum()
+    }
+}
