@@ -14,11 +14,12 @@ use super::codec::{
     ConnectError, ConnectMessage, Frame, FrameBody, FrameDecoder, LdmsMessage, RecordAssembler, RecordError, Request,
     Response, TransportError, ZapError,
 };
-use super::verb::Numbering;
+use super::verb::{Numbering, Verb};
 use crate::util::excerpt;
 
 /// The memory limit for the incomplete answers of one daemon: ten times the status of 30,000 producers.
-const MAX_UNFINISHED_BYTES: usize = 64 << 20;
+pub(crate) const MAX_RESPONSE_MIB: usize = 64;
+const MAX_UNFINISHED_BYTES: usize = MAX_RESPONSE_MIB << 20;
 
 /// The number of messages that a daemon may send before it has authenticated itself. Authentication takes at most two.
 const MAX_HANDSHAKE_MESSAGES: usize = 16;
@@ -126,6 +127,9 @@ pub struct ClientSession {
     handshake: Handshake,
     frames: FrameDecoder,
     records: RecordAssembler,
+    /// The outstanding requests for all collected sets, each with whether its response has exceeded the limit. That
+    /// response is the first to do so, and the session goes on without it.
+    listings: BTreeMap<u32, bool>,
     /// The parts of unfinished directories by xid.
     directories: BTreeMap<u64, Vec<Vec<u8>>>,
     directory_bytes: usize,
@@ -166,6 +170,7 @@ impl ClientSession {
             handshake,
             frames: FrameDecoder::unauthenticated(),
             records: RecordAssembler::new(MAX_RECORD_BYTES, MAX_UNFINISHED_BYTES),
+            listings: BTreeMap::new(),
             directories: BTreeMap::new(),
             directory_bytes: 0,
             output: Vec::new(),
@@ -271,6 +276,10 @@ impl ClientSession {
             next => next,
         };
         request.msg_no = self.last_msg_no;
+        // The command has the same number in every version.
+        if Some(request.id) == Verb::PrdcrSetStatus.id(Numbering::V44) && request.attributes.is_empty() {
+            self.listings.insert(request.msg_no, false);
+        }
         for record in request.encode().records(MAX_RECORD_BYTES) {
             self.send(&LdmsMessage::Send(record));
         }
@@ -363,11 +372,19 @@ impl ClientSession {
     }
 
     fn on_record(&mut self, record: &[u8]) -> Result<(), SessionError> {
+        let message = match self.records.push(record) {
+            Err(RecordError::TooMuch { msg_no, .. }) if self.listings.contains_key(&msg_no) => {
+                self.listings.insert(msg_no, true);
+                self.records.discard_start(msg_no);
+                self.records.push(record)?
+            }
+            result => result?,
+        };
         // Requests from the daemon are intended for other daemons, so they are ignored.
-        if let Some(message) = self.records.push(record)?
-            && message.kind == MessageKind::Response
-        {
-            self.events.push_back(Event::Response(Response::decode(&message)?));
+        if let Some(message) = message.filter(|message| message.kind == MessageKind::Response) {
+            let is_too_large = self.listings.remove(&message.msg_no) == Some(true);
+            let response = if is_too_large { Response::too_large(message.msg_no) } else { Response::decode(&message)? };
+            self.events.push_back(Event::Response(response));
         }
         Ok(())
     }
@@ -399,5 +416,36 @@ impl ClientSession {
     fn send_frame(&mut self, body: FrameBody) {
         self.last_frame_xid = self.last_frame_xid.wrapping_add(1).max(1);
         Frame::new(self.last_frame_xid, body).encode_into(&mut self.output);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ldmsd::auth::AuthMethod;
+    use crate::ldmsd::codec::record::Message;
+
+    /// Sends a request, and passes in a response of `bytes` bytes.
+    fn exchange(session: &mut ClientSession, verb: Verb, bytes: usize) -> Result<Option<Event>, SessionError> {
+        let msg_no =
+            session.request(Request { msg_no: 0, id: verb.id(Numbering::V45).unwrap(), attributes: Vec::new() });
+        let response = Message { kind: MessageKind::Response, msg_no, code: 0, body: vec![0; bytes] };
+        response.records(MAX_RECORD_BYTES).iter().try_for_each(|record| session.on_record(record))?;
+        Ok(session.next_event())
+    }
+
+    #[test]
+    fn only_the_list_of_collected_sets_may_exceed_the_limit() {
+        let auth = Auth { domain: "open".into(), method: AuthMethod::None };
+        let session =
+            &mut ClientSession::new(SessionOptions { auth, pid: 1, rail_gn: 1, challenge: 1, credential: None });
+        let too_many = MAX_UNFINISHED_BYTES + 2 * MAX_RECORD_BYTES;
+        assert_eq!(
+            exchange(session, Verb::PrdcrSetStatus, too_many),
+            Ok(Some(Event::Response(Response::too_large(1))))
+        );
+        assert_eq!(session.held_bytes(), 0);
+        let error = exchange(session, Verb::PrdcrStatus, too_many).unwrap_err();
+        assert!(matches!(error, SessionError::Record(RecordError::TooMuch { msg_no: 2, .. })), "{error}");
     }
 }

@@ -88,8 +88,8 @@ pub enum RecordError {
     #[error("LDMSD received a bad request.")]
     Attributes { msg_no: u32 },
     /// The incomplete messages of this connection exceed the memory limit.
-    #[error("incomplete messages exceed the limit of {limit_bytes} bytes")]
-    TooMuch { limit_bytes: usize },
+    #[error("a message is larger than the limit of {} MiB", limit_bytes >> 20)]
+    TooMuch { msg_no: u32, limit_bytes: usize },
 }
 
 /// Reassembles messages from records. The records of several messages may arrive interleaved.
@@ -111,6 +111,13 @@ impl RecordAssembler {
     /// Returns the number of bytes that are buffered for incomplete messages.
     pub(crate) fn held_bytes(&self) -> usize {
         self.held_bytes
+    }
+
+    /// Frees what has arrived of a response. The message that its remaining records complete is only its last part.
+    pub(crate) fn discard_start(&mut self, msg_no: u32) {
+        if let Some(message) = self.unfinished.get_mut(&(MessageKind::Response, msg_no)) {
+            self.held_bytes -= std::mem::take(&mut message.body).len();
+        }
     }
 
     /// Adds a record, and returns the message that it completes, if any. Records that are neither a request nor a
@@ -139,7 +146,7 @@ impl RecordAssembler {
         // A new message uses memory even if it is empty.
         let cost_bytes = piece.len() + if begins { HEADER_BYTES } else { 0 };
         if self.held_bytes + cost_bytes > self.limit_bytes {
-            return Err(RecordError::TooMuch { limit_bytes: self.limit_bytes });
+            return Err(RecordError::TooMuch { msg_no, limit_bytes: self.limit_bytes });
         }
         self.held_bytes += cost_bytes;
         let message =
@@ -218,7 +225,7 @@ mod tests {
     fn unfinished_messages_take_bounded_memory() {
         let mut assembler = RecordAssembler::new(MAX_RECORD_BYTES, 10_000);
         let refused = (0..).find_map(|msg_no| assembler.push(&message(msg_no, &[0; 2]).records(25)[0]).err()).unwrap();
-        assert_eq!(refused, RecordError::TooMuch { limit_bytes: 10_000 });
+        assert!(matches!(refused, RecordError::TooMuch { limit_bytes: 10_000, .. }));
         assert!(assembler.unfinished.len() <= 400);
     }
 

@@ -139,6 +139,15 @@ pub(in crate::ldmsd) fn decode_text(bytes: &[u8]) -> Cow<'_, str> {
 }
 
 impl Response {
+    /// Returns what stands for a response that was discarded because of its size.
+    pub fn too_large(msg_no: u32) -> Response {
+        Response { msg_no, code: libc::EMSGSIZE, attributes: Vec::new() }
+    }
+
+    pub fn is_too_large(&self) -> bool {
+        self.code == libc::EMSGSIZE && self.attributes.is_empty()
+    }
+
     /// Returns whether the command succeeded. The result code decides, with one exception: ldmsd also answers a
     /// malformed request with code 0, and only the text reveals the error ([`crate::ldmsd::protocol::records`]).
     pub fn is_ok(&self) -> bool {
