@@ -56,7 +56,7 @@ aggregators:
         type: active                 # The aggregator connects to the producer.
         updaters:
           - mode: pull               # pull, auto (use each metric set's own interval), push or onchange
-            interval: 1s             # It pulls about 150 ms after the samplers sample, unless you set `offset`.
+            interval: 1s             # It pulls shortly after the samplers sample, unless you set `offset`.
             # sets:                  # Pull only the matching metric sets. Default: all
             #   - { regex: meminfo, field: schema }
     # subscribe:                     # Streams and messages that the group receives

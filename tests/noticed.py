@@ -34,15 +34,16 @@ PROFILE = ["--config", "profile.dev.package.maestro.opt-level=1", "--config", "p
 
 # What is no longer so; the function, and what it returns then; who should notice.
 FUNCTIONS = [
-    ("who is out of reach may still work", "src/controller/failure_detector.rs", "evidence", "Some(Evidence::Failed)", WORLDS),
+    ("who is out of reach may still work", "src/controller/failure_detector.rs", "evidence", "Some(Evidence::Disconnected)", WORLDS),
     ("a lost aggregator is found out by the level above", "src/controller/failure_detector.rs", "evidence", "None", WORLDS),
+    ("a busy aggregator is not down", "src/controller/failover/patience.rs", "excused_until", "self.since", WORLDS),
     ("dead connections are renewed", "src/controller/repairs/connection_repair.rs", "diagnose", "Liveness::Cleared", WORLDS),
     ("deletions spare daemons that lose count", "src/controller/repairs/deletion_guard.rs", "refcount_loss", "None", WORLDS),
     ("who fails again and again rests", "src/controller/repairs/crash_loops.rs", "on_down", "", WORLDS),
     ("who cannot store does not collect", "src/controller/failover/store_failover.rs", "poll", "None", WORLDS),
     ("stops fall far from ticks", "src/controller/facts/update_schedule.rs", "until_best_handover", "Duration::ZERO", WORLDS),
     ("handovers wait for the first update", "src/controller/group/handover_progress.rs", "earliest_stop", "MonoTime::ORIGIN", WORLDS),
-    ("who takes over is updated faster at first", "src/controller/daemon/boosts.rs", "poll", "Vec::new()", WORLDS),
+    ("who takes over is updated faster at first", "src/controller/daemon/boosts.rs", "due", "Vec::new()", WORLDS),
     ("who changes what maestro set gets a truce", "src/controller/daemon/drift.rs", "postpone_stops", "None", WORLDS),
     ("what is refused is tried less and less often", "src/controller/daemon/retries.rs", "postponed_until", "None", WORLDS),
     ("a policy that ends its daemon is withheld", "src/controller/daemon/policy_quarantine.rs", "on_daemon_down", "", WORLDS),

@@ -61,6 +61,8 @@ pub struct ApplyRequest {
 pub enum Report {
     /// The result of a [`Message::LookUp`].
     Metrics(MetricList),
+    /// An aggregator has responded to its first probe. [`Report::Up`] or [`Report::Down`] follows.
+    FirstResponse,
     /// The daemon is connected, authenticated and fully observed.
     Up {
         /// The ID of the new connection.

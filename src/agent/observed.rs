@@ -62,6 +62,8 @@ pub struct Collected {
     pub sets: Vec<CollectedSet>,
     /// The names of the sets that were queried; `None` if all sets were.
     pub queried_sets: Option<Vec<String>>,
+    /// The list of all sets exceeded the limit on a response, so no set counts as queried.
+    pub is_too_large: bool,
     /// The aggregator's memory for metric sets; `None` if it was not reported.
     pub memory: Option<SetMemory>,
     /// The write statistics of each storage policy; `None` if it was not requested, or if the query would crash the

@@ -109,13 +109,14 @@ struct Arguments {
     #[arg(help_heading = "Balancing")]
     standby: bool,
 
-    /// Time between health probes of an aggregator (100ms to 1h). Samplers are probed at ten times this interval
+    /// Time between health probes of an aggregator (100ms to 1h). Samplers are queried at five times this interval,
+    /// and at most every 5s
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration_between("100ms", "1h"))]
     #[arg(help_heading = "Failure detection")]
     probe_interval: Duration,
 
-    /// Mark a daemon as down after this long without a response (100ms to 1h). Connecting and configuring use --timeout
-    /// instead
+    /// Mark a daemon as down after this long without a response (100ms to 1h), or later if it may only be busy.
+    /// Connecting and configuring use --timeout instead
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = duration_between("100ms", "1h"))]
     #[arg(help_heading = "Failure detection")]
     probe_deadline: Duration,
@@ -343,13 +344,11 @@ fn run_options(arguments: &Arguments, recorder: EventRecorder) -> anyhow::Result
     }
     let agents = AgentSettings {
         timeout: arguments.timeout,
-        probe_interval: arguments.probe_interval,
-        sampler_probe_interval: arguments.probe_interval * 10,
         probe_deadline: arguments.probe_deadline.min(arguments.timeout),
-        ..AgentSettings::default()
+        ..AgentSettings::with_probe_interval(arguments.probe_interval)
     };
     let controller = controller::Settings {
-        settle_timeout: agents.probe_deadline,
+        agents,
         return_delay: arguments.return_delay,
         standby: arguments.standby,
         rebalance: match arguments.rebalance {
@@ -360,7 +359,7 @@ fn run_options(arguments: &Arguments, recorder: EventRecorder) -> anyhow::Result
         ..controller::Settings::default()
     };
     let host = ThisHost::query().map_or_else(|_| "maestro".into(), |machine| machine.name.into());
-    Ok(RunOptions { copy: None, max_removed_percent: arguments.max_removed, controller, agents, recorder, host, taken })
+    Ok(RunOptions { copy: None, max_removed_percent: arguments.max_removed, controller, recorder, host, taken })
 }
 
 /// Formats the options that determine the active configuration and the placement of producers. These options must be

@@ -15,10 +15,13 @@
 //! least half of a group, become unresponsive together, the verdict waits for [`PARTITION_GRACE`]. If the whole group
 //! is unresponsive, it waits until a member responds.
 //!
+//! While a suspect may only be busy ([`crate::controller::failover::patience`]), nothing but a closed connection counts
+//! against it. If it has been busy before, its silence is no sign that maestro is cut off either.
+//!
 //! A connection that was closed or refused needs no verdict, and neither does a sampler: these daemons are down
 //! immediately.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::agent::{FailureKind, LATE_REPLY_AGE, Silence};
@@ -45,6 +48,8 @@ const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
 /// How long to keep probing downstream for an unresponsive aggregator that has timed out without evidence. A temporary
 /// fast updater ([`crate::controller::first_fetch::boosting`]) has made a fetch by then.
 const PROBING_AFTER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Probing begins this long before the excuse of a suspect ends, so that the evidence is at hand by then.
+const PROBING_LEAD: Duration = Duration::from_millis(1_500);
 /// The longest time from when a sample is due until the routine probe, which runs every second, sees it downstream.
 const MAX_SAMPLE_DETECTION_DELAY: Duration = Duration::from_secs(2);
 /// Aggregators that become unresponsive within this window probably have a common cause.
@@ -99,11 +104,22 @@ pub(super) struct Failure {
 struct Suspect {
     /// When the unanswered request was sent.
     since: MonoTime,
+    /// Until when the suspect may only be busy.
+    excused_until: MonoTime,
     phase: Phase,
-    /// No other member of the group responds, so no aggregator could take over.
-    is_group_unresponsive: bool,
+    partners: Partners,
     proof: Option<ProofOfLife>,
     last_probe_at: MonoTime,
+}
+
+/// Whether another member of a suspect's group could take over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Partners {
+    /// One responds, or the group has no other member. A sole aggregator cannot lose producers by a wrong verdict.
+    Available,
+    /// None responds, but one is only busy.
+    Busy,
+    Unresponsive,
 }
 
 /// The newest sample that the downstream aggregator has fetched from an unresponsive aggregator. With long intervals,
@@ -119,6 +135,11 @@ struct ProofOfLife {
 enum Phase {
     /// A reply has been outstanding for [`LATE_REPLY_AGE`], but the agent has not timed out.
     Late,
+    /// The agent has timed out, but the suspect may only be busy.
+    Excused {
+        error: AgentError,
+        timed_out_at: MonoTime,
+    },
     /// The agent has timed out. Without further evidence, the suspect has failed at `deadline`.
     TimedOut {
         error: AgentError,
@@ -136,8 +157,9 @@ enum Evidence {
     Alive {
         fetched_after: MonoTime,
     },
-    /// A fetch from the suspect hangs, or the connection to it has closed.
-    Failed,
+    /// A fetch from the suspect hangs.
+    Stuck,
+    Disconnected,
 }
 
 impl FailureDetector {
@@ -155,7 +177,7 @@ impl FailureDetector {
         match silence {
             Silence::Recovered => return self.on_response(daemon),
             Silence::Late | Silence::Overdue(_) if !is_aggregator_up(site, views, daemon) => {}
-            Silence::Late => self.on_reply_still_pending(daemon, now),
+            Silence::Late => self.on_reply_still_pending(views, daemon, now),
             Silence::Overdue(reason) => {
                 let error = AgentError { reason, kind: FailureKind::Other, is_connected: true };
                 self.on_timeout(site, views, daemon, error, now);
@@ -179,22 +201,25 @@ impl FailureDetector {
             self.on_timeout(site, views, daemon, error, now);
             return None;
         }
-        self.forget(daemon);
-        Some(Failure { daemon: daemon.clone(), error, since: now })
+        // An aggregator that hangs and is then restarted has failed when the hang began.
+        let suspect =
+            self.suspects.remove(daemon).filter(|suspect| suspect.proof.is_none() || suspect.has_only_old_sample());
+        Some(Failure { daemon: daemon.clone(), error, since: suspect.map_or(now, |suspect| suspect.since) })
     }
 
     /// Records an aggregator as unresponsive, so that the next [`Self::poll`] starts probing downstream.
-    fn on_reply_still_pending(&mut self, aggregator: &Name, now: MonoTime) {
+    fn on_reply_still_pending(&mut self, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) {
         self.suspects.entry(aggregator.clone()).or_insert(Suspect {
             since: now - LATE_REPLY_AGE,
+            excused_until: views.of(aggregator).map_or(now, |view| view.responsiveness.excused_until),
             phase: Phase::Late,
-            is_group_unresponsive: false,
+            partners: Partners::Available,
             proof: None,
             last_probe_at: MonoTime::ORIGIN,
         });
     }
 
-    /// Records that the agent of an aggregator has timed out. The first timeout sets the deadline for the verdict.
+    /// Records that the agent of an aggregator has timed out.
     fn on_timeout(
         &mut self,
         site: &IndexedCluster,
@@ -203,16 +228,25 @@ impl FailureDetector {
         error: AgentError,
         now: MonoTime,
     ) {
-        self.on_reply_still_pending(aggregator, now);
-        let deadline = if self.may_be_cut_off(site, views, aggregator, now) { now + PARTITION_GRACE } else { now };
+        self.on_reply_still_pending(views, aggregator, now);
         let Some(suspect) = self.suspects.get_mut(aggregator) else { return };
         match &mut suspect.phase {
-            Phase::Late => {
-                suspect.phase = Phase::TimedOut { error, deadline, warned_group: None };
-                suspect.proof = suspect.proof.or_else(|| unexpired_sample(site, views, aggregator, now));
-            }
-            Phase::TimedOut { error: previous, .. } => *previous = error,
+            Phase::Late => suspect.phase = Phase::Excused { error, timed_out_at: now },
+            Phase::Excused { error: previous, .. } | Phase::TimedOut { error: previous, .. } => *previous = error,
             Phase::Failed { .. } => {}
+        }
+        self.end_excuse(site, views, aggregator, now);
+    }
+
+    /// Sets the deadline for the verdict on a suspect that has timed out, once its excuse has ended.
+    fn end_excuse(&mut self, site: &IndexedCluster, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) {
+        let grace = if self.may_be_cut_off(site, views, aggregator, now) { PARTITION_GRACE } else { Duration::ZERO };
+        if let Some(suspect) = self.suspects.get_mut(aggregator).filter(|suspect| suspect.excused_until <= now)
+            && let Phase::Excused { error, timed_out_at } = &suspect.phase
+        {
+            suspect.phase =
+                Phase::TimedOut { error: error.clone(), deadline: *timed_out_at + grace, warned_group: None };
+            suspect.proof = suspect.proof.or_else(|| unexpired_sample(site, views, aggregator, now));
         }
     }
 
@@ -240,11 +274,13 @@ impl FailureDetector {
         if self.suspects.is_empty() {
             return verdicts;
         }
-        let in_unresponsive_group: BTreeSet<Name> =
-            self.suspects.keys().filter(|name| self.is_group_unresponsive(site, views, name)).cloned().collect();
-        for (aggregator, suspect) in &mut self.suspects {
+        for aggregator in self.suspects.keys().cloned().collect::<Vec<_>>() {
+            self.end_excuse(site, views, &aggregator, now);
+        }
+        let partners: Vec<Partners> = self.suspects.keys().map(|name| self.partners(site, views, name, now)).collect();
+        for ((aggregator, suspect), partners) in self.suspects.iter_mut().zip(partners) {
             if !matches!(suspect.phase, Phase::Failed { .. }) {
-                suspect.set_group_unresponsive(in_unresponsive_group.contains(aggregator), now);
+                suspect.set_partners(partners, now);
                 if suspect.has_only_old_sample() {
                     // The downstream aggregator may have failed since.
                     suspect.proof = unexpired_sample(site, views, aggregator, now);
@@ -268,8 +304,10 @@ impl FailureDetector {
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        let deadlines =
-            |suspect: &Suspect| [suspect.failure_deadline(), suspect.next_probe(), suspect.warning_deadline()];
+        let deadlines = |suspect: &Suspect| {
+            let end_of_excuse = matches!(suspect.phase, Phase::Excused { .. }).then_some(suspect.excused_until);
+            [end_of_excuse, suspect.failure_deadline(), suspect.next_probe(), suspect.warning_deadline()]
+        };
         self.suspects.values().flat_map(deadlines).flatten().min()
     }
 
@@ -283,7 +321,8 @@ impl FailureDetector {
 
     /// Returns whether a request to an aggregator has timed out, and the aggregator has not been declared failed.
     pub(super) fn has_timed_out(&self, aggregator: &Name) -> bool {
-        self.suspects.get(aggregator).is_some_and(|suspect| matches!(suspect.phase, Phase::TimedOut { .. }))
+        let phase = self.suspects.get(aggregator).map(|suspect| &suspect.phase);
+        matches!(phase, Some(Phase::Excused { .. } | Phase::TimedOut { .. }))
     }
 
     /// Returns since when an aggregator has been unresponsive, if it has timed out and has neither a [`ProofOfLife`]
@@ -297,18 +336,27 @@ impl FailureDetector {
 
     /// Returns whether several members of an aggregator's group, and at least half, became unresponsive together.
     fn may_be_cut_off(&self, site: &IndexedCluster, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
-        let Some(group) = site.group_of(aggregator) else { return false };
-        let suspects = group.aggregators.iter().filter_map(|member| self.suspects.get(member));
-        let unresponsive = suspects.filter(|suspect| now < suspect.since + CORRELATION_WINDOW).count();
-        let responsive = group.aggregators.iter().filter(|member| self.responds(views, member)).count();
+        let Some((group, own)) = site.group_of(aggregator).zip(self.suspects.get(aggregator)) else { return false };
+        let is_correlated = |member: &&Name| {
+            let since = self.suspects.get(*member).map(|suspect| suspect.since);
+            since.is_some_and(|since| since.max(own.since) - since.min(own.since) < CORRELATION_WINDOW)
+        };
+        let (busy, others): (Vec<_>, Vec<_>) = group.aggregators.iter().partition(|member| is_busy(views, member, now));
+        let unresponsive = others.iter().copied().filter(is_correlated).count();
+        let responsive = busy.len() + others.iter().filter(|member| self.responds(views, member)).count();
         unresponsive > 1 && unresponsive >= responsive
     }
 
-    /// Returns whether no member of a suspect's group responds. A group of one does not count: its aggregator cannot
-    /// lose producers by a wrong verdict.
-    fn is_group_unresponsive(&self, site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name) -> bool {
-        let Some(group) = site.group_of(suspect) else { return false };
-        group.aggregators.len() > 1 && !group.aggregators.iter().any(|member| self.responds(views, member))
+    fn partners(&self, site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name, now: MonoTime) -> Partners {
+        let members = site.group_of(suspect).into_iter().flat_map(|group| &group.aggregators);
+        let others: Vec<&Name> = members.filter(|member| *member != suspect).collect();
+        if others.is_empty() || others.iter().any(|member| self.responds(views, member)) {
+            Partners::Available
+        } else if others.iter().any(|member| is_busy(views, member, now)) {
+            Partners::Busy
+        } else {
+            Partners::Unresponsive
+        }
     }
 
     fn responds(&self, views: &dyn DaemonViews, aggregator: &Name) -> bool {
@@ -317,33 +365,34 @@ impl FailureDetector {
 }
 
 impl Suspect {
-    fn set_group_unresponsive(&mut self, is_unresponsive: bool, now: MonoTime) {
-        let has_member_returned = self.is_group_unresponsive && !is_unresponsive;
+    fn set_partners(&mut self, partners: Partners, now: MonoTime) {
+        let has_member_returned = self.partners == Partners::Unresponsive && partners == Partners::Available;
         if has_member_returned && let Phase::TimedOut { deadline, .. } = &mut self.phase {
             *deadline = (*deadline).max(now + GROUP_RETURN_GRACE);
         }
-        self.is_group_unresponsive = is_unresponsive;
+        self.partners = partners;
     }
 
     /// Applies the table in the module documentation, and records a proof of life. Returns whether the suspect has
     /// failed.
     fn judge(&mut self, site: &IndexedCluster, evidence: Option<Evidence>, now: MonoTime) -> bool {
         match evidence {
-            Some(Evidence::Failed) => return true,
+            Some(Evidence::Disconnected) => return true,
+            Some(Evidence::Stuck) if self.excused_until <= now => return true,
             Some(Evidence::Alive { fetched_after })
                 if self.proof.is_none_or(|proof| proof.fetched_after < fetched_after) =>
             {
                 let expires_at = fetched_after + longest_arrival_interval(site) + PARTITION_GRACE;
                 self.proof = Some(ProofOfLife { fetched_after, expires_at });
             }
-            Some(Evidence::Alive { .. }) | None => {}
+            Some(Evidence::Alive { .. } | Evidence::Stuck) | None => {}
         }
         self.failure_deadline().is_some_and(|deadline| deadline <= now)
     }
 
     fn fail(&mut self, aggregator: &Name, now: MonoTime) -> Failure {
         let error = match std::mem::replace(&mut self.phase, Phase::Failed { at: now }) {
-            Phase::TimedOut { error, .. } => error,
+            Phase::Excused { error, .. } | Phase::TimedOut { error, .. } => error,
             Phase::Late | Phase::Failed { .. } => AgentError {
                 reason: DownReason::Silent(DownCause::NoAnswerOrSamples),
                 kind: FailureKind::Other,
@@ -371,7 +420,7 @@ impl Suspect {
     /// Returns when the aggregator counts as failed if no evidence arrives.
     fn failure_deadline(&self) -> Option<MonoTime> {
         match self.phase {
-            Phase::TimedOut { deadline, .. } if !self.is_group_unresponsive => {
+            Phase::TimedOut { deadline, .. } if self.partners == Partners::Available => {
                 Some(self.proof.map_or(deadline, |proof| deadline.max(proof.expires_at)))
             }
             _ => None,
@@ -393,16 +442,20 @@ impl Suspect {
 
     /// Returns the time of the next urgent probe, or `None` if the routine probes are enough.
     fn next_probe(&self) -> Option<MonoTime> {
+        let start = self.since.max(self.excused_until - PROBING_LEAD);
         let next = self.last_probe_at + SUSPECT_PROBE_INTERVAL;
         match self.phase {
-            Phase::Late if self.proof.is_none() => Some(next),
-            Phase::TimedOut { .. } if self.has_only_old_sample() && next < self.since + PROBING_AFTER_TIMEOUT => {
-                Some(next)
-            }
+            Phase::Late | Phase::Excused { .. } if self.proof.is_none() => Some(next.max(start)),
+            Phase::TimedOut { .. } if self.has_only_old_sample() && next < start + PROBING_AFTER_TIMEOUT => Some(next),
             Phase::Failed { at } if next < at + PROBING_AFTER_FAILURE => Some(next),
             _ => None,
         }
     }
+}
+
+/// Returns whether an aggregator is silent as it has been before, within its excuse.
+fn is_busy(views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
+    views.up(aggregator).is_some_and(|view| view.responsiveness.is_excused(now) && !view.responsiveness.is_prompt(now))
 }
 
 fn is_aggregator_up(site: &IndexedCluster, views: &dyn DaemonViews, daemon: &Name) -> bool {
@@ -434,8 +487,11 @@ fn evidence(site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name, sinc
     for (downstream, producer) in collectors(site, suspect) {
         let Some(producer) = views.running(downstream, producer) else { continue };
         let has_disconnected = !producer.is_connected && producer.connection_since.is_some_and(|at| at > since);
-        if has_disconnected || matches!(producer.state(), CollectionState::Stuck { .. }) {
-            return Some(Evidence::Failed);
+        if has_disconnected {
+            return Some(Evidence::Disconnected);
+        }
+        if matches!(producer.state(), CollectionState::Stuck { .. }) {
+            return Some(Evidence::Stuck);
         }
         if let Some(fetched_after) = producer.flow.fetched_after
             && fetched_after >= since
@@ -485,7 +541,7 @@ mod tests {
     fn late_aggregator_fails_before_its_timeout_if_the_downstream_fetch_hangs() {
         let mut state = collecting();
         let mut detector = FailureDetector::default();
-        detector.on_reply_still_pending(&name("a-1"), at(10).mono);
+        detector.on_reply_still_pending(&state.daemons, &name("a-1"), at(10).mono);
         let verdicts = detector.poll(&state.site, &state.daemons, at(10).mono);
         assert!(verdicts.failures.is_empty());
         assert_eq!(verdicts.to_probe, [(name("a-1"), at(9).mono)]);

@@ -7,6 +7,7 @@ use crate::agent::{Collected, FailureKind, Observed};
 use crate::config::model::Cluster;
 use crate::config::parse;
 use crate::controller::checkpoint::Checkpoint;
+use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::facts::view::Flow;
@@ -15,6 +16,7 @@ use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::planning::plan_context;
 use crate::controller::planning::plan_context::PlanInputs;
+use crate::controller::sampling::PluginStats;
 use crate::controller::state::ClusterState;
 use crate::controller::targets;
 use crate::desired::IndexedCluster;
@@ -195,19 +197,36 @@ pub(super) fn plan(state: &mut ClusterState, group: &str, second: u64) -> PlanOu
 }
 
 pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> ReconcileOutcome {
+    let open_listeners = &mut OpenListeners::default();
     let context = ReconcileContext {
-        open_listeners: &mut Default::default(),
-        site: &state.site,
-        schedule: &state.schedule,
-        plugin_stats: &state.plugin_stats,
-        is_weighed: false,
         is_paused: state.drains.is_paused(&name(daemon)),
+        ..reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, at(second))
+    };
+    state.daemons.get_mut(&name(daemon)).unwrap().reconcile(context)
+}
+
+/// Returns the context of a daemon that nothing else in the cluster affects.
+pub(super) fn reconcile_context<'a>(
+    site: &'a IndexedCluster,
+    schedule: &'a UpdateSchedule,
+    plugin_stats: &'a PluginStats,
+    open_listeners: &'a mut OpenListeners,
+    now: Now,
+) -> ReconcileContext<'a> {
+    ReconcileContext {
+        site,
+        schedule,
+        plugin_stats,
+        open_listeners,
+        is_weighed: false,
+        is_paused: false,
         disconnected_aggregators: BTreeSet::new(),
         leaving_endpoints: BTreeSet::new(),
         incompatible_aggregators: Default::default(),
         moved_and_down: BTreeSet::new(),
         disconnected_and_up: Vec::new(),
-        now: at(second),
-    };
-    state.daemons.get_mut(&name(daemon)).unwrap().reconcile(context)
+        boost_sources: Default::default(),
+        other_levels: Default::default(),
+        now,
+    }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::agent::AgentSettings;
 use crate::config::model::{AggregatorGroup, Producer, StoragePolicy, schema_matcher};
 use crate::controller::cluster::daemons::{Daemons, Shard};
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors, hops_from};
+use crate::controller::cluster::set_counts::SetCounts;
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::daemon::Reconciler;
+use crate::controller::daemon::{Reconciler, Rescheduled};
 use crate::controller::facts::decomposition::Decompositions;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::sampler_report::SetReport;
@@ -22,7 +22,7 @@ use crate::controller::sampling::PluginStats;
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::ldmsd::Expectation;
 use crate::report::status::Refusal;
-use crate::util::Name;
+use crate::util::{Name, Now};
 
 /// The configuration in effect, the state of the daemons, and the plans of the groups.
 #[derive(Debug, Default)]
@@ -65,6 +65,10 @@ impl From<Hop<'_>> for Connection {
 impl Owners for ClusterState {
     fn owner_of(&self, group: &Name, producer: &Name) -> Option<&Name> {
         self.planners.get(group)?.owners().get(producer)
+    }
+
+    fn owned_by(&self, aggregator: &Name) -> Vec<&Name> {
+        self.planner_of(aggregator).map(|planner| planner.owned_by(aggregator)).unwrap_or_default()
     }
 }
 
@@ -129,6 +133,23 @@ impl ClusterState {
     /// Returns the groups that collect from the aggregators of `group`. A group may occur more than once.
     pub(super) fn downstream_groups<'a>(&'a self, group: &Name) -> impl Iterator<Item = &'a Name> + use<'a> {
         self.members(group).iter().flat_map(|aggregator| self.site.relations.groups_above(aggregator))
+    }
+
+    pub(super) fn set_counts(&self) -> SetCounts<'_> {
+        SetCounts { site: &self.site, views: &self.daemons, owners: self }
+    }
+
+    /// Returns how far the aggregators upstream and downstream of a daemon are with a change of offsets, if the daemon
+    /// has an old offset itself.
+    pub(super) fn other_levels_rescheduled(&self, daemon: &Name, now: Now) -> Rescheduled {
+        let is_affected = self.daemons.get(daemon).is_some_and(|daemon| daemon.has_old_offset(&self.site));
+        let Some(group) = self.site.relations.group_of(daemon).filter(|_| is_affected) else {
+            return Rescheduled::Always;
+        };
+        let mut groups = self.site.groups_downstream_of(self.members(group));
+        groups.extend(self.site.relations.all_upstream_groups(group));
+        let others = groups.into_iter().flat_map(|group| self.members(group)).filter_map(|name| self.daemons.get(name));
+        others.filter(|other| other.is_up()).map(|other| other.rescheduled(&self.site, now)).max().unwrap_or_default()
     }
 
     /// Returns the producer of a connection; `None` if the aggregator's group does not have it.
@@ -212,8 +233,9 @@ impl ClusterState {
 
     /// Returns the longest time until a change on a sampler shows in its report.
     pub(super) fn report_delay(&self) -> Duration {
-        let agents = AgentSettings::default().scaled_for(self.site.cluster.daemons.len());
-        agents.sampler_resync_interval + PUBLISH_INTERVAL
+        let most_sets = self.daemons.reports().profiles().map(|profile| profile.sets.len()).max().unwrap_or(0);
+        let agents = self.settings.agents.scaled_for(self.site.cluster.daemons.len());
+        agents.sampler_resync_interval.max(agents.resync_interval_for(most_sets)) + PUBLISH_INTERVAL
     }
 
     /// Returns the sampling interval of a metric set, or `None` if it is unknown or the plugin is event-driven.

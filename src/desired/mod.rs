@@ -71,7 +71,7 @@ pub(crate) use store_plugins::{
 pub use subject::Subject;
 pub(crate) use unmanaged::{UnmanagedObjects, untouched_objects};
 pub(crate) use updaters::ownership::{implemented_by, is_made_by_maestro};
-pub(crate) use updaters::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
+pub(crate) use updaters::sets_by_name;
 pub use withholding::Withheld;
 
 use crate::ldmsd::{Numbering, Observation};

@@ -22,7 +22,6 @@ use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use boosts::{JUST_MORE_THAN_A_SECOND_US, boost_interval_us};
 pub(super) use edits::edits;
 
 use self::ownership::{free_names, implemented_by};

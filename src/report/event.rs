@@ -132,14 +132,23 @@ impl ClusterEvent {
     }
 
     /// Adds, if `is_unknown`, that the outage began while this maestro instance was not watching.
-    pub(crate) fn with_unknown_loss(mut self, is_unknown: bool) -> ClusterEvent {
-        if is_unknown {
-            if !self.doing.is_empty() {
-                self.doing.push(' ');
-            }
-            self.doing += "The number of samples that were lost before this maestro instance took over is unknown.";
-            self.is_loss_unknown = true;
+    pub(crate) fn with_unknown_loss(self, is_unknown: bool) -> ClusterEvent {
+        let text = "The number of samples that were lost before this maestro instance took over is unknown.";
+        if is_unknown { self.with_uncounted_loss(text) } else { self }
+    }
+
+    /// Adds, if `is_possible`, that an aggregator may have stood still while it did not respond.
+    pub(crate) fn with_unseen_loss(self, is_possible: bool) -> ClusterEvent {
+        let text = "It is unknown whether samples were lost while it did not respond. Check the stored data.";
+        if is_possible { self.with_uncounted_loss(text) } else { self }
+    }
+
+    fn with_uncounted_loss(mut self, text: &str) -> ClusterEvent {
+        if !self.doing.is_empty() {
+            self.doing.push(' ');
         }
+        self.doing += text;
+        self.is_loss_unknown = true;
         self
     }
 

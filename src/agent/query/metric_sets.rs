@@ -36,12 +36,16 @@ pub(in crate::agent) fn commands_for_all(include_stores: bool, senders: &[Name])
 /// Parses the responses to [`commands_for_all`]. Returns `None` if the daemon did not list its sets.
 pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) -> Option<Collected> {
     let [_daemon_status, memory, sets, ..] = responses else { return None };
+    if sets.is_too_large() {
+        return Some(Collected { queried_sets: Some(Vec::new()), is_too_large: true, ..Collected::default() });
+    }
     let responses_to = |verb| commands.iter().zip(responses).filter(move |(command, _)| command.verb == verb);
     let senders = responses_to(Verb::StrgpPiStats)
         .filter_map(|(command, response)| Some((command.get(Attribute::Name)?.into(), response.json().ok()?)));
     Some(Collected {
         sets: parse_json(sets)?,
         queried_sets: None,
+        is_too_large: false,
         memory: parse_json(memory),
         stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
         senders: senders.collect(),

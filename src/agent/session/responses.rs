@@ -21,6 +21,7 @@ impl Session {
 
     /// Handles the directory of metric sets that the batch in flight has requested.
     pub fn on_directory(&mut self, directory: Vec<SetInfo>, now: MonoTime) -> Option<Report> {
+        self.schedule.record_directory(directory.len());
         self.exchange.as_mut()?.directory = Some(directory);
         self.record_sign_of_life(now);
         self.finish_exchange_if_complete(now)
@@ -60,7 +61,7 @@ impl Session {
     fn on_first_probe(&mut self, responses: &[Response], duration: Duration, now: MonoTime) -> Option<Report> {
         self.stage = Stage::FirstQuery;
         if !probe::shows_unconfigured_sampler(responses, self.sections) {
-            return None;
+            return self.sections.aggregates.then_some(Report::FirstResponse);
         }
         let query = self.status_query(full_scope(self.sections));
         Some(self.on_status(&query, responses, Vec::new(), duration, now))

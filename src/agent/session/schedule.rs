@@ -34,6 +34,8 @@ pub(super) struct PollSchedule {
     cooldown_end: MonoTime,
     /// The number of status queries so far that were full or that read the plugins' samples.
     plugin_queries: u32,
+    /// The number of metric sets in the daemon's last directory.
+    sets: usize,
 }
 
 impl PollSchedule {
@@ -45,6 +47,7 @@ impl PollSchedule {
             next_plugin_query: MonoTime::ORIGIN,
             cooldown_end: MonoTime::ORIGIN,
             plugin_queries: 0,
+            sets: 0,
         }
     }
 
@@ -94,9 +97,16 @@ impl PollSchedule {
         fraction: f64,
         now: MonoTime,
     ) {
-        let interval =
-            if sections.aggregates { settings.resync_interval } else { self.plugin_query_interval(settings) };
+        let interval = if sections.aggregates {
+            settings.resync_interval
+        } else {
+            self.plugin_query_interval(settings).max(settings.resync_interval_for(self.sets))
+        };
         self.next_resync = round_down_to_tick(now + interval.mul_f64(fraction));
+    }
+
+    pub(super) fn record_directory(&mut self, sets: usize) {
+        self.sets = sets;
     }
 
     /// Starts the cooldown after a status query that took `duration`.

@@ -51,6 +51,7 @@ impl Fixture {
 
     fn up() -> Fixture {
         let mut fixture = Fixture::connected(AGGREGATES);
+        assert!(matches!(fixture.until_report(), Report::FirstResponse));
         assert!(matches!(fixture.until_report(), Report::Up { session: SESSION, pid: Some(1), .. }));
         fixture
     }
@@ -464,4 +465,17 @@ fn busy_daemon_refuses_nothing_and_is_queried_in_full_afterwards() {
     let report = fixture.until_report();
     assert!(matches!(&report, Report::Observed { observed, .. } if observed.updaters.is_some()), "{report:?}");
     assert!(fixture.now <= freed_at + 2 * SECOND);
+}
+
+#[test]
+fn listing_beyond_the_limit_is_reported_without_sets() {
+    let mut fixture = Fixture::up();
+    let request = Message::ListSets { session: SESSION, stores: false, senders: Vec::new() };
+    fixture.session.on_message(request, LeaseCheck::unlimited(), fixture.now);
+    fixture.send_batch();
+    while fixture.in_flight[0].verb != Verb::PrdcrSetStatus {
+        fixture.respond_once();
+    }
+    let report = fixture.session.on_response(Response::too_large(0), fixture.now);
+    assert!(matches!(report, Some(Report::Sets { collected, .. }) if collected.is_too_large));
 }

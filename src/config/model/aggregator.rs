@@ -169,7 +169,7 @@ record! {
         /// Type: duration. Required.
         interval: Interval = "interval", "updtr_add interval=";
         /// Delay of each fetch from the start of the interval, at most half of the interval. By default, a `pull`
-        /// updater fetches about 150 ms after its producers have new samples, or sooner if the interval is short.
+        /// updater fetches a tenth of the interval after its producers have new samples, and at least 150 ms if that fits.
         /// Type: duration. Default: Automatic.
         offset: Option<Interval> = "offset", "updtr_add offset=";
         /// Access permissions of the updater in ldmsd.

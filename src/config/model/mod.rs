@@ -37,6 +37,7 @@ pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};
 pub(crate) use exemptions::{ExemptionMap, UNTIL_UP_LIMIT};
 pub use lookup::{UnknownNames, find_daemons};
 pub use offsets::Collision;
+pub(crate) use offsets::Fetch;
 pub use pace::Pace;
 pub(crate) use plugin::may_be_same_set;
 pub use plugin::{Advertiser, AdvertiserTarget, Plugin, PluginConfig, SamplerGroup};

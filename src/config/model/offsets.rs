@@ -12,7 +12,9 @@ use crate::ldmsd::timing::{FETCH_TIME, HINT_DELAY, SETTLING_TIME, TICK_TIME};
 use crate::util::time::micros;
 use crate::util::{Interval, Name};
 
-/// The delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
+/// A level gets the interval divided by this number to finish its tick, because many metric sets take seconds.
+const GAPS_PER_INTERVAL: u64 = 10;
+/// The least delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
 const LEVEL_DELAY_US: u64 = MIN_DELAY_US + FETCH_DURATION_US;
 /// The minimum delay between a source's sample or fetch and the updater's fetch. A configured offset that gives a
 /// shorter delay is a [`Collision`].
@@ -27,6 +29,14 @@ const FIRST_FETCH_WINDOW_US: u64 = micros(SETTLING_TIME) + 2 * LEVEL_DELAY_US;
 /// sample would depend for too long on maestro staying alive.
 const IN_STEP_INTERVALS: RangeInclusive<Duration> = SETTLING_TIME.saturating_mul(2)..=Duration::from_secs(60);
 
+/// One schedule on which an updater fetches.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Fetch {
+    pub(crate) ticks: Ticks,
+    /// How long after a tick the sources still offer the sample of that tick.
+    pub(crate) on_offer_for: Duration,
+}
+
 /// An updater whose configured offset is too close to that of its sources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Collision {
@@ -40,7 +50,7 @@ pub struct Collision {
 impl Collision {
     /// The suggested fix for an updater whose offset is too close to that of its sources.
     pub(crate) const HELP: &str =
-        "remove the updater's `offset`, so that maestro schedules the updater about 150 ms after its producers";
+        "remove the updater's `offset`, so that maestro schedules the updater shortly after its producers";
 
     /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
     pub const SIMULTANEOUS: &str =
@@ -80,6 +90,11 @@ impl Cluster {
     pub(crate) fn updaters_in_step(&self, relations: &Relations) -> BTreeMap<Name, Ticks> {
         OffsetPass::through(self, relations).in_step
     }
+
+    /// Returns the schedules of each updater that fetches only at known times.
+    pub(crate) fn fetches(&self, relations: &Relations) -> BTreeMap<Name, Vec<Fetch>> {
+        OffsetPass::through(self, relations).fetches
+    }
 }
 
 impl Updater {
@@ -118,6 +133,16 @@ struct OffsetPass {
     offsets: BTreeMap<Name, u64>,
     collisions: Vec<Collision>,
     in_step: BTreeMap<Name, Ticks>,
+    fetches: BTreeMap<Name, Vec<Fetch>>,
+}
+
+/// The position of a group among the aggregator levels.
+#[derive(Clone, Copy)]
+struct Level {
+    /// The number of all levels.
+    count: u64,
+    /// The number of levels from this one to the last.
+    remaining: u64,
 }
 
 impl OffsetPass {
@@ -139,8 +164,13 @@ impl OffsetPass {
             let mut upstream = below.clone();
             upstream.extend(relations.groups_below(name).filter_map(|group| upstream_ticks.get(group)).flatten());
             let mut own = plugin_ticks(cluster, &group.plugins);
+            let level = Level { count: levels.into(), remaining: u64::from(levels - relations.level_of(name)) + 1 };
             for updater in &group.updaters {
-                let fetches = pass.schedule_updater(name, updater, &below, levels.into());
+                let fetches = pass.schedule_updater(name, updater, &below, level);
+                if matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto) && !fetches.is_empty() {
+                    let fetch = |ticks: &Ticks| Fetch { ticks: *ticks, on_offer_for: on_offer_for(*ticks, &below) };
+                    pass.fetches.insert(updater.name.clone(), fetches.iter().map(fetch).collect());
+                }
                 if let Some(fetches) = ticks_if_in_step(updater, &fetches, &upstream) {
                     pass.in_step.insert(updater.name.clone(), fetches);
                 }
@@ -159,7 +189,7 @@ impl OffsetPass {
         group: &Name,
         updater: &Updater,
         below: &BTreeSet<Ticks>,
-        levels: u64,
+        level: Level,
     ) -> BTreeSet<Ticks> {
         let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
         match updater.mode {
@@ -171,7 +201,7 @@ impl OffsetPass {
             return BTreeSet::new();
         };
         if lacks_offset(updater) {
-            ticks.offset_us = offset_after_sources(below, ticks.interval_us, levels);
+            ticks.offset_us = offset_after_sources(below, ticks.interval_us, level);
             self.offsets.insert(updater.name.clone(), ticks.offset_us);
         } else if let Some(after_us) = below.iter().find_map(|below| collision_delay_us(ticks, *below)) {
             self.collisions.push(Collision { group: group.clone(), updater: updater.name.clone(), after_us });
@@ -198,17 +228,35 @@ fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Nam
     plugins.filter_map(|plugin| Ticks::of(plugin.interval.as_ref(), plugin.offset.as_ref())).collect()
 }
 
-/// Returns an offset at which an updater fetches shortly after all schedules in `below`. ldmsd rejects an offset of
-/// more than half of the interval, so with short intervals that half is divided among the aggregator levels.
-fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, levels: u64) -> u64 {
+/// Returns how long after a tick the sources replace its sample. Faster and unknown sources count as sampling at each
+/// multiple of the interval.
+fn on_offer_for(ticks: Ticks, below: &BTreeSet<Ticks>) -> Duration {
+    let sources = below.iter().filter(|source| source.interval_us >= ticks.interval_us);
+    let age_us = sources.map(|source| after_us(ticks, *source)).max().unwrap_or(ticks.offset_us);
+    Duration::from_micros(ticks.interval_us - age_us)
+}
+
+/// Returns an offset at which an updater fetches after all schedules in `below`.
+///
+/// ldmsd rejects an offset of more than half of the interval, so the remaining levels share what their sources leave of
+/// that half. If that is too little, this level moves to the start of the next interval, and the others follow it. A
+/// later level that moved alone would be a whole interval behind, and would lose a sample in each move.
+fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, level: Level) -> u64 {
     let max_us = interval_us / 2;
-    let delay_us = LEVEL_DELAY_US.min(max_us / levels.max(1));
-    let is_free = |offset_us: &u64| {
-        let ticks = Ticks { offset_us: *offset_us, interval_us };
-        *offset_us <= max_us && below.iter().all(|below| after_us(ticks, *below) >= delay_us)
+    let share_us = max_us / level.count.max(1);
+    let min_gap_us = LEVEL_DELAY_US.min(share_us);
+    let gap_us = (interval_us / GAPS_PER_INTERVAL).clamp(min_gap_us, share_us);
+    let ticks = |offset_us| Ticks { offset_us, interval_us };
+    let after_sources = |levels: u64| {
+        below.iter().rev().filter_map(move |source| {
+            let source_us = source.offset_us % interval_us;
+            Some(source_us + gap_us.min(max_us.checked_sub(source_us)? / levels))
+        })
     };
-    let after = below.iter().rev().map(|ticks| ticks.offset_us % interval_us + delay_us);
-    after.chain([0]).find(is_free).unwrap_or(delay_us)
+    let next_interval = below.iter().all(|source| collision_delay_us(ticks(0), *source).is_none()).then_some(0);
+    let mut candidates = after_sources(level.remaining).chain(next_interval).chain(after_sources(1)).chain([0]);
+    let is_free = |offset_us: &u64| below.iter().all(|source| after_us(ticks(*offset_us), *source) >= min_gap_us);
+    candidates.find(is_free).unwrap_or(min_gap_us)
 }
 
 /// Returns the microseconds from a tick of the source to the next tick of the updater.
@@ -272,7 +320,8 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
             offsets_ms(&schedule, &schedule, &schedule)
         };
         assert_eq!(every("1s"), [Some(0), Some(150), Some(300)]);
-        assert_eq!(every("1m"), [Some(0), Some(150), Some(300)]);
+        assert_eq!(every("2s"), [Some(0), Some(200), Some(400)]);
+        assert_eq!(every("1m"), [Some(0), Some(6_000), Some(12_000)]);
         assert_eq!(every("200ms"), [Some(0), Some(50), Some(100)], "two levels share the half of a fast interval");
     }
 
@@ -281,6 +330,9 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         let second = "interval: 1s";
         assert_eq!(offsets_ms("interval: 1s, offset: 50ms", second, second), [Some(50), Some(200), Some(350)]);
         assert_eq!(offsets_ms("interval: 1s", "interval: 1s, offset: 0", second), [Some(0), Some(0), Some(150)]);
+        assert_eq!(offsets_ms("interval: 1s, offset: 300ms", second, second), [Some(300), Some(0), Some(150)]);
+        let slow = "interval: 20s";
+        assert_eq!(offsets_ms("interval: 20s, offset: 8s", slow, slow), [Some(8_000), Some(9_000), Some(10_000)]);
         assert_eq!(offsets_ms("interval: 1s, offset: 400ms", second, second), [Some(400), Some(0), Some(150)]);
         assert_eq!(offsets_ms("interval: 1s", "interval: 1s, mode: auto", second), [Some(0), None, Some(250)]);
         assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(0)]);

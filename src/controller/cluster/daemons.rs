@@ -142,7 +142,7 @@ impl DaemonViews for Daemons {
     }
 
     fn boosts(&self, aggregator: &Name) -> Option<&Boosts> {
-        self.get(aggregator).map(Reconciler::boosts)
+        self.get(aggregator).filter(|aggregator| aggregator.is_up()).map(Reconciler::boosts)
     }
 
     fn has_ignored_start(&self, aggregator: &Name) -> bool {

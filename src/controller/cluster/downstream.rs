@@ -20,6 +20,8 @@ pub(in crate::controller) enum Edges<'a> {
 /// The owners of producers, by the plans of this maestro instance.
 pub(in crate::controller) trait Owners {
     fn owner_of(&self, group: &Name, producer: &Name) -> Option<&Name>;
+
+    fn owned_by(&self, aggregator: &Name) -> Vec<&Name>;
 }
 
 /// One step downstream: `aggregator` collects from `upstream`, under the name `producer`.

@@ -30,7 +30,7 @@ pub(in crate::controller) trait DaemonViews {
     /// Returns whether an aggregator of this maestro instance keeps a producer stopped that it refuses to delete.
     fn is_stranded(&self, aggregator: &Name, producer: &Name) -> bool;
 
-    /// Returns the temporary updaters of an aggregator of this maestro instance.
+    /// Returns the temporary updaters of an aggregator of this maestro instance, if it is up.
     fn boosts(&self, aggregator: &Name) -> Option<&Boosts>;
 
     /// Returns the health of a daemon. A daemon without a view counts as down, so that nothing waits for it.

@@ -4,9 +4,13 @@
 //! ([`crate::ldmsd::operations::ticks`]). The regular updaters alone would therefore miss a sample.
 //!
 //! A boost is *pending* until the missed tick of its sets ([`ExactTiming`]), or starts at once if that is unknown. It
-//! runs until its sets have a sample, or make no more progress.
+//! runs until its sets have a sample, or make no more progress. A silence of the daemon does not end it.
+//!
+//! A regular updater that starts between a multiple of its interval and its offset skips that tick. A boost that ends
+//! before the skipped tick is repeated then.
 
 mod boost;
+mod pace;
 #[cfg(test)]
 mod tests;
 
@@ -14,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use self::boost::{Boost, RegularUpdater};
+use self::pace::{JUST_MORE_THAN_A_SECOND, interval_for};
 use crate::agent::Scope;
 use crate::config::model::Updater;
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
@@ -22,14 +27,23 @@ use crate::desired::BoostConfig;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::CollectedSet;
 use crate::util::time::{earlier, times};
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, Now, WallTime};
 
-/// The time between two queries for the samples of boosted sets.
+/// The time between two queries for the samples of a few boosted sets.
 const SAMPLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The additional pause for each set in a response, so that a large aggregator has time for other work.
 const PAUSE_PER_LISTED_SET: Duration = Duration::from_micros(100);
 /// Up to this number of sets are queried by name. A daemon scans all its producers for each name.
 const MAX_SETS_BY_NAME: usize = 50;
+
+/// What the rest of the cluster shows about the producers of a daemon's boosts.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct BoostSources {
+    /// The estimated number of each producer's metric sets.
+    pub(in crate::controller) sets: BTreeMap<Name, usize>,
+    /// The producers that are aggregators, and are silent or still run a boost themselves.
+    pub(in crate::controller) busy: BTreeSet<Name>,
+}
 
 /// The boosts of one daemon.
 #[derive(Debug, Default)]
@@ -38,6 +52,8 @@ pub(in crate::controller) struct Boosts {
     /// The number of boosts so far, which makes their names unique.
     created: u64,
     next_poll_at: MonoTime,
+    /// When the daemon last started a regular updater.
+    regular_started_at: Option<WallTime>,
 }
 
 impl Boosts {
@@ -65,9 +81,8 @@ impl Boosts {
             let next_fetch = |index: &usize| timing.next_fetch(&updaters[*index], request.served_until?);
             let first_fetch = indices.iter().map(next_fetch).min().flatten();
             let updaters = indices.into_iter().map(|index| regular[index].0.clone()).collect();
-            // The time keeps the name apart from any boost that an earlier maestro has left behind.
-            let name = format!("{}{}-{}", BoostConfig::PREFIX, now.wall.as_millis(), self.created + 1);
-            let Some(mut boost) = Boost::new(name.into(), updaters, producers, request, starts_at) else { continue };
+            let name = boost_name(self.created + 1, now);
+            let Some(mut boost) = Boost::new(name, updaters, producers, request, starts_at) else { continue };
             boost.is_deferred = !boost.is_due(now.mono);
             boost.overdue_at = first_fetch.map_or(starts_at, |tick| now.mono + (tick - now.wall));
             self.created += 1;
@@ -86,6 +101,11 @@ impl Boosts {
         has_pending
     }
 
+    /// Starts the pending boosts that count on a tick which the daemon may not have finished.
+    pub(super) fn on_tick_interrupted(&mut self, tick: WallTime, now: MonoTime) {
+        self.active.iter_mut().filter(|boost| boost.served_until >= Some(tick)).for_each(|boost| boost.start_by(now));
+    }
+
     /// Ends the boosts that await new copies from this producer alone. Returns whether there were any.
     pub(super) fn withdraw(&mut self, producer: &Name) -> bool {
         let count = self.active.len();
@@ -93,10 +113,55 @@ impl Boosts {
         self.active.len() < count
     }
 
-    /// Ends the boosts that have timed out, and returns those that the daemon should run now.
-    pub(super) fn poll(&mut self, observed: &Observation, now: MonoTime) -> Vec<BoostConfig> {
-        self.active.iter_mut().for_each(|boost| boost.observe(observed, now));
-        self.active.retain(|boost| now < boost.deadline());
+    /// Restarts the timeouts of the boosts after a silence of the daemon.
+    pub(super) fn resume(&mut self, now: MonoTime) {
+        self.active.iter_mut().for_each(|boost| boost.resume(now));
+    }
+
+    /// Keeps the boosts for some producers only.
+    pub(super) fn retain_producers(&mut self, keep: impl Fn(&Name) -> bool) {
+        self.active.retain_mut(|boost| boost.retain_producers(&keep));
+    }
+
+    pub(super) fn on_regular_updater_started(&mut self, now: WallTime) {
+        self.regular_started_at = Some(now);
+    }
+
+    pub(super) fn regular_started_at(&self) -> Option<WallTime> {
+        self.regular_started_at
+    }
+
+    /// Ends the boosts that have timed out or would gain nothing, and paces the others. Returns whether one has ended.
+    pub(super) fn poll(&mut self, observed: &Observation, sources: &BoostSources, now: Now) -> bool {
+        let count = self.active.len();
+        let sets_of = |producer: &Name| {
+            let listed = observed.producers.get(producer).map_or(0, |found| found.sets.len());
+            listed.max(sources.sets.get(producer).copied().unwrap_or(0))
+        };
+        for boost in &mut self.active {
+            boost.count_sets(sets_of);
+            if boost.is_due(now.mono) && !boost.config().producers.is_disjoint(&sources.busy) {
+                boost.await_upstream(now.mono);
+            }
+        }
+        self.active.retain(|boost| now.mono < boost.deadline() && boost.is_worthwhile());
+
+        let is_due = |boost: &Boost| boost.is_due(now.mono);
+        let shared = interval_for(self.active.iter().filter(|boost| is_due(boost)).map(Boost::work_per_tick).sum());
+        for boost in &mut self.active {
+            if is_due(boost) {
+                boost.issue(shared, || {
+                    self.created += 1;
+                    boost_name(self.created, now)
+                });
+            }
+            boost.observe(observed, now.mono);
+        }
+        self.active.len() < count
+    }
+
+    /// Returns the boosts that the daemon should run now.
+    pub(super) fn due(&self, now: MonoTime) -> Vec<BoostConfig> {
         self.active.iter().filter(|boost| boost.is_due(now)).map(|boost| boost.config().clone()).collect()
     }
 
@@ -110,19 +175,30 @@ impl Boosts {
             boost.is_queried = true;
             names = names.zip(boost.set_names(observed, MAX_SETS_BY_NAME)).map(|(all, own)| &all | &own);
         }
-        self.next_poll_at = now + SAMPLE_POLL_INTERVAL;
-        Some(match names.filter(|names| names.len() <= MAX_SETS_BY_NAME) {
-            Some(names) => Scope { samples: names.into_iter().collect(), ..Scope::default() },
-            None => Scope { all_samples: true, ..Scope::default() },
-        })
+        let (pause, scope) = match names.filter(|names| names.len() <= MAX_SETS_BY_NAME) {
+            Some(names) => (SAMPLE_POLL_INTERVAL, Scope { samples: names.into_iter().collect(), ..Scope::default() }),
+            // A set that lacks its sample now has probably just been looked up.
+            None => (JUST_MORE_THAN_A_SECOND, Scope { all_samples: true, ..Scope::default() }),
+        };
+        self.next_poll_at = now + pause;
+        Some(scope)
     }
 
     /// Takes in the response to [`Self::take_query`]. Returns the producers of the boosts that have ended.
-    pub(super) fn record_samples(&mut self, sets: &[CollectedSet], now: MonoTime) -> BTreeSet<Name> {
-        self.next_poll_at = self.next_poll_at.max(now + times(PAUSE_PER_LISTED_SET, sets.len()));
-        let has_ended = |boost: &mut Boost| std::mem::take(&mut boost.is_queried) && boost.record_samples(sets, now);
-        let ended = self.active.extract_if(.., has_ended).filter(|boost| boost.kind != BoostKind::Probe);
-        ended.flat_map(|boost| boost.config().producers.clone()).collect()
+    pub(super) fn record_samples(&mut self, sets: &[CollectedSet], now: Now) -> BTreeSet<Name> {
+        self.next_poll_at = self.next_poll_at.max(now.mono + times(PAUSE_PER_LISTED_SET, sets.len()));
+        let mut producers = BTreeSet::new();
+        self.active.retain_mut(|boost| {
+            if !(std::mem::take(&mut boost.is_queried) && boost.record_samples(sets, now.mono)) {
+                return true;
+            }
+            if boost.kind != BoostKind::Probe {
+                producers.extend(boost.config().producers.iter().cloned());
+            }
+            let skipped = self.regular_started_at.and_then(|started_at| boost.skipped_tick(started_at, now.wall));
+            skipped.inspect(|tick| boost.repeat_at(now.mono + (*tick - now.wall))).is_some()
+        });
+        producers
     }
 
     /// Returns when a query for samples is next due; `None` while no boost runs.
@@ -161,6 +237,15 @@ impl Boosts {
         self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.overdue_at <= now)
     }
 
+    /// Returns whether a boost for new copies runs, or is about to.
+    pub(in crate::controller) fn is_fetching_new_copies(&self, now: MonoTime) -> bool {
+        self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.is_due(now))
+    }
+
+    pub(in crate::controller) fn producers(&self) -> BTreeSet<&Name> {
+        self.active.iter().flat_map(|boost| &boost.config().producers).collect()
+    }
+
     pub(super) fn is_any_due(&self, now: MonoTime) -> bool {
         self.active.iter().any(|boost| boost.is_due(now))
     }
@@ -177,4 +262,9 @@ impl Boosts {
         let all = self.active.iter().filter(|boost| boost.kind != BoostKind::Probe);
         all.filter(move |boost| boost.config().producers.contains(producer))
     }
+}
+
+/// The time keeps the name apart from any boost that an earlier maestro has left behind.
+fn boost_name(number: u64, now: Now) -> Name {
+    format!("{}{}-{number}", BoostConfig::PREFIX, now.wall.as_millis()).into()
 }

@@ -8,6 +8,7 @@
 //! | Stops a producer whose sets are being stored | The end of all updates ([`super::stops`]) |
 //! | Stops a producer that is confirmed to be stuck | No gap |
 //! | Removes an updater that is being replaced | The tick that the new updater misses |
+//! | Removes an updater whose offset has changed | A tick of the new updaters on all levels ([`super::rescheduling`]) |
 //! | Removes an updater that names its producers, some of which are waiting to be stopped | These stops |
 //!
 //! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
@@ -19,14 +20,14 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::drift::stops_something;
-use super::{Activity, ReconcileOutcome, Reconciler};
+use super::{Activity, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::controller::facts::update_schedule::{
-    ASSUMED_SETS_PER_PRODUCER, TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
+    TICK_MARGIN, UpdateSchedule, until_current_tick_done, until_deletion_is_safe,
 };
 use crate::controller::facts::view::{CollectionState, ProducerView};
-use crate::desired::{Change, DaemonConfig, IndexedCluster, LastApplied, Step, Subject, implemented_by};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, Step, Subject, implemented_by};
 use crate::ldmsd::{Attribute, Verb};
-use crate::util::{Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 /// How long a producer may take to offer its first metric sets.
 const FIRST_SETS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,8 +38,8 @@ pub(super) struct DueChanges {
     pub(super) changes: Vec<Change>,
     /// The changes revert those of another writer.
     pub(super) reverts_drift: bool,
-    /// Other changes may wait for long, because the daemon refused them or another writer reverts them.
-    pub(super) is_backing_off: bool,
+    /// Other changes may wait for long: the daemon refused them, another writer reverts them, or they remove an updater.
+    pub(super) is_postponed: bool,
     /// Other changes are waiting for a moment between two updater ticks.
     pub(super) awaits_tick: bool,
 }
@@ -57,11 +58,10 @@ impl Reconciler {
         &mut self,
         needed: Vec<Change>,
         config: &DaemonConfig,
-        site: &IndexedCluster,
-        schedule: &UpdateSchedule,
+        context: &ReconcileContext<'_>,
         outcome: &mut ReconcileOutcome,
-        now: Now,
     ) -> DueChanges {
+        let ReconcileContext { site, schedule, now, .. } = *context;
         self.retries.set_needed(&needed, now.mono);
         let delays = if needed.iter().any(deletes_sets) {
             DeletionDelays {
@@ -74,14 +74,15 @@ impl Reconciler {
         let reverts_drift = self.view.in_sync && self.conflicts.is_reverting(now.mono);
         let mut due = DueChanges { reverts_drift, ..DueChanges::default() };
         let timed: Vec<(Duration, Change)> =
-            needed.into_iter().map(|change| (self.tick_delay(&change, config, &delays, now), change)).collect();
+            needed.into_iter().map(|change| (self.tick_delay(&change, &delays), change)).collect();
         let stop_delays: HashMap<Name, Duration> =
             timed.iter().filter_map(|(delay, change)| Some((stopped_producer(change)?.clone(), *delay))).collect();
         for (delay, change) in timed {
             let tick_delay = delay.max(self.until_unused(&change, config, &stop_delays));
-            if let Some(retry_at) = self.retries.postponed_until(&change, now.mono) {
-                due.is_backing_off = true;
-                outcome.requeue_by(retry_at);
+            let retry_at = self.retries.postponed_until(&change, now.mono);
+            if let Some(until) = retry_at.or_else(|| self.updater_needed_until(&change, config, context)) {
+                due.is_postponed = true;
+                outcome.requeue_by(until);
             } else if !tick_delay.is_zero() {
                 due.awaits_tick = true;
                 outcome.requeue_by(now.mono + tick_delay);
@@ -91,14 +92,14 @@ impl Reconciler {
         }
         if let Some(backoff_end) = self.conflicts.postpone_stops(&due.changes, now.mono) {
             due.changes.retain(|change| !stops_something(change));
-            due.is_backing_off = true;
+            due.is_postponed = true;
             outcome.requeue_by(backoff_end);
         }
         due
     }
 
     /// Returns how long a change must wait because of updater ticks.
-    fn tick_delay(&self, change: &Change, config: &DaemonConfig, delays: &DeletionDelays, now: Now) -> Duration {
+    fn tick_delay(&self, change: &Change, delays: &DeletionDelays) -> Duration {
         if self.stops_stuck_producer(change) {
             // The fetch hangs, so no sample is on its way to a store. Waiting would only lose more samples.
             Duration::ZERO
@@ -110,8 +111,27 @@ impl Reconciler {
                 _ => delays.any,
             }
         } else {
-            updater_removal_delay(change, config, &self.last_applied, now)
+            Duration::ZERO
         }
+    }
+
+    /// Returns until when an updater that a change removes must still fetch, because its successor misses a tick.
+    /// Returns `None` for any other change.
+    fn updater_needed_until(
+        &self,
+        change: &Change,
+        config: &DaemonConfig,
+        context: &ReconcileContext<'_>,
+    ) -> Option<MonoTime> {
+        let now = context.now;
+        let removed = change.steps.first().and_then(stopped_updater)?;
+        let configured = implemented_by(&removed, config, &self.last_applied);
+        let successors = config.updaters.iter().filter(|wanted| Some(&wanted.name) == configured);
+        let delays = successors.map(|successor| {
+            let of_offset = self.old_offset_needed_for(&removed, successor, context.other_levels, now);
+            of_offset.unwrap_or_else(|| until_current_tick_done(successor, now.wall))
+        });
+        delays.max().filter(|delay| !delay.is_zero()).map(|delay| now.mono + delay)
     }
 
     /// Returns how long the updaters that a change removes still have to fetch from producers that are waiting to be
@@ -149,11 +169,17 @@ impl Reconciler {
         catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks, sets)
     }
 
-    /// Returns the number of metric sets that changes delete. Errs on the high side for sets that are not reported yet.
-    pub(in crate::controller) fn sets_deleted_by(&self, changes: &[Change], now: Now) -> usize {
+    /// Returns the number of metric sets that changes delete. `estimate` returns the number of a producer that has not
+    /// reported its sets yet.
+    pub(in crate::controller) fn sets_deleted_by(
+        &self,
+        changes: &[Change],
+        estimate: impl Fn(&Name) -> usize,
+        now: Now,
+    ) -> usize {
         let counts = changes.iter().filter(|change| deletes_sets(change)).map(|change| match &change.subject {
             Subject::Plugin(plugin) => self.observed.plugins.get(plugin).map_or(0, |observed| observed.sets.len()),
-            Subject::ProducerStopped(name) if self.may_have_unreported_sets(name, now) => ASSUMED_SETS_PER_PRODUCER,
+            Subject::ProducerStopped(name) if self.may_have_unreported_sets(name, now) => estimate(name),
             Subject::ProducerStopped(name) | Subject::Producer(name) => {
                 // A set that was never looked up is only a name.
                 self.observed.producers.get(name).map_or(0, |observed| observed.ready_sets().count())
@@ -200,20 +226,12 @@ fn stopped_updater(step: &Step) -> Option<Name> {
     step.command.get(Attribute::Name).filter(|_| step.command.verb == Verb::UpdtrStop).map(Name::from)
 }
 
-/// Returns how long the removal of an updater must wait, so that it still fetches at the tick that its replacement
-/// misses. Returns zero for any other change.
-fn updater_removal_delay(change: &Change, config: &DaemonConfig, last_applied: &LastApplied, now: Now) -> Duration {
-    let Some(removed) = change.steps.first().and_then(stopped_updater) else { return Duration::ZERO };
-    let configured = implemented_by(&removed, config, last_applied);
-    let successors = config.updaters.iter().filter(|wanted| Some(&wanted.name) == configured);
-    successors.map(|successor| until_current_tick_done(successor, now.wall)).max().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::config::model::{Updater, UpdaterMode};
-    use crate::controller::fakes::{bring_up, name, two_levels};
+    use crate::controller::daemon::open_listeners::OpenListeners;
+    use crate::controller::fakes::{bring_up, name, reconcile_context, two_levels};
     use crate::desired::UpdaterWanted;
     use crate::ldmsd::Command;
     use crate::ldmsd::observation::ObservedUpdater;
@@ -262,9 +280,9 @@ mod tests {
         let config = DaemonConfig { updaters: vec![wanted], ..DaemonConfig::default() };
         let stop = change(Subject::ProducerStopped(name("s-1-ep")), &[(Verb::PrdcrStop, "s-1-ep")]);
         let (needed, now) = (vec![stop, removal.clone()], Now::from_micros(now_us, now_us));
-        let mut outcome = ReconcileOutcome::default();
-        let due = reconciler.select_due(needed, &config, &state.site, &state.schedule, &mut outcome, now);
-        due.changes.contains(removal)
+        let open_listeners = &mut OpenListeners::default();
+        let context = reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, now);
+        reconciler.select_due(needed, &config, &context, &mut ReconcileOutcome::default()).changes.contains(removal)
     }
 
     #[test]
@@ -292,15 +310,14 @@ mod tests {
                 vec![command(Verb::UpdtrStop, name), command(Verb::UpdtrDel, name)],
             )
         };
-        let applied = LastApplied::default();
-        assert_eq!(updater_removal_delay(&removal("updtr_0.1"), &config, &applied, now), Duration::from_millis(300));
-        assert_eq!(
-            updater_removal_delay(&removal("updtr_1"), &config, &applied, now),
-            Duration::ZERO,
-            "nothing takes its place"
-        );
-        assert_eq!(updater_removal_delay(&removal("boost-1"), &config, &applied, now), Duration::ZERO);
+        let (state, open_listeners) = (two_levels(), &mut OpenListeners::default());
+        let context = reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, now);
+        let reconciler = state.daemons.get(&name("a-1")).unwrap();
+        let needed_until = |change| reconciler.updater_needed_until(&change, &config, &context);
+        assert_eq!(needed_until(removal("updtr_0.1")), Some(now.mono + Duration::from_millis(300)));
+        assert_eq!(needed_until(removal("updtr_1")), None, "nothing takes its place");
+        assert_eq!(needed_until(removal("boost-1")), None);
         let start = Change::visible(Subject::Updater("updtr_0".into()), vec![command(Verb::UpdtrStart, "updtr_0")]);
-        assert_eq!(updater_removal_delay(&start, &config, &applied, now), Duration::ZERO);
+        assert_eq!(needed_until(start), None);
     }
 }

@@ -67,6 +67,16 @@ impl Reconciler {
         progress
     }
 
+    /// Records whether the list of all metric sets exceeds the limit on a response. Returns whether that has changed.
+    pub(in crate::controller) fn set_listing_too_large(&mut self, is_too_large: bool) -> bool {
+        let has_changed = self.copies.is_too_large != is_too_large;
+        if has_changed {
+            self.copies = SetCopies::default();
+            self.copies.is_too_large = is_too_large;
+        }
+        has_changed
+    }
+
     /// Returns whether a one-off query is waiting for the next reconciliation.
     pub(in crate::controller) fn needs_producer_poll(&self) -> bool {
         self.refresh.is_producer_poll_pending()

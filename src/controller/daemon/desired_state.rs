@@ -28,10 +28,7 @@ impl Reconciler {
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> (DaemonConfig, Vec<Withheld>) {
-        let boost_count = self.boosts.len();
         let mut roles = self.roles(site, assignment, now);
-        outcome.has_ended_boosts = self.boosts.len() < boost_count;
-        outcome.requeue_by(self.boosts.next_deadline(now.mono));
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         let to_delete =
             (!roles.boosts.is_empty()).then(|| producers_to_delete(&config, &self.observed, &self.last_applied));
@@ -109,7 +106,7 @@ impl Reconciler {
             assignment: self.reconnections.apply_to(assignment),
             to_prune: self.objects_to_remove(site),
             advertising: Some(advertising),
-            boosts: self.boosts.poll(&self.observed, now.mono),
+            boosts: self.boosts.due(now.mono),
             set_naming: self.set_naming(site),
         }
     }

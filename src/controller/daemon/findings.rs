@@ -14,6 +14,7 @@ use crate::report::catalog::daemon_settings::{
     ClustersMixed, CommandIneffective, ConfigWithheld, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart,
     PluginNeedsRestart, SetNamesWillChange,
 };
+use crate::report::catalog::metric_sets::TooManySets;
 use crate::report::catalog::storage::StoreNeedsRestart;
 use crate::util::{Name, NameSet};
 
@@ -47,6 +48,7 @@ impl Reconciler {
         findings.extend(self.stores_needing_restart(config));
         findings.extend(self.plugins_needing_restart(config));
         findings.extend(self.slow_plugins(site));
+        findings.extend(self.copies.is_too_large.then(|| Finding::new(|all| TooManySets { aggregators: all.places })));
         findings.extend(self.clock.finding(self.name()));
         findings
     }

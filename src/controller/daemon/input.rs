@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::{BoostSources, Rescheduled};
 use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::sampling::PluginStats;
@@ -39,5 +40,8 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) moved_and_down: BTreeSet<Name>,
     /// The daemon's producers that are waiting for their next attempt to connect, although their daemons are up.
     pub(in crate::controller) disconnected_and_up: Vec<Name>,
+    pub(in crate::controller) boost_sources: BoostSources,
+    /// How far the other levels are with a change of offsets. Only needed if the daemon has an old offset itself.
+    pub(in crate::controller) other_levels: Rescheduled,
     pub(in crate::controller) now: Now,
 }

@@ -45,7 +45,7 @@ impl Reconciler {
                     retain_prefixed(stored, prefix);
                 }
             }
-            Report::Metrics(_) | Report::Silence(_) | Report::Down { .. } => {}
+            Report::FirstResponse | Report::Metrics(_) | Report::Silence(_) | Report::Down { .. } => {}
         }
         event
     }

@@ -60,18 +60,18 @@ impl Reconciler {
             }
         }
         if let Some(sets) = collected_samples {
-            self.record_collected_samples(&sets, &mut outcome, now.mono);
+            self.record_collected_samples(&sets, &mut outcome, now);
         }
         outcome
     }
 
     /// Ends the boosts whose metric sets have a sample.
-    fn record_collected_samples(&mut self, sets: &[CollectedSet], outcome: &mut ObserveOutcome, now: MonoTime) {
+    fn record_collected_samples(&mut self, sets: &[CollectedSet], outcome: &mut ObserveOutcome, now: Now) {
         self.abandoned.record(sets);
         for producer in self.boosts.record_samples(sets, now) {
             outcome.has_ended_boosts = true;
             if let Some(view) = self.view.producers.get_mut(&producer) {
-                view.boosted_until = Some(now);
+                view.boosted_until = Some(now.mono);
             }
         }
     }

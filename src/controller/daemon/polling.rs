@@ -13,6 +13,7 @@ use super::{Activity, ReconcileOutcome, Reconciler};
 use crate::agent::{ApplyRequest, Scope};
 use crate::controller::facts::update_schedule::{MAX_WAIT_AFTER_TICK, since_last_tick, until_next_tick};
 use crate::controller::facts::view::{CollectionState, ProducerView};
+use crate::controller::facts::workload::move_work;
 use crate::desired::{Assignment, IndexedCluster, advertiser_in_use};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ProducerState;
@@ -133,8 +134,10 @@ impl Reconciler {
     fn handover_poll_interval(&self, site: &IndexedCluster, assignment: &Assignment, now: Now) -> Duration {
         let updaters = site.group_of(self.name()).map(|group| group.updaters.as_slice()).unwrap_or_default();
         // Many lookups take seconds, and the previous owner must stop before the next tick.
+        let moving = assignment.awaiting_tick.iter().filter_map(|producer| self.view.producers.get(producer));
+        let lookup_time = MAX_WAIT_AFTER_TICK + move_work(moving.map(|view| view.offered).sum());
         let is_looking_up = !assignment.awaiting_tick.is_empty()
-            && since_last_tick(updaters, now.wall).is_some_and(|elapsed| elapsed < MAX_WAIT_AFTER_TICK);
+            && since_last_tick(updaters, now.wall).is_some_and(|elapsed| elapsed < lookup_time);
         if is_looking_up || self.boosts.is_any_due(now.mono) {
             return MIN_HANDOVER_POLL_INTERVAL;
         }

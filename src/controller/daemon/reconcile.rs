@@ -1,5 +1,6 @@
 //! Compares a daemon with its desired state, and decides what to send: changes, a query, or nothing.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use tracing::debug;
@@ -21,11 +22,16 @@ impl Reconciler {
     /// return a query instead.
     ///
     /// The caller passes the returned order through [`Reconciler::dispatch`] before sending it.
-    pub(in crate::controller) fn reconcile(&mut self, context: ReconcileContext<'_>) -> ReconcileOutcome {
+    pub(in crate::controller) fn reconcile(&mut self, mut context: ReconcileContext<'_>) -> ReconcileOutcome {
         let ReconcileContext { site, schedule, plugin_stats, is_weighed, is_paused, now, .. } = context;
-        self.advertisers.set_disconnected(site, &self.target.daemon, context.disconnected_aggregators, now.mono);
-        self.advertisers.leaving_endpoints = context.leaving_endpoints;
-        self.moved_hosts.set_down(context.moved_and_down);
+        self.advertisers.set_disconnected(
+            site,
+            &self.target.daemon,
+            take(&mut context.disconnected_aggregators),
+            now.mono,
+        );
+        self.advertisers.leaving_endpoints = take(&mut context.leaving_endpoints);
+        self.moved_hosts.set_down(take(&mut context.moved_and_down));
         let mut outcome = ReconcileOutcome::default();
         let Some(assignment) = self.assignment.clone() else { return outcome };
         // An order in flight either completes or the daemon goes down. Both lead to another reconciliation.
@@ -46,11 +52,13 @@ impl Reconciler {
             self.resync_after_drift(site, &mut outcome, now);
         }
         self.expire_conflict(&mut outcome, now);
-        let to_restart = if is_paused { Vec::new() } else { context.disconnected_and_up };
+        let to_restart = if is_paused { Vec::new() } else { take(&mut context.disconnected_and_up) };
         self.restart_disconnected(site, to_restart, now.mono);
         self.advance_reconnections(&assignment);
         self.recover_abandoned_sets(site, schedule, &assignment);
         self.boost_returned_sets(site, schedule, &assignment, &mut outcome, now);
+        outcome.has_ended_boosts = self.boosts.poll(&self.observed, &context.boost_sources, now);
+        outcome.requeue_by(self.boosts.next_deadline(now.mono));
 
         let (mut config, withheld) = self.desired_state(site, schedule, &assignment, plugin_stats, &mut outcome, now);
         self.match_listeners(site, context.open_listeners, &mut config, &mut outcome, now);
@@ -62,8 +70,11 @@ impl Reconciler {
             outcome.events.extend(self.log_edits(&config));
             self.needed_changes(&config, plugin_stats, now)
         };
-        let due = self.select_due(needed, &config, site, schedule, &mut outcome, now);
+        let due = self.select_due(needed, &config, &context, &mut outcome);
 
+        if !due.changes.is_empty() || self.boosts.is_fetching_new_copies(now.mono) {
+            self.view.responsiveness.given_work_at = now.mono;
+        }
         if !due.changes.is_empty() {
             self.record_store_starts(&due.changes, &config, now.mono);
             self.build_apply_request(due, &config, &mut outcome);
@@ -73,7 +84,7 @@ impl Reconciler {
             self.poll_boosts(&mut outcome, now);
         } else {
             self.mark_configured(site, is_weighed, &mut outcome);
-            let has_pending_changes = due.is_backing_off || is_paused || self.hung_plugins.awaits_observation();
+            let has_pending_changes = due.is_postponed || is_paused || self.hung_plugins.awaits_observation();
             if !has_pending_changes {
                 self.mark_in_sync(&mut outcome);
             }

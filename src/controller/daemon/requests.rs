@@ -140,7 +140,7 @@ impl Reconciler {
         request: &BoostRequest,
         now: Now,
     ) {
-        if self.is_up()
+        if self.is_up_or_silent()
             && let Some(name) = site.relations.group_of(self.name())
             && let Some(group) = site.cluster.groups.get(name)
         {

@@ -79,7 +79,7 @@ impl Returns {
 impl Reconciler {
     /// Adds sets that have come back to the upstream aggregator behind `producer` to the next batch of boosts.
     pub(in crate::controller) fn on_upstream_sets_returned(&mut self, producer: &Name, sets: &ReturnedSets) {
-        if self.is_up() {
+        if self.is_up_or_silent() {
             self.returns.add_named(producer.clone(), sets.clone());
         }
     }
@@ -138,10 +138,8 @@ impl Reconciler {
     }
 
     fn request(&self, producers: BTreeSet<Name>, sets: SchemasBySet, served_until: Option<WallTime>) -> BoostRequest {
-        let views = producers.iter().filter_map(|producer| self.view.producers.get(producer));
         BoostRequest {
             aggregator: self.name().clone(),
-            offered: Some(views.map(|view| view.offered).sum()),
             producers,
             sets: Arc::new(sets),
             kind: BoostKind::Return,

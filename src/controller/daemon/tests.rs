@@ -1,12 +1,11 @@
 //! Tests of one reconciler, without a controller.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::agent::{Observed, Outcome};
 use crate::controller::facts::view::Flow;
-use crate::controller::fakes::{at, bring_up, name, reconcile, set_flow, two_levels};
+use crate::controller::fakes::{at, bring_up, name, reconcile, reconcile_context, set_flow, two_levels};
 use crate::controller::state::ClusterState;
 use crate::desired::Assignment;
 use crate::ldmsd::Verb;
@@ -73,20 +72,9 @@ fn order_in_flight_blocks_further_orders_until_it_is_done() {
 #[test]
 fn paused_daemon_gets_no_changes_and_is_not_in_sync() {
     let mut state = with_missing_producer();
-    let context = ReconcileContext {
-        open_listeners: &mut Default::default(),
-        site: &state.site,
-        schedule: &state.schedule,
-        plugin_stats: &state.plugin_stats,
-        is_weighed: false,
-        is_paused: true,
-        disconnected_aggregators: BTreeSet::new(),
-        moved_and_down: BTreeSet::new(),
-        disconnected_and_up: Vec::new(),
-        leaving_endpoints: BTreeSet::new(),
-        incompatible_aggregators: Default::default(),
-        now: at(2),
-    };
+    let open_listeners = &mut Default::default();
+    let usual = reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, at(2));
+    let context = ReconcileContext { is_paused: true, ..usual };
     let outcome = state.daemons.get_mut(&name(AGGREGATOR)).unwrap().reconcile(context);
     assert!(verbs(&outcome).is_empty());
     assert!(!aggregator(&mut state).view().in_sync);

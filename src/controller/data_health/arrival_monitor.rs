@@ -35,7 +35,7 @@ use crate::ldmsd::Observation;
 use crate::ldmsd::codec::MetricList;
 use crate::report::catalog::events::daemons::PluginSamplesLost;
 use crate::report::{ClusterEvent, ConditionId, Endings};
-use crate::util::time::times;
+use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, Now};
 
 /// The time between two surveys (listings of all sets), for each metric set in the cluster. Listing 3,000 sets takes an
@@ -45,6 +45,8 @@ const MIN_INTERVAL: Duration = Duration::from_secs(5);
 /// Replaces [`MIN_INTERVAL`] at startup, and while a set is missing or suspected to be.
 const URGENT_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
+/// Replaces [`INTERVAL_PER_SET`] before a survey that has been requested.
+const REQUESTED_INTERVAL_PER_SET: Duration = Duration::from_micros(100);
 /// The number of initial surveys that run at [`URGENT_INTERVAL`].
 const STARTUP_SURVEYS: u32 = 5;
 /// How long after its first survey a new leader may take to notice a problem that was there before.
@@ -61,6 +63,8 @@ pub(in crate::controller) struct ArrivalMonitor {
     next_check: MonoTime,
     /// The start of the last survey or, before the first survey, the time of the first poll.
     last_survey_at: Option<MonoTime>,
+    /// When a survey is wanted, if the regular one is later.
+    requested_at: Option<MonoTime>,
     surveys_started: u32,
     /// The aggregators that have not yet responded to the current survey.
     pending: BTreeSet<Name>,
@@ -151,12 +155,16 @@ impl ArrivalMonitor {
             .collect();
         // The first survey also waits for one interval, because a starting cluster has more urgent work.
         let last_survey_at = *self.last_survey_at.get_or_insert(now.mono);
-        self.next_check = last_survey_at + self.survey_interval(&aggregators);
+        let sets = aggregators.iter().map(|(_, daemon)| daemon.view().offered_sets()).sum();
+        let earliest = last_survey_at + times(REQUESTED_INTERVAL_PER_SET, sets).max(MIN_INTERVAL);
+        let regular = last_survey_at + self.survey_interval(&aggregators, sets);
+        self.next_check = self.requested_at.map_or(regular, |time| regular.min(time.max(earliest)));
         if now.mono < self.next_check {
             return None;
         }
 
         self.last_survey_at = Some(now.mono);
+        self.requested_at.take_if(|time| *time <= now.mono);
         self.surveys_started = self.surveys_started.saturating_add(1);
         self.next_check = now.mono + URGENT_INTERVAL;
         self.pending = aggregators.iter().map(|(name, _)| (*name).clone()).collect();
@@ -189,8 +197,15 @@ impl ArrivalMonitor {
         if was_pending && self.pending.is_empty() { Some(self.evaluate(state, now)) } else { None }
     }
 
-    pub(in crate::controller) fn on_metrics_read(&mut self, list: MetricList) {
+    pub(in crate::controller) fn on_metrics_read(&mut self, list: MetricList, now: MonoTime) {
         self.policy_facts.on_metrics_read(list);
+        self.request_survey(now);
+    }
+
+    /// Brings the next survey forward to `time`, or to as soon after it as the number of sets allows.
+    pub(in crate::controller) fn request_survey(&mut self, time: MonoTime) {
+        self.requested_at = earlier(self.requested_at, Some(time));
+        self.next_check = self.next_check.min(time);
     }
 
     /// Returns the active alerts about missing metric sets.
@@ -231,9 +246,7 @@ impl ArrivalMonitor {
         !std::mem::replace(self, ArrivalMonitor { has_adopted, ..ArrivalMonitor::default() }).alerts.is_empty()
     }
 
-    fn survey_interval(&self, aggregators: &[(&Name, &Reconciler)]) -> Duration {
-        let producers = aggregators.iter().flat_map(|(_, daemon)| daemon.view().producers.values());
-        let sets: usize = producers.map(|producer| producer.offered).sum();
+    fn survey_interval(&self, aggregators: &[(&Name, &Reconciler)], sets: usize) -> Duration {
         let is_urgent = self.surveys_started < STARTUP_SURVEYS
             || !self.suspects.is_empty()
             || !self.alerts.is_empty()

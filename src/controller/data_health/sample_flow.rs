@@ -14,7 +14,9 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::copies::{ProducerProgress, SetCopy, is_late};
 use crate::controller::facts::update_schedule::{fetch_interval, interval_of};
 use crate::controller::facts::view::Flow;
+use crate::controller::facts::workload::tick_work;
 use crate::controller::state::{ClusterState, Connection};
+use crate::util::time::fraction;
 use crate::util::{MonoTime, Name, Now};
 
 /// A fetch in progress is overdue once no sample has arrived for the fetch interval plus this margin.
@@ -66,6 +68,8 @@ pub(in crate::controller) fn flows(
     let fastest = shortest_fetch_interval(group);
     let has_mixed_intervals = slowest.is_some_and(|slowest| slowest > fastest);
     let last_survey = daemon.copies().polled_at;
+    // A fetch also stays in progress while the aggregator works through a large tick.
+    let tick_time = tick_work(daemon.view().offered_sets()).min(fraction(fastest, 2));
 
     let mut flows = Vec::with_capacity(response.len());
     for (producer, progress) in response {
@@ -86,7 +90,13 @@ pub(in crate::controller) fn flows(
         }
         let idle_times = watched.iter().map(|set| set.idle_time).filter(|time| !time.is_zero());
         let fetch_interval = slowest.map(|slowest| idle_times.fold(slowest, Duration::min));
-        flows.push((producer, next_flow(previous.flow, &progress, &watched, fetch_interval, last_survey, now)));
+        let mut flow = next_flow(previous.flow, &progress, &watched, fetch_interval, last_survey, now);
+        let source = group.producers.get(&producer).and_then(|producer| state.daemons.up(&producer.daemon));
+        let is_fetching = flow.pending_since.is_some_and(|since| now.mono < since + tick_time);
+        if is_fetching || source.is_some_and(|source| source.responsiveness.is_excused(now.mono)) {
+            flow.stuck_polls = 0;
+        }
+        flows.push((producer, flow));
     }
     flows
 }
@@ -225,7 +235,8 @@ fn next_flow(
         }
         age.max(unchanged_for)
     });
-    Flow { fetched_after, since, age, is_late, is_suspect: is_late || pending_polls > 0, stuck_polls }
+    let pending_since = (pending_polls > 0).then(|| previous.pending_since.unwrap_or(now.mono));
+    Flow { fetched_after, since, age, is_late, is_suspect: is_late || pending_polls > 0, pending_since, stuck_polls }
 }
 
 #[cfg(test)]

@@ -16,8 +16,6 @@ pub(in crate::controller) struct BoostRequest {
     pub(in crate::controller) producers: BTreeSet<Name>,
     /// The sets to fetch; empty for all sets of the producers.
     pub(in crate::controller) sets: Arc<SchemasBySet>,
-    /// How many sets the producers offer; `None` for new producers, which no aggregator has collected yet.
-    pub(in crate::controller) offered: Option<usize>,
     pub(in crate::controller) kind: BoostKind,
     /// The time up to which the old copies of the sets have served all ticks; `None` if that is in doubt, or if there
     /// were no old copies ([`crate::controller::first_fetch::served_ticks`]).
@@ -28,13 +26,7 @@ impl BoostRequest {
     /// Divides the request into one for the whole producers and one for each share of a split sampler. A share is
     /// offered all sets of its sampler, and would keep any that it has looked up, so its request names its own sets.
     pub(in crate::controller) fn within_shares(&self, group: &AggregatorGroup) -> Vec<BoostRequest> {
-        let part = |producers, sets, offered| BoostRequest {
-            aggregator: self.aggregator.clone(),
-            producers,
-            sets,
-            offered,
-            ..*self
-        };
+        let part = |producers, sets| BoostRequest { aggregator: self.aggregator.clone(), producers, sets, ..*self };
         let mut whole = BTreeSet::new();
         let mut of_shares = Vec::new();
         for producer in &self.producers {
@@ -45,10 +37,10 @@ impl BoostRequest {
             let mut sets = SchemasBySet::clone(&share.sets);
             sets.retain(|set, _| self.sets.is_empty() || self.sets.contains_key(set));
             if !sets.is_empty() {
-                of_shares.push(part([producer.clone()].into(), Arc::new(sets), Some(share.sets.len())));
+                of_shares.push(part([producer.clone()].into(), Arc::new(sets)));
             }
         }
-        let of_whole = (!whole.is_empty()).then(|| part(whole, Arc::clone(&self.sets), self.offered));
+        let of_whole = (!whole.is_empty()).then(|| part(whole, Arc::clone(&self.sets)));
         of_whole.into_iter().chain(of_shares).collect()
     }
 }

@@ -155,6 +155,8 @@ pub(crate) struct SetCopies {
     pub memory: Option<SetMemory>,
     /// The time of the last full poll.
     pub polled_at: Option<MonoTime>,
+    /// The last listing of all sets exceeded the limit on a response, so nothing is known about them.
+    pub(crate) is_too_large: bool,
     /// The stored samples of each running storage policy, by policy name and set name.
     pub(in crate::controller) store_progress: BTreeMap<Name, HashMap<Arc<str>, StoreProgress>>,
     /// Whether the daemon reports the stored samples of each set, rather than one total per policy.

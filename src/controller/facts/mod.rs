@@ -9,6 +9,7 @@
 //! | [`decomposition`] | What a decomposition needs of a metric set |
 //! | [`drains`] | Holds the drains and pauses |
 //! | [`update_schedule`] | Computes when updaters tick, and when sets can be deleted safely |
+//! | [`workload`], [`responsiveness`] | Estimate how long a daemon is busy, from its metric sets and from its silences |
 //! | [`boost_request`] | Says which metric sets a boost should fetch, and why |
 //! | [`finding`] | A lasting problem that one place has found |
 
@@ -17,9 +18,11 @@ pub(super) mod copies;
 pub(super) mod decomposition;
 pub(super) mod drains;
 pub(super) mod finding;
+pub(super) mod responsiveness;
 pub(super) mod sampler_report;
 pub(super) mod sender_progress;
 pub(super) mod settings;
 pub(super) mod store_progress;
 pub(super) mod update_schedule;
 pub(super) mod view;
+pub(super) mod workload;

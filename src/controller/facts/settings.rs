@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::agent::AgentSettings;
 use crate::placement::Tolerance;
 
 /// The load that is balanced over the aggregators of a group.
@@ -19,8 +20,8 @@ pub enum Rebalance {
 pub struct Settings {
     /// The name of the cluster in etcd, or the path of its file.
     pub cluster: String,
-    /// How long the first placement waits for aggregators that neither respond nor refuse the connection.
-    pub settle_timeout: Duration,
+    /// The timeouts and the polling intervals, before they are scaled for the size of the cluster.
+    pub agents: AgentSettings,
     /// How long a recovered aggregator must stay up before it gets its producers back.
     pub return_delay: Duration,
     /// Whether each producer is kept connected on the aggregator that would take it over.
@@ -38,7 +39,7 @@ impl Default for Settings {
     fn default() -> Settings {
         Settings {
             cluster: String::new(),
-            settle_timeout: Duration::from_secs(3),
+            agents: AgentSettings::default(),
             return_delay: Duration::from_secs(5),
             standby: false,
             rebalance: Rebalance::default(),

@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(in crate::controller) use self::exact::ExactTiming;
-use crate::config::model::{AggregatorGroup, Relations, Ticks, Updater, UpdaterMode};
+use super::workload::{move_work, tick_work};
+use crate::config::model::{AggregatorGroup, Fetch, Relations, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
-use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME, TICK_TIME_PER_SET};
-use crate::util::time::{fraction, times};
+use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME};
+use crate::util::time::fraction;
 use crate::util::{Interval, Name, WallTime};
 
-/// The assumed number of sets of a producer that no aggregator has collected yet. It errs on the high side.
-pub(in crate::controller) const ASSUMED_SETS_PER_PRODUCER: usize = 50;
 /// The minimum distance between the deletion of a metric set and an updater tick, unless a quarter of the interval is
 /// less.
 pub(in crate::controller) const TICK_MARGIN: Duration =
@@ -29,6 +28,10 @@ pub(in crate::controller) const MAX_WAIT_AFTER_TICK: Duration = Duration::from_s
 const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
 /// A move may wait for a tick to look its sets up, and for another one to fetch them. The third is a margin.
 const INTERVALS_PER_MOVE: u32 = 3;
+/// The time from a failover until the new owners have fetched a few sets. It is twice the usual time.
+const TAKEOVER_TIME: Duration = Duration::from_secs(4);
+/// The longest wait for an aggregator that may only be busy.
+pub(in crate::controller) const MAX_PATIENCE: Duration = Duration::from_secs(60);
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
 /// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
@@ -40,11 +43,14 @@ pub(in crate::controller) struct UpdateSchedule {
     /// The ticks of all updaters that fetch a group's sets: its own, and those of every downstream level.
     groups: BTreeMap<Name, BTreeSet<Ticks>>,
     exact: BTreeMap<Name, ExactTiming>,
+    /// The fetches of each group that receives no samples at other times.
+    fetches: BTreeMap<Name, Vec<Fetch>>,
 }
 
 impl UpdateSchedule {
     pub(in crate::controller) fn of(site: &IndexedCluster) -> UpdateSchedule {
         let in_step = site.cluster.updaters_in_step(&site.relations);
+        let fetches = site.cluster.fetches(&site.relations);
         let mut schedule = UpdateSchedule::default();
         for (name, group) in &site.cluster.groups {
             let mut downstream = site.groups_downstream_of(&group.aggregators);
@@ -54,12 +60,41 @@ impl UpdateSchedule {
             let ticks = updaters.flat_map(|updater| [ticks_of(updater), in_step.get(&updater.name).copied()]);
             schedule.groups.insert(name.clone(), ticks.flatten().collect());
             schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &downstream, &in_step));
+            let own: Option<Vec<_>> =
+                group.updaters.iter().map(|updater| fetches.get(&updater.name).cloned()).collect();
+            if let Some(own) = own {
+                schedule.fetches.insert(name.clone(), own.concat());
+            }
         }
         schedule
     }
 
     pub(in crate::controller) fn exact(&self, group: &Name) -> &ExactTiming {
         self.exact.get(group).unwrap_or(const { &ExactTiming::NONE })
+    }
+
+    /// Returns when the first sample is lost, if a group has served its ticks up to `served_until` and no later one.
+    /// Returns `None` if a sample can be lost at any time.
+    pub(in crate::controller) fn first_loss(&self, group: &Name, served_until: WallTime) -> Option<WallTime> {
+        self.fetches.get(group)?.iter().map(|fetch| fetch.ticks.next_after(served_until) + fetch.on_offer_for).min()
+    }
+
+    /// Returns until when the takeover of `sets` metric sets can be put off without a loss; `None` if waiting is never
+    /// free. `served_until` is as for [`Self::first_loss`].
+    pub(in crate::controller) fn free_wait_end(
+        &self,
+        site: &IndexedCluster,
+        group: &Name,
+        sets: usize,
+        served_until: WallTime,
+    ) -> Option<WallTime> {
+        site.cluster.groups.get(group).filter(|group| group.subscriptions.is_empty())?;
+        Some(self.first_loss(group, served_until)? - TAKEOVER_TIME - move_work(sets))
+    }
+
+    /// Returns the latest tick of a group's own updaters.
+    pub(in crate::controller) fn last_tick(&self, group: &Name, time: WallTime) -> Option<WallTime> {
+        self.fetches.get(group)?.iter().map(|fetch| time - fetch.ticks.since_last(time)).max()
     }
 
     /// Returns the longest interval of the updaters that fetch a group's sets, on any level.
@@ -90,7 +125,7 @@ impl UpdateSchedule {
 
 /// Returns how long after its time a tick may still be fetching and storing this number of metric sets.
 pub(in crate::controller) fn tick_duration(sets: usize) -> Duration {
-    TICK_MARGIN + times(TICK_TIME_PER_SET, sets)
+    TICK_MARGIN + tick_work(sets)
 }
 
 /// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
@@ -115,7 +150,7 @@ pub(in crate::controller) fn slowest_ticks(group: &AggregatorGroup) -> Option<Ti
 }
 
 /// Returns the schedule of an updater, or `None` if only the daemon knows it.
-fn ticks_of(updater: &Updater) -> Option<Ticks> {
+pub(in crate::controller) fn ticks_of(updater: &Updater) -> Option<Ticks> {
     Ticks::of(Some(&updater.interval), updater.offset.as_ref())
 }
 
@@ -153,7 +188,7 @@ pub(in crate::controller) fn until_current_tick_done(updater: &Updater, now: Wal
 /// `sets` metric sets counts as running for at most half of the interval.
 fn until_clear_of_ticks(ticks: Ticks, sets: usize, time: WallTime) -> Option<Duration> {
     let before = TICK_MARGIN.min(fraction(ticks.interval(), 4));
-    let after = (before + times(TICK_TIME_PER_SET, sets)).min(fraction(ticks.interval(), 2));
+    let after = (before + tick_work(sets)).min(fraction(ticks.interval(), 2));
     if ticks.since_last(time) < after {
         Some(after - ticks.since_last(time))
     } else if ticks.until_next(time) < before {
@@ -180,10 +215,20 @@ pub(in crate::controller) fn until_deletion_is_safe(from: WallTime, ticks: &BTre
 /// Returns the wait until the best time to stop a producer in a handover: the midpoint between two ticks, or earlier if
 /// [`LOOKUP_TIME`] or [`MAX_WAIT_AFTER_TICK`] requires it. Each tick stores `sets` metric sets.
 pub(in crate::controller) fn until_best_handover(from: WallTime, ticks: &BTreeSet<Ticks>, sets: usize) -> Duration {
-    let until_safe = until_deletion_is_safe(from, ticks, sets);
-    let safe_at = from + until_safe;
-    let Some(since_last) = ticks.iter().map(|ticks| ticks.since_last(safe_at)).min() else { return until_safe };
-    let until_next = ticks.iter().map(|ticks| ticks.until_next(safe_at)).min().unwrap_or_default();
+    let shortest = ticks.iter().map(|ticks| ticks.interval()).min().unwrap_or_default();
+    let around = |time: WallTime| {
+        let since_last = ticks.iter().map(|ticks| ticks.since_last(time)).min().unwrap_or_default();
+        (since_last, ticks.iter().map(|ticks| ticks.until_next(time)).min().unwrap_or_default())
+    };
+    let mut until_safe = until_deletion_is_safe(from, ticks, sets);
+    // In the short gap between the ticks of two levels, a sample is still on its way to the stores.
+    for _ in ticks {
+        let (since_last, until_next) = around(from + until_safe);
+        if since_last + until_next < fraction(shortest, 4) {
+            until_safe += until_next + until_deletion_is_safe(from + until_safe + until_next, ticks, sets);
+        }
+    }
+    let (since_last, until_next) = around(from + until_safe);
     let gap = since_last + until_next;
     let best = fraction(gap, 2).min(gap.saturating_sub(LOOKUP_TIME)).min(MAX_WAIT_AFTER_TICK);
     until_safe + best.saturating_sub(since_last)
@@ -255,8 +300,8 @@ mod tests {
             let ticks = [Ticks { interval_us, offset_us: 0 }].into();
             until_deletion_is_safe(WallTime::from_micros(60_300_000), &ticks, sets).as_millis()
         };
-        assert_eq!([8, 3_000].map(|sets| wait_ms(10_000_000, sets)), [0, 700]);
-        assert_eq!(wait_ms(1_000_000, 3_000), 200, "half of the interval is the limit");
+        assert_eq!([8, 50_000].map(|sets| wait_ms(10_000_000, sets)), [0, 1_950]);
+        assert_eq!(wait_ms(1_000_000, 50_000), 200, "half of the interval is the limit");
     }
 
     #[test]
@@ -271,6 +316,12 @@ mod tests {
         assert_eq!([0, 250_000, 2_500_000].map(|since_us| waits_us(5_000_000, since_us)), [2_400_000, 2_150_000, 0]);
         assert_eq!(waits_us(60_000_000, 0), 5_000_000);
         assert_eq!(best_in_us(7, &BTreeSet::new()), 0);
+    }
+
+    #[test]
+    fn handover_waits_for_the_tick_of_the_last_level() {
+        let ticks = [2_000_000, 4_000_000].map(|offset_us| Ticks { interval_us: 20_000_000, offset_us });
+        assert_eq!(best_in_us(62_500_000, &ticks.into()), 6_500_000);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::responsiveness::Responsiveness;
 use crate::ldmsd::Observation;
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
@@ -39,6 +40,9 @@ pub(in crate::controller) struct DaemonView {
     /// The time up to which the stores had served all ticks for this aggregator's sets, at its latest failure; `None` if
     /// that is in doubt ([`crate::controller::first_fetch::served_ticks`]).
     pub(in crate::controller) served_until: Option<WallTime>,
+    /// The aggregator has responded to the first probe of a new connection, and its first query is under way.
+    pub(in crate::controller) is_being_queried: bool,
+    pub(in crate::controller) responsiveness: Responsiveness,
     /// The daemon matched its desired state when they were last compared.
     pub(in crate::controller) in_sync: bool,
     /// The daemon runs LDMS 4.4.
@@ -53,6 +57,11 @@ impl DaemonView {
     pub(in crate::controller) fn remote(source: SourceView) -> DaemonView {
         let health = if source.down.is_some() { Health::Down } else { Health::Up };
         DaemonView { health, source, ..DaemonView::default() }
+    }
+
+    /// Counts the metric sets that the started producers offer.
+    pub(in crate::controller) fn offered_sets(&self) -> usize {
+        self.producers.values().map(|producer| producer.offered).sum()
     }
 }
 
@@ -205,6 +214,8 @@ pub(in crate::controller) struct Flow {
     pub(in crate::controller) is_late: bool,
     /// The next poll may show that samples have stopped, or have resumed.
     pub(in crate::controller) is_suspect: bool,
+    /// Since when each poll has seen a fetch in progress.
+    pub(in crate::controller) pending_since: Option<MonoTime>,
     /// The number of consecutive polls that have seen the same fetch in progress, although a fetch takes milliseconds.
     /// While the newest sample is fresh, the first three polls do not count.
     pub(in crate::controller) stuck_polls: u32,

@@ -29,6 +29,8 @@ const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 pub(in crate::controller) struct LastDelivery {
     /// The samples taken up to this time were delivered.
     delivered_until: WallTime,
+    /// Whether the downstream level has shown `delivered_until`.
+    is_observed: bool,
     /// The metric sets that the aggregator held when it failed.
     copies: Arc<SetCopies>,
 }
@@ -50,7 +52,11 @@ impl LastDelivery {
         let was_unresponsive = since < now.mono;
         let observed = if was_unresponsive { observed_delivery(state, aggregator, &schedules, now) } else { None };
         let delivered_until = observed.unwrap_or_else(|| newest_arrived(&schedules, now.wall_at(since)));
-        Some(LastDelivery { delivered_until, copies: Arc::new(copies) })
+        Some(LastDelivery { delivered_until, is_observed: observed.is_some(), copies: Arc::new(copies) })
+    }
+
+    pub(in crate::controller) fn is_observed(&self) -> bool {
+        self.is_observed
     }
 
     /// Returns the metric sets that the aggregator held when it failed.
@@ -71,24 +77,28 @@ impl LastDelivery {
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
+        let mut held: HashMap<&Name, Vec<_>> = HashMap::new();
+        for (set, copy) in self.copies.all() {
+            held.entry(&copy.producer).or_default().push((set, copy));
+        }
+
         let mut estimate = GapEstimate::default();
         for (producer, ready_at) in ready_at {
             let Some(source) = state.site.cluster.daemon_behind(group, producer) else { continue };
-            let resumed_at = now.wall_at(*ready_at + FIRST_FETCH_DELAY);
+            // An upstream aggregator offers the previous sample until its own tick.
+            let upstream_ticks = state.site.group_of(source).and_then(slowest_ticks);
+            let resumed_at = newest_arrived(upstream_ticks.as_slice(), now.wall_at(*ready_at + FIRST_FETCH_DELAY));
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
             let upstream = state.aggregator(source);
-            let copies = upstream.map_or(self.copies(), |upstream| upstream.copies());
-            for (set, copy) in copies.all() {
+            let copies = match upstream {
+                Some(upstream) => upstream.copies().all().collect(),
+                None => held.remove(producer).unwrap_or_default(),
+            };
+            for (set, copy) in copies {
                 if !copy.is_ready || copy.sampled_at.is_none() {
                     continue;
                 }
-                let sampler = if upstream.is_some() {
-                    samplers.get(&**set).copied()
-                } else if copy.producer == *producer {
-                    Some(source)
-                } else {
-                    None
-                };
+                let sampler = if upstream.is_some() { samplers.get(&**set).copied() } else { Some(source) };
                 if let Some(sampler) = sampler
                     && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
                     && !interval.is_zero()

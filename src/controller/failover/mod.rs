@@ -2,6 +2,7 @@
 //!
 //! | Module | Job |
 //! |---|---|
+//! | [`patience`] | Decides how long a silent aggregator may only be busy |
 //! | [`failovers`] | Holds one record for each failover, until its samples arrive again |
 //! | [`last_delivery`] | Estimates the samples that a failover has lost |
 //! | [`takeover_arrival`] | Watches for the first samples on the last level |
@@ -10,6 +11,7 @@
 
 pub(super) mod failovers;
 pub(super) mod last_delivery;
+pub(super) mod patience;
 pub(super) mod replaced;
 pub(super) mod store_failover;
 pub(super) mod takeover_arrival;

@@ -162,6 +162,9 @@ impl Arrival {
         } else {
             FailoverUndelivered { group, aggregator, lacking, elapsed: now.mono - self.takeover.failed_at }.into()
         };
+        if self.takeover.may_have_worked && before.is_some_and(|before| !before.is_observed()) {
+            return event.with_unseen_loss(gap.is_some());
+        }
         event.with(gap).with_unknown_loss(before.is_none())
     }
 

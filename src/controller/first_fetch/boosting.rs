@@ -10,13 +10,14 @@ use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::{BoostSources, Boosts};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
-use crate::controller::facts::update_schedule::{ASSUMED_SETS_PER_PRODUCER, MAX_FAST_INTERVAL, fetch_interval};
+use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
 use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::MovePhase;
-use crate::controller::state::ClusterState;
+use crate::controller::state::{ClusterState, Connection};
 use crate::report::Moving;
-use crate::util::{Name, WallTime};
+use crate::util::{MonoTime, Name, WallTime};
 
 /// Returns the boosts for one move of producers, ordered from upstream to downstream.
 pub(in crate::controller) fn for_move(
@@ -91,7 +92,6 @@ pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name) -
                 aggregator: aggregator.clone(),
                 producers: [producer.clone()].into(),
                 sets: Arc::new(sets),
-                offered: Some(view.offered),
                 kind: BoostKind::Probe,
                 served_until: None,
             });
@@ -138,6 +138,19 @@ pub(in crate::controller) fn for_released_sets(
     requests
 }
 
+/// Returns what an aggregator's reconciler must know about the producers of its boosts.
+pub(in crate::controller) fn sources_of(state: &ClusterState, aggregator: &Name, now: MonoTime) -> BoostSources {
+    let producers = state.daemons.boosts(aggregator).map(Boosts::producers).unwrap_or_default();
+    let is_busy = |producer: &&Name| {
+        let upstream = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);
+        upstream.and_then(|upstream| state.aggregator(upstream)).filter(|daemon| daemon.is_up()).is_some_and(|daemon| {
+            daemon.view().responsiveness.silent_since.is_some() || daemon.boosts().is_fetching_new_copies(now)
+        })
+    };
+    let busy = producers.iter().copied().filter(is_busy).cloned().collect();
+    BoostSources { sets: state.set_counts().of(aggregator, producers), busy }
+}
+
 fn for_new_owner(
     state: &ClusterState,
     group: &AggregatorGroup,
@@ -147,14 +160,13 @@ fn for_new_owner(
 ) -> BoostRequest {
     let Moving { from, to, producers } = moving;
     let is_whole = |producer| sets_of_share(group, producer).is_none();
-    let offered = match observed_sets(state, from, producers.iter()).len() {
-        0 if phase == MovePhase::Starting && from == to && producers.iter().any(is_whole) => None,
-        0 => Some(producers.len() * ASSUMED_SETS_PER_PRODUCER),
-        known => Some(known),
-    };
-    let kind = if offered.is_some() { BoostKind::Move } else { BoostKind::Start };
+    let is_new = phase == MovePhase::Starting
+        && from == to
+        && producers.iter().any(is_whole)
+        && observed_sets(state, from, producers.iter()).is_empty();
+    let kind = if is_new { BoostKind::Start } else { BoostKind::Move };
     let producers = producers.iter().cloned().collect();
-    BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), offered, kind, served_until }
+    BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), kind, served_until }
 }
 
 /// Returns a boost of `sets` for each aggregator on the path from `aggregator` to the stores.
@@ -164,18 +176,14 @@ fn for_downstream(
     sets: &Arc<SchemasBySet>,
     served_until: Option<WallTime>,
 ) -> Vec<BoostRequest> {
-    let request = |Hop { aggregator, producer, .. }| {
-        let offered = state.daemons.observed(aggregator)?.producers.get(producer).map_or(0, |found| found.sets.len());
-        Some(BoostRequest {
-            aggregator: aggregator.clone(),
-            producers: [producer.clone()].into(),
-            sets: Arc::clone(sets),
-            offered: Some(offered),
-            kind: if sets.is_empty() { BoostKind::UnknownSets } else { BoostKind::Move },
-            served_until,
-        })
+    let request = |Hop { aggregator, producer, .. }| BoostRequest {
+        aggregator: aggregator.clone(),
+        producers: [producer.clone()].into(),
+        sets: Arc::clone(sets),
+        kind: if sets.is_empty() { BoostKind::UnknownSets } else { BoostKind::Move },
+        served_until,
     };
-    downstream::walk(&state.site, aggregator, Edges::Planned(state), |_| true).into_iter().filter_map(request).collect()
+    downstream::walk(&state.site, aggregator, Edges::Planned(state), |_| true).into_iter().map(request).collect()
 }
 
 /// Returns the metric sets that move: those that the previous owner has reported, and those of the moving shares of

@@ -15,7 +15,9 @@ use crate::controller::facts::view::{CollectionState, DaemonView, Health, Produc
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
 use crate::report::catalog::collection::CollectionObstacle;
+use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::status::UncollectedReason;
+use crate::util::time::times;
 use crate::util::{MonoTime, Name, address};
 
 /// Metric sets are configured, looked up and fetched for the first time within this time plus one update interval.
@@ -24,6 +26,9 @@ const FIRST_SAMPLE_TIMEOUT: Duration =
 /// How long a group that has just started waits for the first sample of each producer, unless two update intervals are
 /// longer. Also how long a connection may be missing before the network is suspected.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the start of a cluster may take, for each of its daemons. 3,000 advertising samplers took 30 s.
+const START_GRACE_PER_DAEMON: Duration = Duration::from_millis(20);
+const MAX_START_GRACE: Duration = Duration::from_secs(120);
 /// How long a daemon that is up may take to advertise itself, and its aggregator to start the producer.
 const ADVERTISEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -183,7 +188,7 @@ impl<'a> Diagnosis<'a> {
     /// then.
     pub(super) fn awaits_first_sample(&self, name: &Name) -> bool {
         let context = self.context;
-        let timeout = STARTUP_TIMEOUT.max(2 * fetch_interval(context.group).unwrap_or_default());
+        let timeout = startup_timeout(context);
         let view_on_owner = || context.views.running(self.planner.state.owners().get(name)?, name);
         // The group counts as started without the producers that have no sets yet.
         let awaits_sets = || {
@@ -198,6 +203,21 @@ impl<'a> Diagnosis<'a> {
             && !context.may_be_idle(name)
             && context.source(name).is_none_or(|view| view.since.is_none())
             && view_on_owner().is_none_or(|view| view.flow.age.is_none() && !view.is_idle)
+    }
+
+    /// Returns whether the start of a large cluster explains why a problem has outlasted the usual grace period. It
+    /// explains nothing once an aggregator of the group or the producer's daemon has failed. `name` may also be a
+    /// daemon's name.
+    pub(super) fn is_slow_start(&self, name: &Name, problem: &Problem<'_>) -> bool {
+        use UncollectedReason::{NoSets, NotConnected, NotPlanned, NotReady};
+        let context = self.context;
+        let grace = times(START_GRACE_PER_DAEMON, context.site.cluster.daemons.len()).min(MAX_START_GRACE);
+        let source = context.daemon_of(name).unwrap_or(name);
+        let has_never_failed = |daemon: &Name| context.views.of(daemon).is_none_or(|view| view.since.is_none());
+        (problem.since + GRACE_PERIOD..self.planner.known_since + grace).contains(&context.now.mono)
+            && !self.planner.state.was_collecting
+            && matches!(problem.why, NotPlanned | NotConnected | NoSets | NotReady)
+            && context.group.aggregators.iter().chain([source]).all(has_never_failed)
     }
 
     /// Returns the likely cause of a problem, if more is known than its [`UncollectedReason`].
@@ -354,6 +374,11 @@ impl<'a> Diagnosis<'a> {
         let reason = self.context.views.of(daemon)?.source.down.as_ref()?;
         Some(UncollectedReason::DaemonDown { reason: reason.into() })
     }
+}
+
+/// Returns how long a group that has just started waits for the first sample of each producer.
+pub(super) fn startup_timeout(context: PlanContext<'_>) -> Duration {
+    STARTUP_TIMEOUT.max(2 * fetch_interval(context.group).unwrap_or_default())
 }
 
 /// Returns the producers that deliver new samples to an aggregator which is known to be working.

@@ -5,8 +5,10 @@ use std::time::Duration;
 use super::{GroupPlanner, adoption, balancer};
 use crate::config::model::Producer;
 use crate::controller::cluster::downstream::collectors;
+use crate::controller::facts::update_schedule::{MAX_PATIENCE, TICK_MARGIN};
 use crate::controller::facts::view::{CollectionState, Health};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::report::DownReason;
 use crate::util::{MonoTime, Name};
 
 /// A group that collects nothing yet is placed when at most one in this many samplers is unconfigured. Some hosts are
@@ -39,6 +41,7 @@ impl GroupPlanner {
         context: PlanContext<'_>,
         outcome: &mut PlanOutcome,
     ) -> Option<MonoTime> {
+        self.first_up_at = self.first_up_at(context);
         if let Some(deadline) = self.settle_deadline(context) {
             outcome.requeue_by(deadline);
             return None;
@@ -56,23 +59,64 @@ impl GroupPlanner {
         self.placed_at
     }
 
+    /// Returns whether an aggregator that accepts connections but has never responded may only be busy.
+    pub(in crate::controller) fn excuses_silence(&self, context: PlanContext<'_>, reason: &DownReason) -> bool {
+        reason.cause().is_unanswered()
+            && !self.is_placed()
+            && self.free_wait_end(context).is_some_and(|end| context.now.mono < end)
+    }
+
     /// Returns until when the first placement waits for missing information; `None` if it need not wait.
     ///
     /// Every aggregator must respond or refuse the connection, so that a slow one keeps what it already collects. In a
-    /// group that is balanced by metric sets, the samplers must also report theirs. `settle_timeout` limits the wait.
-    /// The limit doubles if the samples of all missing aggregators are arriving downstream.
+    /// group that is balanced by metric sets, the samplers must also report theirs.
     fn settle_deadline(&self, context: PlanContext<'_>) -> Option<MonoTime> {
-        let is_unknown = |aggregator| context.views.health(aggregator) == Health::Unknown;
-        let is_incomplete = context.group.aggregators.iter().any(is_unknown) || !balancer::are_weights_known(context);
-        let deadline = self.known_since + context.settings.settle_timeout;
-        if context.now.mono < deadline {
-            return is_incomplete.then_some(deadline);
+        let for_weights = self.known_since + context.settings.agents.probe_deadline;
+        let for_weights =
+            (context.now.mono < for_weights && !balancer::are_weights_known(context)).then_some(for_weights);
+        let for_members = context.group.aggregators.iter().filter_map(|name| self.awaited_until(context, name));
+        for_members.chain(for_weights).filter(|deadline| context.now.mono < *deadline).min()
+    }
+
+    /// Returns until when the first placement waits for one aggregator; `None` if its state is known.
+    fn awaited_until(&self, context: PlanContext<'_>, aggregator: &Name) -> Option<MonoTime> {
+        let view = context.views.of(aggregator).filter(|view| view.health != Health::Up)?;
+        if view.is_being_queried {
+            // The timeouts of its agent end the query.
+            return Some(context.now.mono + context.settings.agents.probe_interval);
         }
-        let mut missing = context.group.aggregators.iter().filter(|name| !context.views.is_up(name)).peekable();
-        let are_only_slow =
-            missing.peek().is_some() && missing.all(|name| is_unknown(name) && is_delivering(context, name));
-        let extended = deadline + context.settings.settle_timeout;
-        (are_only_slow && context.now.mono < extended).then_some(extended)
+        // What has kept maestro from the whole group may have ended since the last attempt.
+        let is_outdated = |reason: &DownReason| reason.may_be_alive() && view.since < self.first_up_at(context);
+        if !view.source.down.as_ref().is_none_or(is_outdated) {
+            return None;
+        }
+        let extension =
+            if is_delivering(context, aggregator) { context.settings.agents.probe_deadline } else { Duration::ZERO };
+        Some(self.response_deadline(context) + extension).max(self.free_wait_end(context))
+    }
+
+    /// Returns when the first aggregator of the group was seen to be up.
+    fn first_up_at(&self, context: PlanContext<'_>) -> Option<MonoTime> {
+        context.up().next().map(|_| self.first_up_at.unwrap_or(context.now.mono))
+    }
+
+    /// Returns by when a prompt aggregator has responded. The time counts from the first one that has.
+    fn response_deadline(&self, context: PlanContext<'_>) -> MonoTime {
+        self.first_up_at(context).unwrap_or(self.known_since) + context.settings.agents.probe_deadline
+    }
+
+    /// Returns until when a longer wait costs no sample that a takeover could save; `None` if the aggregators that are
+    /// up collect nothing yet.
+    fn free_wait_end(&self, context: PlanContext<'_>) -> Option<MonoTime> {
+        let sets = context.up().map(|(_, view)| view.offered_sets()).max();
+        if sets == Some(0) {
+            return None;
+        }
+        let (now, deadline) = (context.now, self.response_deadline(context));
+        let deadline_wall = now.wall_at(deadline.min(now.mono)) + (deadline - now.mono);
+        let served_until = context.schedule.last_tick(context.name, deadline_wall)? - TICK_MARGIN;
+        let end = context.schedule.free_wait_end(context.site, context.name, sets.unwrap_or(0), served_until)?;
+        Some(deadline + (end - deadline_wall).min(MAX_PATIENCE))
     }
 
     /// Returns whether the first placement waits because many samplers are unconfigured. An aggregator that connects

@@ -17,6 +17,7 @@ use crate::controller::facts::update_schedule::{
     MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
 };
 use crate::controller::facts::view::{CollectionState, ProducerView, offered_sets};
+use crate::controller::facts::workload::tick_work;
 use crate::controller::group::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
@@ -155,7 +156,11 @@ fn sets_per_tick(context: PlanContext<'_>) -> usize {
     if context.schedule.longest_interval(context.name) <= MAX_FAST_INTERVAL {
         return 0;
     }
-    context.up().filter_map(|(name, _)| context.views.observed(name)).map(offered_sets).max().unwrap_or(0)
+    let groups = context.site.groups_downstream_of(&context.group.aggregators).into_iter().chain([context.name]);
+    let members =
+        groups.filter_map(|group| context.site.cluster.groups.get(group)).flat_map(|group| &group.aggregators);
+    let up = members.filter(|name| context.views.is_up(name));
+    up.filter_map(|name| context.views.observed(name)).map(offered_sets).max().unwrap_or(0)
 }
 
 fn handover_timeout(context: PlanContext<'_>) -> Duration {
@@ -361,6 +366,9 @@ impl PendingHandover<'_> {
                 return self.last_step(&links);
             }
         }
+        if let Some(until) = self.path_busy_until() {
+            return Step::wait(Hold::Tick, until);
+        }
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
         let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick);
         if let Some(step) = self.step_to_report(&links, stop_at) {
@@ -370,6 +378,29 @@ impl PendingHandover<'_> {
         } else {
             self.last_step(&links)
         }
+    }
+
+    /// Returns when to check again, if the previous owner or an aggregator downstream of it may be behind with a tick.
+    /// At short intervals, a slow aggregator is always behind, so waiting gains nothing.
+    fn path_busy_until(&self) -> Option<MonoTime> {
+        let (context, now) = (self.context, self.context.now.mono);
+        if context.schedule.longest_interval(context.name) <= MAX_FAST_INTERVAL {
+            return None;
+        }
+        let collects = |hop: &Hop<'_>| {
+            let producer = context.views.observed(hop.aggregator).and_then(|found| found.producers.get(hop.producer));
+            producer.is_some_and(|producer| producer.state.is_started()) && !context.replaced.contains(hop.aggregator)
+        };
+        let hops = downstream::walk(context.site, &self.key.from, Edges::Configured, collects);
+        let path = hops.iter().map(|hop| hop.aggregator).chain([&self.key.from]);
+        let busy_until = path.filter_map(|name| context.views.of(name)).filter_map(|view| {
+            if view.responsiveness.silent_since.is_some() {
+                Some(self.deadline().min(now + TICK_MARGIN))
+            } else {
+                Some(view.responsiveness.recovered_at? + tick_work(self.sets_per_tick))
+            }
+        });
+        busy_until.max().filter(|until| now < *until)
     }
 
     /// Returns from when the new owner supplies every sample that the downstream levels have not fetched yet.

@@ -215,6 +215,8 @@ pub(in crate::controller) struct CompletedTakeover {
     pub(in crate::controller) failed_at: MonoTime,
     /// When each producer's metric sets became ready on its new aggregator, plus their wait for a regular tick.
     pub(in crate::controller) ready_at: BTreeMap<Name, MonoTime>,
+    /// The producers have stayed with the process that had stopped responding, and nothing shows that it stood still.
+    pub(in crate::controller) may_have_worked: bool,
     /// If `false`, more producers of the same failure may follow.
     pub(in crate::controller) is_complete: bool,
 }

@@ -13,6 +13,7 @@ use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::PluginProperty;
 use crate::report::Moving;
 use crate::report::catalog::collection::CollectionObstacle;
+use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::status::{
     AgeBucket, Aggregator, DaemonState, Drained, Group, Newest, Uncollected, UncollectedReason,
 };
@@ -29,6 +30,7 @@ impl GroupPlanner {
         let pinned = self.state.pinned.keys().filter(|producer| self.state.is_pinned(producer, context.now.mono));
         let mut summary = uncollected::summarize(context, &Diagnosis::new(self, context, planners));
         self.explain_pause(context, &mut summary.uncollected);
+        self.explain_wait(context, &mut summary.uncollected);
         let hides_stored_sets =
             |name: &Name| context.views.observed(name).is_some_and(|observed| !reports_rows_by_set(observed));
         let libraries = || context.group.stores.values().map(|policy| context.site.cluster.store_library_of(policy));
@@ -73,6 +75,20 @@ impl GroupPlanner {
             entry.cause = obstacle.explain();
             entry.cause_key = obstacle.key();
             entry.since_ms = entry.since_ms.max(last_failure_ms);
+        }
+    }
+
+    /// Marks the producers as unknown, rather than lost, if the first plan has long been waiting for an aggregator.
+    fn explain_wait(&self, context: PlanContext<'_>, uncollected: &mut [Uncollected]) {
+        let is_unknown = |name: &Name| context.views.health(name) == Health::Unknown && !context.drains.is_paused(name);
+        let is_late = !self.is_placed() && context.now.mono >= self.known_since + GRACE_PERIOD;
+        if !is_late || !context.group.aggregators.iter().any(is_unknown) {
+            return;
+        }
+        let obstacle = CollectionObstacle::NotAssigned;
+        for entry in uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotPlanned) {
+            (entry.why, entry.cause, entry.cause_key) =
+                (UncollectedReason::Unknown, obstacle.explain(), obstacle.key());
         }
     }
 

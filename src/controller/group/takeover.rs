@@ -9,8 +9,10 @@ use super::state::GroupState;
 use super::takeover_retry::Attempts;
 use crate::config::model::Coverage;
 use crate::controller::facts::update_schedule::slowest_interval;
+use crate::controller::facts::view::ProducerView;
+use crate::controller::facts::workload::move_work;
 use crate::controller::group::plan::{CompletedTakeover, PlanContext, PlanOutcome};
-use crate::ldmsd::timing::SETTLING_TIME;
+use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::placement::Candidate;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::FailoverIncomplete;
@@ -139,18 +141,15 @@ impl Takeover {
         let updaters: Vec<_> = context.group.updaters.iter().map(Coverage::of).collect();
         for producer in &self.producers {
             let view = state.owners().get(producer).and_then(|owner| context.views.running(owner, producer));
-            if let Some(view) = view.filter(|view| view.state().is_ready()) {
-                let is_boosted = view.boosted_until > Some(self.failed_at)
-                    || state
-                        .owners()
-                        .get(producer)
-                        .is_some_and(|owner| context.first_fetch_start(owner, producer).is_some());
-                let wait = if is_boosted {
-                    Duration::ZERO
+            if let Some((owner, view)) = state.owners().get(producer).zip(view.filter(|view| view.state().is_ready())) {
+                // The other sets of a large producer may still be being looked up, or may never be.
+                let lookups = move_work(view.offered.saturating_sub(view.ready));
+                if lookups > TICK_TIME && context.now.mono < view.ready_since + lookups {
+                    outcome.requeue_by(view.ready_since + lookups);
+                    missing.insert(producer.clone());
                 } else {
-                    slowest_interval(&context.group.updaters).saturating_sub(SETTLING_TIME)
-                };
-                ready_at.insert(producer.clone(), view.ready_since + wait);
+                    ready_at.insert(producer.clone(), self.ready_at(context, owner, producer, view));
+                }
             } else if !has_nothing_to_deliver(state, context, &updaters, producer) {
                 missing.insert(producer.clone());
             }
@@ -172,6 +171,12 @@ impl Takeover {
             outcome.taken_over.push(CompletedTakeover {
                 aggregator: self.aggregator.clone(),
                 failed_at: self.failed_at,
+                may_have_worked: self.resumed_at(context).is_some()
+                    && context
+                        .views
+                        .of(&self.aggregator)
+                        .is_some_and(|view| view.responsiveness.stood_still_at < Some(self.failed_at))
+                    && ready_at.keys().all(|producer| state.owners().get(producer) == Some(&self.aggregator)),
                 ready_at,
                 is_complete,
             });
@@ -183,6 +188,25 @@ impl Takeover {
         outcome.requeue_by(deadlines.into_iter().find(|deadline| *deadline > context.now.mono));
 
         Progress::Ongoing
+    }
+
+    /// Returns when the sets of a producer became ready on its owner, plus their wait for a regular tick.
+    fn ready_at(&self, context: PlanContext<'_>, owner: &Name, producer: &Name, view: &ProducerView) -> MonoTime {
+        let is_boosted =
+            view.boosted_until > Some(self.failed_at) || context.first_fetch_start(owner, producer).is_some();
+        if let Some(resumed_at) = self.resumed_at(context).filter(|_| *owner == self.aggregator) {
+            // A process that has stood still catches up with its ticks at once.
+            resumed_at - SETTLING_TIME
+        } else if is_boosted {
+            view.ready_since
+        } else {
+            view.ready_since + slowest_interval(&context.group.updaters).saturating_sub(SETTLING_TIME)
+        }
+    }
+
+    /// Returns when the failed aggregator responded again, if it is still the same process.
+    fn resumed_at(&self, context: PlanContext<'_>) -> Option<MonoTime> {
+        context.views.up(&self.aggregator)?.responsiveness.recovered_at.filter(|time| *time >= self.failed_at)
     }
 
     /// Stops waiting for the producers that have been removed, or whose daemon cannot deliver.

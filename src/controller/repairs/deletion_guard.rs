@@ -118,7 +118,8 @@ impl DeletionGuard {
             return Vec::new();
         };
         // Also a stop whose sets have vanished meanwhile ends the wait of a disconnection.
-        let deleted = reconciler.sets_deleted_by(&order.changes, now);
+        let estimate = |producer: &Name| state.set_counts().of(daemon, [producer]).into_values().sum();
+        let deleted = reconciler.sets_deleted_by(&order.changes, estimate, now);
         let sets_at_stake = deleted + sets_of_down_producers(state, daemon);
         let holders = if deleted == 0 { BTreeSet::new() } else { holders_of_sets(state, daemon) };
         let endangered: Vec<&Name> =

@@ -12,7 +12,7 @@ use crate::controller::facts::finding::{Finding, FindingTotals};
 use crate::controller::instances::bulletin::Findings;
 use crate::controller::state::ClusterState;
 use crate::report::catalog::daemon_settings::ConflictingWriter;
-use crate::report::catalog::daemons::while_paused;
+use crate::report::catalog::daemons::{LocalFailure, while_paused};
 use crate::report::catalog::plugins::PluginIdle;
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
 use crate::util::time::earlier;
@@ -86,9 +86,14 @@ impl Conditions {
     }
 
     /// Removes the finding that another program is configuring the daemon, which cannot be observed while the daemon is
-    /// down.
+    /// down, and the finding that its state is unknown.
     pub(in crate::controller) fn on_daemon_down(&mut self, daemon: &Name) {
-        self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code == ConflictingWriter::CODE);
+        let has_ended = |id: &ConditionId| id.code == ConflictingWriter::CODE || id.code == LocalFailure::CODE;
+        self.remove_if(&Location::Daemon(daemon.clone()), has_ended);
+    }
+
+    pub(in crate::controller) fn on_daemon_up(&mut self, daemon: &Name) {
+        self.remove_if(&Location::Daemon(daemon.clone()), |id| id.code == LocalFailure::CODE);
     }
 
     /// Records how some alerts have ended, for the next publication.

@@ -1,21 +1,27 @@
 //! Decides which events about a daemon are reported, so that operators see each problem once.
 
+use std::net::IpAddr;
+
 use crate::agent::FailureKind;
 use crate::controller::daemon::HealthChange;
+use crate::controller::facts::finding::Finding;
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
 use crate::report::ClusterEvent;
-use crate::report::DownReason;
+use crate::report::catalog::daemons::{LocalFailure, LocalService};
 use crate::report::catalog::events::daemons::{
     AggregatorReachable, AggregatorRestarted, AggregatorUnreachable, PausedAggregatorRestarted, Reconfiguration,
     SamplerRestarted, SamplerReturned, SamplerWentDown,
 };
+use crate::report::{DownCause, DownReason};
 use crate::util::Name;
 
 #[derive(Debug, Default)]
 pub(in crate::controller) struct HealthEvents {
     /// The faults on maestro's own host that have been reported since a daemon last came up.
     reported_local_faults: Vec<DownReason>,
+    /// A connection to a host name has succeeded, so the name service works.
+    has_resolved: bool,
 }
 
 impl HealthEvents {
@@ -32,8 +38,22 @@ impl HealthEvents {
         is_new
     }
 
-    /// Forgets the local faults, because a connection has succeeded.
-    pub(in crate::controller) fn on_up(&mut self) {
+    /// Returns a finding if a failure to connect is a fault of maestro's own host.
+    pub(in crate::controller) fn local_failure(&self, reason: &DownReason, kind: FailureKind) -> Option<Finding> {
+        let service = match reason.cause() {
+            _ if kind.is_local_fault() => LocalService::Munge,
+            DownCause::ResolveFailed { .. } | DownCause::ResolveTimeout { .. } if !self.has_resolved => {
+                LocalService::Names
+            }
+            _ => return None,
+        };
+        let reason = reason.clone();
+        Some(Finding::new(move |all| LocalFailure { daemons: all.places, service, reason: reason.clone() }))
+    }
+
+    /// Forgets the local faults, because a connection has succeeded. `addresses` are those of the daemon's host name.
+    pub(in crate::controller) fn on_up(&mut self, addresses: &[IpAddr]) {
+        self.has_resolved |= !addresses.is_empty();
         self.reported_local_faults.clear();
     }
 }
@@ -121,7 +141,7 @@ mod tests {
         assert!(events.on_down(&reason, FailureKind::LocalFault));
         assert!(!events.on_down(&reason, FailureKind::LocalFault));
         assert!(events.on_down(&reason, FailureKind::Other), "the kind decides, not the text");
-        events.on_up();
+        events.on_up(&[]);
         assert!(events.on_down(&reason, FailureKind::LocalFault));
     }
 

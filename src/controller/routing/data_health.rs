@@ -4,6 +4,7 @@ use crate::agent::{Collected, Message};
 use crate::controller::daemon::Activity;
 use crate::controller::data_health::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
 use crate::controller::data_health::sample_flow;
+use crate::controller::facts::update_schedule::{tick_duration, until_next_tick};
 use crate::controller::planning::plan_context;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
@@ -18,6 +19,10 @@ impl Controller {
             return;
         }
         let queried = collected.queried_sets.clone();
+        let ends_survey = queried.is_none() || collected.is_too_large;
+        if ends_survey && reconciler.set_listing_too_large(collected.is_too_large) {
+            self.scheduler.reconcile_by(aggregator, now.mono, "its findings have changed");
+        }
         let progress = reconciler.record_collected(collected, now);
         if reconciler.needs_producer_poll() {
             self.scheduler.reconcile_by(aggregator, now.mono, "a producer has lost its ready sets");
@@ -29,9 +34,7 @@ impl Controller {
         self.poll_failovers(now);
         self.failovers.on_sets_listed(&self.state, aggregator, queried.as_deref(), now.mono);
         self.schedule_routine_probe(aggregator);
-        if queried.is_none()
-            && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now)
-        {
+        if ends_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {
             self.apply_evaluation(evaluation, now);
         }
     }
@@ -97,15 +100,25 @@ impl Controller {
         }
     }
 
-    /// Lets each planner see which producers deliver, because samplers come and go without a plan.
+    /// Lets each planner see which producers deliver, because samplers come and go without a plan. Requests a survey
+    /// after the next tick of the groups that await their first samples.
     fn refresh_planners(&mut self, now: Now) {
+        let mut until_fetched = None;
         let groups: Vec<Name> = self.state.planners.keys().cloned().collect();
         for group in groups {
             let Some(mut planner) = self.state.planners.remove(&group) else { continue };
             if let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), &group, now) {
                 planner.refresh_sources(context);
+                if planner.awaits_first_samples(context) {
+                    let sets = context.up().map(|(_, view)| view.offered_sets()).max().unwrap_or(0);
+                    let wait = until_next_tick(&context.group.updaters, now.wall) + tick_duration(sets);
+                    until_fetched = until_fetched.max(Some(wait));
+                }
             }
             self.state.planners.insert(group, planner);
+        }
+        if let Some(wait) = until_fetched {
+            self.arrival_monitor.request_survey(now.mono + wait);
         }
     }
 

@@ -185,7 +185,6 @@ impl Controller {
                     }
                     let request = BoostRequest {
                         aggregator: aggregator.clone(),
-                        offered: Some(producers.len()),
                         producers,
                         sets: Arc::default(),
                         kind: BoostKind::UnknownSets,

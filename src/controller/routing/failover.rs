@@ -2,7 +2,8 @@
 //!
 //! When an aggregator hangs:
 //!
-//! 1. Its agent reports a late reply, which arrives at [`Controller::on_responsiveness_changed`].
+//! 1. Its agent reports a late reply, which arrives at [`Controller::on_responsiveness_changed`]. [`SilentAggregator`]
+//!    says how long it may only be busy.
 //! 2. [`Controller::poll_failure_detector`] probes the downstream aggregator. Each response arrives at
 //!    [`Controller::on_sets_listed`], which counts the polls that see the same fetch from the suspect in progress.
 //!    After two such polls the fetch is *stuck*, and a third confirms that.
@@ -17,12 +18,16 @@
 //! [`FailureDetector::poll`]: crate::controller::failure_detector::FailureDetector::poll
 //! [walk-through]: crate::controller::group
 
-use crate::agent::{FailureKind, Message, Silence};
+use crate::agent::{FailureKind, LATE_REPLY_AGE, Message, Silence};
+use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::HealthChange;
 use crate::controller::data_health::sample_flow;
+use crate::controller::facts::view::Health;
 use crate::controller::failover::last_delivery::LastDelivery;
+use crate::controller::failover::patience::SilentAggregator;
 use crate::controller::failure_detector::{AgentError, Failure};
 use crate::controller::first_fetch::{boosting, served_ticks};
+use crate::controller::planning::plan_context;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller};
@@ -35,12 +40,39 @@ impl Controller {
         if silence == Silence::Recovered && self.failure_detector.has_timed_out(daemon) {
             self.plan_group_soon(daemon, "is responding again", now);
         }
+        let may_have_lost = self.may_have_lost_unseen(daemon, now);
+        if silence != Silence::Recovered {
+            self.record_silence(daemon, now);
+        } else if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
+            reconciler.on_responding(&self.state.site, now.mono);
+        }
         let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
-        self.emit(event);
+        self.emit(event.map(|event| event.with_unseen_loss(may_have_lost)));
+    }
+
+    fn record_silence(&mut self, daemon: &Name, now: Now) {
+        let since = now.mono - LATE_REPLY_AGE;
+        let silence = SilentAggregator::new(&self.state, daemon, since, now).map(|silent| silent.silence());
+        if let Some((reconciler, silence)) = self.state.daemons.get_mut(daemon).zip(silence) {
+            reconciler.on_silent(silence, now.mono);
+        }
+    }
+
+    /// Returns whether a silence has lasted long enough to cost a sample, and nothing shows that the daemon has worked.
+    pub(super) fn may_have_lost_unseen(&self, daemon: &Name, now: Now) -> bool {
+        let since = self.failure_detector.timed_out_without_proof_since(daemon);
+        let silent = since.and_then(|since| SilentAggregator::new(&self.state, daemon, since, now));
+        silent.is_some_and(|silent| silent.may_have_lost_samples())
     }
 
     /// Handles the loss of a connection, or a failed attempt to connect.
     pub(super) fn on_disconnected(&mut self, daemon: &Name, reason: DownReason, kind: FailureKind, now: Now) {
+        if self.dismiss_first_attempt(daemon, &reason, kind, now) {
+            return;
+        }
+        if reason.may_be_alive() {
+            self.record_silence(daemon, now);
+        }
         let error = AgentError { reason, kind, is_connected: false };
         let failure =
             self.failure_detector.on_disconnected(&self.state.site, &self.state.daemons, daemon, error, now.mono);
@@ -49,9 +81,31 @@ impl Controller {
         }
     }
 
-    pub(super) fn clear_suspicion(&mut self, daemon: &Name) {
+    /// Returns whether a failed attempt says nothing about a daemon that this instance has never reached: the fault is
+    /// on maestro's own host, or an aggregator may only be busy.
+    fn dismiss_first_attempt(&mut self, daemon: &Name, reason: &DownReason, kind: FailureKind, now: Now) -> bool {
+        if self.state.daemons.health(daemon) != Health::Unknown {
+            return false;
+        }
+        let local = self.health_events.local_failure(reason, kind);
+        let may_be_busy = || {
+            let group = self.state.site.relations.group_of(daemon)?;
+            let context = plan_context::for_group(&self.state, self.plan_inputs(), group, now)?;
+            Some(self.state.planners.get(group)?.excuses_silence(context, reason))
+        };
+        if local.is_none() && may_be_busy() != Some(true) {
+            return false;
+        }
+        self.conditions.add(Location::Daemon(daemon.clone()), local.into_iter().collect(), now.mono);
+        if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+            reconciler.on_inconclusive_attempt();
+        }
+        true
+    }
+
+    pub(super) fn clear_suspicion(&mut self, daemon: &Name, may_have_lost: bool) {
         let event = self.failure_detector.on_response(daemon);
-        self.emit(event);
+        self.emit(event.map(|event| event.with_unseen_loss(may_have_lost)));
     }
 
     /// Marks the aggregators that have failed as down. Asks the downstream aggregators whether samples still arrive

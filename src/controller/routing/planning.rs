@@ -43,7 +43,7 @@ impl Controller {
         let Some(planner) = self.state.planners.get(group) else { return };
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
         for daemon in planner.silent_members(context) {
-            let reason = DownReason::no_answer_within(self.state.settings.settle_timeout);
+            let reason = DownReason::no_answer_within(self.state.settings.agents.probe_deadline);
             let error = AgentError { reason, kind: FailureKind::Other, is_connected: false };
             self.mark_down(Failure { daemon, error, since: now.mono }, now);
         }
@@ -89,6 +89,7 @@ impl Controller {
             );
         }
         if planner.is_reported_balanced() && !was_balanced {
+            self.arrival_monitor.request_survey(now.mono);
             for downstream in self.state.downstream_groups(group) {
                 self.scheduler.plan_soon(&self.state, downstream, (group, "has its metric sets"), now.mono);
             }

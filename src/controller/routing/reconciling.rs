@@ -26,6 +26,8 @@ impl Controller {
     /// Compares a daemon with its desired state, and sends the commands that are safe now.
     fn reconcile_daemon(&mut self, daemon: &Name, reason: &Reason, now: Now) {
         let context = ReconcileContext {
+            boost_sources: boosting::sources_of(&self.state, daemon, now.mono),
+            other_levels: self.state.other_levels_rescheduled(daemon, now),
             site: &self.state.site,
             schedule: &self.state.schedule,
             plugin_stats: &self.state.plugin_stats,

@@ -20,6 +20,11 @@ impl Controller {
         let event = reconciler.strip_name_prefix(&mut report, &self.state.site, &self.state.settings.cluster);
         self.emit_about(daemon, event);
         match report {
+            Report::FirstResponse => {
+                if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+                    reconciler.on_first_response();
+                }
+            }
             Report::Up { session, pid, addresses, numbering, observed } => {
                 self.on_up(daemon, AgentSession { id: session, pid, numbering }, addresses, *observed, now);
             }
@@ -36,7 +41,7 @@ impl Controller {
                 self.apply_observation(daemon, outcome, now);
             }
             Report::Sets { session, collected } => self.on_sets_listed(daemon, session, collected, now),
-            Report::Metrics(list) => self.arrival_monitor.on_metrics_read(list),
+            Report::Metrics(list) => self.arrival_monitor.on_metrics_read(list, now.mono),
             Report::Silence(silence) => self.on_responsiveness_changed(daemon, silence, now),
             Report::Down { reason, kind } => self.on_disconnected(daemon, reason, kind, now),
         }
@@ -44,7 +49,9 @@ impl Controller {
 
     /// Handles a daemon that is connected, authenticated and completely observed.
     fn on_up(&mut self, daemon: &Name, session: AgentSession, addresses: Vec<IpAddr>, observed: Observed, now: Now) {
-        self.health_events.on_up();
+        self.health_events.on_up(&addresses);
+        self.conditions.on_daemon_up(daemon);
+        let may_have_lost = self.may_have_lost_unseen(daemon, now);
         let Some(reconciler) = self.state.daemons.get(daemon) else { return };
         let has_restarted = reconciler.has_restarted(session.pid, observed.cfg_cntr);
         let crash_loop = self.crash_loops.on_up(&self.state, daemon, has_restarted, now.mono);
@@ -74,7 +81,7 @@ impl Controller {
         if let Some(drain) = exemptions::ended_drain(&self.state, daemon, has_restarted, down_since) {
             self.actions.push(Action::EndDrain { daemon: daemon.clone(), drain });
         }
-        self.clear_suspicion(daemon);
+        self.clear_suspicion(daemon, may_have_lost);
         if was_down {
             self.probe_for_dead_connections(daemon, now);
         }

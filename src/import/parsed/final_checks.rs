@@ -19,7 +19,7 @@ impl DaemonParser<'_> {
     fn remark_on_missing_offsets(&mut self) {
         let lacks_offset = |updater: &Updater| updater.offset.is_none() && updater.mode == UpdaterMode::Pull;
         if self.parsed.updaters.iter().any(lacks_offset) {
-            let text = "an updater has no `offset`. maestro will schedule the updater about 150 ms after its \
+            let text = "an updater has no `offset`. maestro will schedule the updater shortly after its \
                         producers are updated";
             self.remarks.add(&self.parsed.location, text);
         }

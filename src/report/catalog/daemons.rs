@@ -4,11 +4,18 @@ use std::time::Duration;
 
 use super::declare::conditions;
 use super::wording::{list, plural};
-use crate::report::StatusReason;
 use crate::report::{Cases, Condition, Impact, MessageTemplate};
+use crate::report::{DownReason, StatusReason};
 use crate::util::time::millis;
 use crate::util::words::{are, capitalize, format_elapsed, pluralize};
 use crate::util::{Name, NameSet};
+
+/// A service on maestro's own host that its connections need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LocalService {
+    Munge,
+    Names,
+}
 
 /// What has become of the producers of aggregators that are down.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -193,6 +200,19 @@ conditions! {
         );
         Condition::per_daemon(impact, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
             .advice(format!("{}. {advice}", capitalize(&reason.explain())))
+    }
+
+    /// A fault on maestro's own host has kept it from connecting to daemons since it started.
+    LOCAL_FAILURE = LocalFailure { daemons: NameSet, service: LocalService, reason: DownReason } => {
+        let (object, check) = match service {
+            LocalService::Munge => ("munge", "Check munge on maestro's host."),
+            LocalService::Names => ("names", "Check the name service of maestro's host, and `hosts` in the YAML file."),
+        };
+        Condition::warning(format!("maestro cannot connect to {} ({})", list(daemons), reason.explain()))
+            .advice(format!("{check} Existing collection continues, but there is no failover."))
+            .resolution("maestro's host no longer keeps it from connecting")
+            .affecting(daemons)
+            .object(object)
     }
 
     /// An operator has drained samplers with one command.

@@ -2,6 +2,7 @@
 
 use super::declare::conditions;
 use super::wording::list;
+use crate::ldmsd::session::MAX_RESPONSE_MIB;
 use crate::report::{Condition, Impact};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet};
@@ -99,6 +100,17 @@ conditions! {
             .resolution(format!("{subject} is no longer unverified"))
             .affecting(samplers)
             .object(subject)
+    }
+
+    /// The list of an aggregator's metric sets exceeds the limit on a response.
+    TOO_MANY_SETS = TooManySets { aggregators: NameSet } => {
+        Condition::warning(format!("the list of metric sets on {} is larger than {MAX_RESPONSE_MIB} MiB", list(aggregators)))
+            .advice(
+                "That is maestro's limit for one response, or about 300,000 sets. Collection continues, but maestro \
+                 cannot check that the samples arrive. Add aggregators to the group.",
+            )
+            .resolution("maestro can list the metric sets of all aggregators again")
+            .affecting(aggregators)
     }
 
     /// Several samplers give their metric sets the same name.

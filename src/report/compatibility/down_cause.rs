@@ -103,6 +103,13 @@ impl DownReason {
     }
 }
 
+impl DownCause {
+    /// Returns whether the host has accepted the connection, and the daemon has not responded on it.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        matches!(self, DownCause::HandshakeTimeout | DownCause::NoAnswer { .. })
+    }
+}
+
 impl fmt::Display for DownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let stage = match self {

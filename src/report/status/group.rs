@@ -242,7 +242,8 @@ pub struct Uncollected {
 pub enum UncollectedReason {
     #[default]
     NotPlanned,
-    /// The maestro instance that manages the group has not reported on it. The producers may still be collected.
+    /// The maestro instance that manages the group has not reported on it, or has not reached its aggregators yet. The
+    /// producers may still be collected.
     Unknown,
     NoAggregator,
     /// The aggregator became unresponsive together with others. The cause may be a network partition that affects only
@@ -270,7 +271,7 @@ impl fmt::Display for UncollectedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             UncollectedReason::NotPlanned => "maestro has not assigned an aggregator yet",
-            UncollectedReason::Unknown => "the maestro instance for its group is not responding",
+            UncollectedReason::Unknown => "the state of its group is unknown",
             UncollectedReason::NoAggregator => "no aggregator of the group is up",
             UncollectedReason::AggregatorSilent => "its aggregator is unresponsive, so collection cannot be confirmed",
             UncollectedReason::DaemonDown { reason } => return write!(f, "the source is down ({reason})"),

@@ -20,7 +20,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
                     updater.interval.as_written()
                 ),
                 "define the variable in `environment`, with one value for all aggregators of the group. Or add an \
-                 `offset` that is 150 ms later than that of the upstream level",
+                 `offset` that is at least 150 ms later than that of the upstream level",
             );
         }
     }

@@ -4,15 +4,17 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::model::{Coverage, SetMatch, Updater, parse_share_name};
+use super::pace::{JUST_MORE_THAN_A_SECOND, interval_for, work_per_tick};
+use crate::config::model::{Coverage, SetMatch, Updater, UpdaterMode, parse_share_name};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
-use crate::controller::facts::update_schedule::{ASSUMED_SETS_PER_PRODUCER, slowest_interval};
-use crate::desired::{BoostConfig, JUST_MORE_THAN_A_SECOND_US, boost_interval_us, sets_by_name};
+use crate::controller::facts::update_schedule::{slowest_interval, ticks_of, until_current_tick_done};
+use crate::controller::facts::workload::move_work;
+use crate::desired::{BoostConfig, sets_by_name};
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::CollectedSet;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME, TICK_TIME};
 use crate::util::time::micros;
-use crate::util::{MonoTime, Name};
+use crate::util::{MonoTime, Name, WallTime};
 
 /// A boost gives up on its remaining sets if none has advanced for this long, and for two of its ticks. They may belong
 /// to a daemon that is down, or may not have been sampled yet.
@@ -23,12 +25,17 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// With more sets than this, a boost selects the same sets as the regular updaters. A long regular expression costs a
 /// daemon more than some unnecessary updates ([`crate::ldmsd::operations::updaters`]).
 const MAX_NAMED_SETS: usize = 500;
-/// From this number of new producers on, a boost ticks at [`MIN_BULK_INTERVAL`]. New producers have no gap to shorten,
+/// From this number of new producers on, a boost ticks at [`BULK_TICK_RATE`]. New producers have no gap to shorten,
 /// and all hosts are busy when a large cluster starts.
 const MIN_BULK_PRODUCERS: usize = 100;
-/// The shortest interval for many new or returning sets. A set is looked up at one tick, and updated at the second tick
-/// after that.
-const MIN_BULK_INTERVAL: Duration = Duration::from_micros(JUST_MORE_THAN_A_SECOND_US / 2);
+/// The ticks in [`JUST_MORE_THAN_A_SECOND`] for many new or returning sets. A set is looked up at one tick, and updated
+/// at the second tick after that.
+const BULK_TICK_RATE: u32 = 2;
+/// How often a silence of its daemon may restart the timeouts of a boost that makes no progress. The boost itself may
+/// be the cause of the silences.
+const MAX_RESUMPTIONS: u32 = 3;
+/// The longest time for which a boost waits for an upstream aggregator that is still busy.
+const MAX_UPSTREAM_WAIT: Duration = Duration::from_secs(60);
 
 /// An updater from the configuration.
 #[derive(Debug, Clone)]
@@ -60,9 +67,13 @@ pub(super) struct Boost {
     updaters: Vec<RegularUpdater>,
     /// The sets to fetch; empty for all sets of the producers.
     sets: BTreeSet<String>,
-    /// The number of sets of the producers.
+    /// The highest estimate so far of the number of sets of the producers.
     offered: usize,
+    /// The updater has been in the desired state, so the daemon may have it.
+    is_issued: bool,
     starts_at: MonoTime,
+    /// The old copies are believed to have served all ticks up to this time.
+    pub(super) served_until: Option<WallTime>,
     /// `starts_at` is a missed tick that was still ahead when the boost was requested.
     pub(super) is_deferred: bool,
     /// When the old copies of the sets would have been fetched next. Upstream of the stores, a boost starts earlier.
@@ -72,6 +83,8 @@ pub(super) struct Boost {
     /// The most steps that the sets have taken together: each is offered, looked up, and fetched.
     progress: usize,
     progressed_at: MonoTime,
+    /// The silences of the daemon since the last progress.
+    resumptions: u32,
     /// The query in flight covers this boost.
     pub(super) is_queried: bool,
 }
@@ -92,36 +105,76 @@ impl Boost {
             return None;
         }
         let mut boost = Boost {
-            offered: request.offered.unwrap_or(producers.len() * ASSUMED_SETS_PER_PRODUCER),
+            offered: sets.len(),
+            is_issued: false,
             config: BoostConfig { name, producers, sets: Vec::new(), interval_us: 0 },
             kind: request.kind,
             updaters,
             sets,
             starts_at,
+            served_until: request.served_until,
             is_deferred: false,
             overdue_at: starts_at,
             running_since: None,
             progress: 0,
             progressed_at: starts_at,
+            resumptions: 0,
             is_queried: false,
         };
-        boost.choose_sets_and_interval();
-        // A boost that is hardly faster than the regular updaters is not worth its cost.
-        let regular_interval = slowest_interval(boost.updaters.iter().map(|regular| &regular.updater));
-        (regular_interval > 2 * boost.interval()).then_some(boost)
+        boost.choose_sets();
+        boost.set_interval(boost.own_interval());
+        boost.is_worthwhile().then_some(boost)
     }
 
-    fn choose_sets_and_interval(&mut self) {
-        let is_named = !self.sets.is_empty() && (self.sets.len() <= MAX_NAMED_SETS || self.has_share());
-        let named = if is_named { self.sets.len() } else { 0 };
+    fn names_its_sets(&self) -> bool {
+        !self.sets.is_empty() && (self.sets.len() <= MAX_NAMED_SETS || self.has_share())
+    }
+
+    fn choose_sets(&mut self) {
+        self.config.sets = if self.names_its_sets() { sets_by_name(&self.sets) } else { self.regular_matches() };
+    }
+
+    /// Raises the estimate of the sets. `sets_of` returns the number of a producer's sets.
+    pub(super) fn count_sets(&mut self, sets_of: impl Fn(&Name) -> usize) {
+        self.offered = self.offered.max(self.config.producers.iter().map(sets_of).sum());
+    }
+
+    pub(super) fn work_per_tick(&self) -> Duration {
+        work_per_tick(if self.names_its_sets() { self.sets.len() } else { 0 }, self.offered)
+    }
+
+    /// Returns the interval that the boost would have alone.
+    fn own_interval(&self) -> Duration {
         let is_bulk = match self.kind {
             BoostKind::Start => self.config.producers.len() >= MIN_BULK_PRODUCERS,
             BoostKind::Return => (if self.sets.is_empty() { self.offered } else { self.sets.len() }) > MAX_NAMED_SETS,
             BoostKind::Move | BoostKind::UnknownSets | BoostKind::Probe => false,
         };
-        let min_interval_us = if is_bulk { micros(MIN_BULK_INTERVAL).cast_signed() } else { 0 };
-        self.config.interval_us = boost_interval_us(named, self.offered.max(self.sets.len())).max(min_interval_us);
-        self.config.sets = if is_named { sets_by_name(&self.sets) } else { self.regular_matches() };
+        let shortest = if is_bulk { JUST_MORE_THAN_A_SECOND / BULK_TICK_RATE } else { Duration::ZERO };
+        interval_for(self.work_per_tick()).max(shortest)
+    }
+
+    /// Returns whether the boost alone would be worth its cost, which it is not if it is hardly faster than the regular
+    /// updaters.
+    pub(super) fn is_worthwhile(&self) -> bool {
+        slowest_interval(self.updaters.iter().map(|regular| &regular.updater)) > 2 * self.own_interval()
+    }
+
+    /// Lengthens the interval to at least `shared`, and marks the boost as wanted on the daemon. A running updater
+    /// cannot be changed, so one that is too fast is replaced under the name from `new_name`.
+    pub(super) fn issue(&mut self, shared: Duration, new_name: impl FnOnce() -> Name) {
+        let interval = shared.max(self.own_interval());
+        if interval > self.interval() {
+            self.set_interval(interval);
+            if self.is_issued {
+                self.config.name = new_name();
+            }
+        }
+        self.is_issued = true;
+    }
+
+    fn set_interval(&mut self, interval: Duration) {
+        self.config.interval_us = micros(interval).cast_signed();
     }
 
     /// Returns a match list for the sets of the regular updaters. An empty list matches all.
@@ -161,13 +214,18 @@ impl Boost {
     }
 
     pub(super) fn absorb(&mut self, other: Boost) {
-        if !other.config.producers.is_subset(&self.config.producers) {
-            self.offered += other.offered;
-        }
         self.overdue_at = self.overdue_at.min(other.overdue_at);
+        self.served_until = self.served_until.max(other.served_until);
         self.config.producers.extend(other.config.producers);
         self.sets.extend(other.sets);
-        self.choose_sets_and_interval();
+        self.offered = self.offered.max(self.sets.len());
+        self.choose_sets();
+    }
+
+    /// Keeps only some producers. Returns whether any is left.
+    pub(super) fn retain_producers(&mut self, keep: impl Fn(&Name) -> bool) -> bool {
+        self.config.producers.retain(keep);
+        !self.config.producers.is_empty()
     }
 
     pub(super) fn starts_at(&self) -> MonoTime {
@@ -182,6 +240,39 @@ impl Boost {
         if time < self.starts_at {
             (self.starts_at, self.progressed_at) = (time, time);
         }
+    }
+
+    /// Restarts the timeouts after a silence of the daemon.
+    pub(super) fn resume(&mut self, now: MonoTime) {
+        if self.is_due(now) && self.resumptions < MAX_RESUMPTIONS {
+            self.resumptions += 1;
+            self.progressed_at = now;
+        }
+    }
+
+    /// Restarts the timeouts, because the sets cannot advance here before they have advanced upstream. Sets that return
+    /// are offered upstream before their boost is requested.
+    pub(super) fn await_upstream(&mut self, now: MonoTime) {
+        if !matches!(self.kind, BoostKind::Probe | BoostKind::Return) && now < self.starts_at + MAX_UPSTREAM_WAIT {
+            self.progressed_at = now;
+        }
+    }
+
+    /// Returns the first tick after `now` that one of the regular updaters skips, if they were started at `started_at`.
+    pub(super) fn skipped_tick(&self, started_at: WallTime, now: WallTime) -> Option<WallTime> {
+        let pulling = self.updaters.iter().map(|each| &each.updater).filter(|each| each.mode == UpdaterMode::Pull);
+        let skipping = pulling.filter(|updater| !until_current_tick_done(updater, started_at).is_zero());
+        let ticks = skipping.filter_map(|updater| {
+            let ticks = ticks_of(updater)?;
+            Some(started_at - started_at.phase(ticks.interval()) + Duration::from_micros(ticks.offset_us))
+        });
+        ticks.filter(|tick| *tick > now && self.kind != BoostKind::Probe).min()
+    }
+
+    /// Makes a boost that has ended pending again.
+    pub(super) fn repeat_at(&mut self, time: MonoTime) {
+        (self.starts_at, self.overdue_at, self.progressed_at) = (time, time, time);
+        (self.running_since, self.progress, self.is_deferred) = (None, 0, false);
     }
 
     pub(super) fn is_for_all_sets(&self) -> bool {
@@ -200,16 +291,19 @@ impl Boost {
 
     /// Returns when the updater can first have fetched a new copy; `None` while it does not run.
     pub(super) fn first_fetch_at(&self) -> Option<MonoTime> {
-        Some(self.running_since? + SETTLING_TIME + 2 * TICK_TIME)
+        let until_lookup = self.interval().saturating_sub(TICK_TIME);
+        Some(self.running_since? + until_lookup + SETTLING_TIME + 2 * TICK_TIME)
     }
 
     /// Returns when the boost ends if the daemon does not cooperate.
     pub(super) fn deadline(&self) -> MonoTime {
-        self.progressed_at + self.stall_timeout() + RESPONSE_TIMEOUT
+        self.progressed_at + self.stall_timeout() + RESPONSE_TIMEOUT + move_work(self.offered)
     }
 
     fn stall_timeout(&self) -> Duration {
-        STALL_TIMEOUT + 2 * self.interval()
+        // Any other boost ends only by this timeout.
+        let lookups = if self.kind.knows_its_sets() { move_work(self.offered) } else { Duration::ZERO };
+        STALL_TIMEOUT + 2 * self.interval() + lookups
     }
 
     /// Returns the names of the sets to query; `None` if they are unknown, or certainly more than `limit`.
@@ -243,7 +337,7 @@ impl Boost {
             }
         }
         if progress > self.progress {
-            (self.progress, self.progressed_at) = (progress, now);
+            (self.progress, self.progressed_at, self.resumptions) = (progress, now, 0);
         }
         let is_complete = if self.is_for_all_sets() {
             self.config.producers.iter().all(|producer| is_sampled_by_producer.get(producer.as_str()) == Some(&true))

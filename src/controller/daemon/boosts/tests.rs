@@ -25,15 +25,25 @@ fn updater(producers: &str, interval_us: u64, schemas: &[&str]) -> Updater {
     }
 }
 
-fn request(producers: BTreeSet<Name>, sets: &[(&str, &str)], offered: Option<usize>) -> BoostRequest {
+fn request(producers: BTreeSet<Name>, sets: &[(&str, &str)], kind: BoostKind) -> BoostRequest {
     BoostRequest {
         aggregator: "top".into(),
         producers,
         sets: Arc::new(sets.iter().map(|(set, schema)| ((*set).to_owned(), (*schema).to_owned())).collect()),
-        offered,
-        kind: if offered.is_some() { BoostKind::Move } else { BoostKind::Start },
+        kind,
         served_until: None,
     }
+}
+
+/// Returns the boosts that the daemon should run, if each producer has `sets` metric sets.
+fn wanted_with(boosts: &mut Boosts, sets: usize, observed: &Observation, now: Now) -> Vec<BoostConfig> {
+    let sets = boosts.producers().into_iter().map(|producer| (producer.clone(), sets)).collect();
+    boosts.poll(observed, &BoostSources { sets, ..BoostSources::default() }, now);
+    boosts.due(now.mono)
+}
+
+fn wanted(boosts: &mut Boosts, observed: &Observation, now: Now) -> Vec<BoostConfig> {
+    wanted_with(boosts, 1, observed, now)
 }
 
 /// Returns the producers and the sets of each boost, for three producers.
@@ -42,14 +52,14 @@ fn boosted(updaters: &[Updater], sets: &[(&str, &str)]) -> Vec<String> {
     boosts.add(
         updaters,
         &ExactTiming::NONE,
-        &request(["gateway", "s-1", "s-2"].map(Name::from).into(), sets, Some(4)),
+        &request(["gateway", "s-1", "s-2"].map(Name::from).into(), sets, BoostKind::Move),
         at(SECOND_US),
     );
     let text = |boost: BoostConfig| {
         let sets: Vec<&str> = boost.sets.iter().map(|set| set.regex.as_str()).collect();
         format!("{}: {}", boost.producers.iter().map(Name::as_str).collect::<Vec<_>>().join(" "), sets.join(" "))
     };
-    boosts.poll(&Observation::default(), at(SECOND_US).mono).into_iter().map(text).collect()
+    wanted(&mut boosts, &Observation::default(), at(SECOND_US)).into_iter().map(text).collect()
 }
 
 #[test]
@@ -64,27 +74,41 @@ fn boost_covers_only_what_the_regular_updaters_fetch() {
 }
 
 /// Returns the interval of the boost for a number of producers, if they get one.
-fn interval_us(producers: usize, offered: Option<usize>, regular_interval_us: u64) -> Option<i64> {
+fn interval_us(producers: usize, sets: usize, kind: BoostKind, regular_interval_us: u64) -> Option<i64> {
     let mut boosts = Boosts::default();
     let updaters = [updater(".*", regular_interval_us, &[])];
     let producers = (0..producers).map(|number| Name::from(format!("s-{number}"))).collect();
-    boosts.add(&updaters, &ExactTiming::NONE, &request(producers, &[], offered), at(SECOND_US));
-    boosts.poll(&Observation::default(), at(SECOND_US).mono).first().map(|boost| boost.interval_us)
+    boosts.add(&updaters, &ExactTiming::NONE, &request(producers, &[], kind), at(SECOND_US));
+    wanted_with(&mut boosts, sets, &Observation::default(), at(SECOND_US)).first().map(|boost| boost.interval_us)
 }
 
 #[test]
 fn boost_is_skipped_if_it_would_hardly_be_faster() {
-    assert_eq!(interval_us(1, Some(10), SECOND_US), Some(105_000));
-    assert_eq!(interval_us(1, Some(9_000), 20 * SECOND_US), Some(210_000));
-    assert_eq!(interval_us(1, Some(50_000), SECOND_US), None);
-    assert_eq!(interval_us(1, Some(10), SECOND_US / 10), None);
+    assert_eq!(interval_us(1, 10, BoostKind::Move, SECOND_US), Some(105_000));
+    assert_eq!(interval_us(1, 9_000, BoostKind::Move, 20 * SECOND_US), Some(210_000));
+    assert_eq!(interval_us(1, 50_000, BoostKind::Move, SECOND_US), None);
+    assert_eq!(interval_us(1, 10, BoostKind::Move, SECOND_US / 10), None);
 }
 
 #[test]
 fn many_new_producers_are_fetched_twice_a_second() {
-    assert_eq!(interval_us(99, None, 10 * SECOND_US), Some(105_000));
-    assert_eq!(interval_us(100, None, 10 * SECOND_US), Some(525_000));
-    assert_eq!(interval_us(100, Some(200), 10 * SECOND_US), Some(105_000), "a lost aggregator had them");
+    assert_eq!(interval_us(99, 2, BoostKind::Start, 10 * SECOND_US), Some(105_000));
+    assert_eq!(interval_us(100, 2, BoostKind::Start, 10 * SECOND_US), Some(525_000));
+    assert_eq!(interval_us(100, 2, BoostKind::Move, 10 * SECOND_US), Some(105_000), "a lost aggregator had them");
+}
+
+#[test]
+fn second_boost_slows_the_first_one_down_under_a_new_name() {
+    let mut boosts = Boosts::default();
+    let mut add = |producer: &str| {
+        let request = request([producer.into()].into(), &[], BoostKind::Move);
+        boosts.add(&[updater(".*", 20 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(0));
+        wanted_with(&mut boosts, 20_000, &Observation::default(), at(0))
+    };
+    let (alone, together) = (add("agg-1"), add("agg-2"));
+    assert_eq!(alone[0].interval_us, 525_000);
+    assert_eq!([together[0].interval_us, together[1].interval_us], [1_050_000; 2]);
+    assert_ne!(alone[0].name, together[0].name);
 }
 
 /// Returns a boost for all sets of `s-1` that was requested at 0, and an observation in which it runs.
@@ -93,10 +117,10 @@ fn requested_boost() -> (Boosts, Observation) {
     boosts.add(
         &[updater(".*", SECOND_US, &[])],
         &ExactTiming::NONE,
-        &request(["s-1".into()].into(), &[], Some(1)),
+        &request(["s-1".into()].into(), &[], BoostKind::Move),
         at(0),
     );
-    let wanted = boosts.poll(&Observation::default(), at(0).mono);
+    let wanted = wanted(&mut boosts, &Observation::default(), at(0));
     let updater = ObservedUpdater {
         name: "u".into(),
         interval_us: 0,
@@ -114,7 +138,7 @@ fn requested_boost() -> (Boosts, Observation) {
 fn ends_at_second(sampled: impl Fn(u64) -> u64) -> Option<u64> {
     let (mut boosts, running) = requested_boost();
     (0..60).find(|second| {
-        let now = at(second * SECOND_US).mono;
+        let now = at(second * SECOND_US);
         let set = |number: u64| CollectedSet {
             instance: format!("s-1/{number}"),
             schema: "mem".into(),
@@ -123,11 +147,11 @@ fn ends_at_second(sampled: impl Fn(u64) -> u64) -> Option<u64> {
             timestamp_s: Some(u64::from(number < sampled(*second))),
             timestamp_us: None,
         };
-        boosts.poll(&running, now);
-        if boosts.take_query(&running, now).is_some() {
+        wanted(&mut boosts, &running, now);
+        if boosts.take_query(&running, now.mono).is_some() {
             boosts.record_samples(&(0..10).map(set).collect::<Vec<_>>(), now);
         }
-        boosts.poll(&running, now).is_empty()
+        wanted(&mut boosts, &running, now).is_empty()
     })
 }
 
@@ -135,20 +159,20 @@ fn ends_at_second(sampled: impl Fn(u64) -> u64) -> Option<u64> {
 fn boost_ends_when_its_sets_have_a_sample_or_make_no_progress() {
     assert_eq!(ends_at_second(|_| 10), Some(2));
     assert_eq!(ends_at_second(|second| second / 2), Some(20), "a busy daemon takes long");
-    assert_eq!(ends_at_second(|second| second.min(9)), Some(13), "one set is never sampled");
+    assert_eq!(ends_at_second(|second| second.min(9)), Some(14), "one set is never sampled");
 }
 
 #[test]
 fn boost_that_never_starts_times_out() {
     let (mut boosts, _) = requested_boost();
-    assert_eq!(boosts.poll(&Observation::default(), at(10 * SECOND_US).mono).len(), 1);
-    assert_eq!(boosts.poll(&Observation::default(), at(20 * SECOND_US).mono), []);
+    assert_eq!(wanted(&mut boosts, &Observation::default(), at(10 * SECOND_US)).len(), 1);
+    assert_eq!(wanted(&mut boosts, &Observation::default(), at(20 * SECOND_US)), []);
 }
 
 #[test]
 fn boost_of_a_few_sets_queries_only_those() {
     let mut boosts = Boosts::default();
-    let request = request(["s-1".into()].into(), &[("s-1/a", "mem")], Some(5_000));
+    let request = request(["s-1".into()].into(), &[("s-1/a", "mem")], BoostKind::Move);
     boosts.add(&[updater(".*", 10 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(0));
     assert_eq!(boosts.active[0].set_names(&Observation::default(), 1), Some(["s-1/a".to_owned()].into()));
 }

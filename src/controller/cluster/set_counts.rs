@@ -1,0 +1,60 @@
+//! Estimates how many metric sets a producer offers to an aggregator, or is about to offer.
+//!
+//! An aggregator that is overloaded cannot report its new sets. The estimate therefore starts at the samplers, and
+//! follows the plans of the groups.
+
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
+use crate::controller::cluster::downstream::Owners;
+use crate::controller::cluster::views::DaemonViews;
+use crate::desired::IndexedCluster;
+use crate::util::Name;
+
+#[derive(Clone, Copy)]
+pub(in crate::controller) struct SetCounts<'a> {
+    pub(in crate::controller) site: &'a IndexedCluster,
+    pub(in crate::controller) views: &'a dyn DaemonViews,
+    pub(in crate::controller) owners: &'a dyn Owners,
+}
+
+impl SetCounts<'_> {
+    /// Returns the estimate for each of some producers of an aggregator.
+    pub(in crate::controller) fn of<'p>(
+        self,
+        aggregator: &Name,
+        producers: impl IntoIterator<Item = &'p Name>,
+    ) -> BTreeMap<Name, usize> {
+        let observed = |member: &Name, producer: &Name| {
+            Some(self.views.observed(member)?.producers.get(producer)?.sets.len()).filter(|sets| *sets > 0)
+        };
+        let members = || self.site.group_of(aggregator).into_iter().flat_map(|group| &group.aggregators);
+        // A producer that nobody has seen probably resembles the others.
+        let largest = LazyCell::new(|| {
+            let known = self.views.observed(aggregator).into_iter().flat_map(|daemon| daemon.producers.values());
+            known.map(|producer| producer.sets.len()).max().unwrap_or(0).max(1)
+        });
+        let estimate = |producer: &Name| {
+            let known = self.at_source(aggregator, producer).max(observed(aggregator, producer));
+            known.or_else(|| members().find_map(|member| observed(member, producer))).unwrap_or_else(|| *largest)
+        };
+        producers.into_iter().map(|producer| (producer.clone(), estimate(producer))).collect()
+    }
+
+    /// Counts the sets that the daemon behind a producer samples, and those that it is to collect.
+    fn at_source(self, aggregator: &Name, producer: &Name) -> Option<usize> {
+        let relations = &self.site.relations;
+        let group = relations.group_of(aggregator)?;
+        let source = self.site.cluster.daemon_behind(group, producer)?;
+        let sampled = self.views.report(source).map(|report| report.profile.sets.len());
+        let is_upstream = |upstream: &&Name| relations.level_of(upstream) < relations.level_of(group);
+        let Some(upstream) = relations.group_of(source).filter(is_upstream) else { return sampled };
+        let config = self.site.cluster.groups.get(upstream)?;
+        let owned = self.owners.owned_by(source);
+        // A share lists all sets of its sampler, but passes only its own on.
+        let passed_on = |(name, sets): (Name, usize)| {
+            config.producers.get(&name).and_then(|owned| owned.share.as_ref()).map_or(sets, |share| share.sets.len())
+        };
+        Some(sampled.unwrap_or(0) + self.of(source, owned).into_iter().map(passed_on).sum::<usize>())
+    }
+}

@@ -1,0 +1,58 @@
+//! Records the silences of an aggregator in its view, and keeps its boosts through them.
+
+use std::time::Duration;
+
+use super::Reconciler;
+use super::returns::Returns;
+use crate::controller::facts::responsiveness::{NewSilence, Responsiveness};
+use crate::controller::facts::update_schedule::slowest_interval;
+use crate::desired::IndexedCluster;
+use crate::util::{MonoTime, Name};
+
+/// The least [`silence_limit`] on the last level, where nothing shows whether a silent aggregator fetches.
+const MIN_LAST_LEVEL_LIMIT: Duration = Duration::from_secs(15);
+
+/// Returns the longest silence that can be the work of a healthy aggregator. One that stands still for more than an
+/// interval loses samples.
+pub(in crate::controller) fn silence_limit(site: &IndexedCluster, aggregator: &Name) -> Duration {
+    let interval = site.group_of(aggregator).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters));
+    if site.relations.collected_by(aggregator).is_empty() { interval.max(MIN_LAST_LEVEL_LIMIT) } else { interval }
+}
+
+impl Reconciler {
+    /// Records that an aggregator has responded to the first probe of a connection.
+    pub(in crate::controller) fn on_first_response(&mut self) {
+        self.view.is_being_queried = true;
+    }
+
+    /// Records that an attempt to connect has failed, without counting the daemon as down.
+    pub(in crate::controller) fn on_inconclusive_attempt(&mut self) {
+        self.view.is_being_queried = false;
+    }
+
+    /// Records the start of a silence. A silence that has already begun keeps its times.
+    pub(in crate::controller) fn on_silent(&mut self, silence: NewSilence, now: MonoTime) {
+        let responsiveness = &mut self.view.responsiveness;
+        if responsiveness.silent_since.is_none() {
+            (responsiveness.silent_since, responsiveness.excused_until) = (Some(silence.since), silence.excused_until);
+            if let Some(tick) = silence.interrupted_tick {
+                self.boosts.on_tick_interrupted(tick, now);
+            }
+        }
+    }
+
+    /// Records a response of the same process.
+    pub(in crate::controller) fn on_responding(&mut self, site: &IndexedCluster, now: MonoTime) {
+        if self.view.responsiveness.silent_since.is_some() {
+            self.view.responsiveness.on_response(silence_limit(site, self.name()), now);
+            self.boosts.resume(now);
+        }
+    }
+
+    /// Forgets the boosts and the silences of a process that has ended.
+    pub(super) fn forget_process(&mut self) {
+        self.view.responsiveness = Responsiveness::default();
+        self.boosts.clear();
+        self.returns = Returns::default();
+    }
+}

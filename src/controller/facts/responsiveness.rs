@@ -1,0 +1,94 @@
+//! Remembers what makes an aggregator's process slow to respond: its recent silences, and the work that maestro has
+//! given it.
+//!
+//! The failure detector cannot hold this. It forgets a suspect at its first response, and the timing of moves needs
+//! these facts too.
+
+use std::time::Duration;
+
+use crate::util::{MonoTime, WallTime};
+
+/// A silence is remembered for this long, or for [`MIN_REMEMBERED_LIMITS`] times its limit if that is longer.
+const MEMORY: Duration = Duration::from_secs(600);
+const MIN_REMEMBERED_LIMITS: u32 = 3;
+
+#[derive(Debug, Default)]
+pub(in crate::controller) struct Responsiveness {
+    /// When the unanswered request was sent. It stays set while the daemon counts as down, but may be alive.
+    pub(in crate::controller) silent_since: Option<MonoTime>,
+    /// Until when the current silence is no sign of a failure ([`crate::controller::failover::patience`]).
+    pub(in crate::controller) excused_until: MonoTime,
+    /// When the process last ended a silence, however long that was.
+    pub(in crate::controller) recovered_at: Option<MonoTime>,
+    /// When the host last accepted a connection on which the process did not respond at all. It was then not merely
+    /// out of reach, or behind with its requests.
+    pub(in crate::controller) stood_still_at: Option<MonoTime>,
+    /// When maestro last connected, sent a change, or saw a boost running.
+    pub(in crate::controller) given_work_at: MonoTime,
+    /// Each entry is newer and shorter than the one before it.
+    silences: Vec<PastSilence>,
+}
+
+/// A silence that has just been noticed. [`Responsiveness`] describes the times.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::controller) struct NewSilence {
+    pub(in crate::controller) since: MonoTime,
+    pub(in crate::controller) excused_until: MonoTime,
+    /// The daemon's own tick, if it has not been heard since.
+    pub(in crate::controller) interrupted_tick: Option<WallTime>,
+}
+
+#[derive(Debug)]
+struct PastSilence {
+    duration: Duration,
+    expires_at: MonoTime,
+}
+
+impl Responsiveness {
+    /// Ends the current silence, if there is one. A silence of more than `limit` was an outage, and is not remembered.
+    pub(in crate::controller) fn on_response(&mut self, limit: Duration, now: MonoTime) {
+        let Some(since) = self.silent_since.take() else { return };
+        self.recovered_at = Some(now);
+        let duration = now - since;
+        if duration <= limit {
+            self.silences.retain(|past| past.duration > duration && now < past.expires_at);
+            let expires_at = now + MEMORY.max(limit.saturating_mul(MIN_REMEMBERED_LIMITS));
+            self.silences.push(PastSilence { duration, expires_at });
+        }
+    }
+
+    /// Returns whether the daemon is silent, and may only be busy.
+    pub(in crate::controller) fn is_excused(&self, now: MonoTime) -> bool {
+        self.silent_since.is_some() && now < self.excused_until
+    }
+
+    /// Returns whether the process has not been silent recently.
+    pub(in crate::controller) fn is_prompt(&self, now: MonoTime) -> bool {
+        self.longest_recent_silence(now).is_zero()
+    }
+
+    /// Returns the longest silence from which the process has recently recovered; zero for a prompt daemon.
+    pub(in crate::controller) fn longest_recent_silence(&self, now: MonoTime) -> Duration {
+        self.silences.iter().find(|past| now < past.expires_at).map_or(Duration::ZERO, |past| past.duration)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> MonoTime {
+        MonoTime::ORIGIN + Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn longest_silence_counts_until_it_expires_and_an_outage_never_does() {
+        let mut daemon = Responsiveness::default();
+        for (since, until) in [(0, 9), (100, 104), (200, 221)] {
+            daemon.silent_since = Some(at(since));
+            daemon.on_response(Duration::from_secs(20), at(until));
+        }
+        let longest = [221, 608, 609, 704].map(|now| daemon.longest_recent_silence(at(now)).as_secs());
+        assert_eq!(longest, [9, 9, 4, 0]);
+    }
+}

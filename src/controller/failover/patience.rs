@@ -1,0 +1,115 @@
+//! Decides for how long the silence of an aggregator is no sign of a failure, because it may only be busy.
+//!
+//! The wait is fixed when the silence begins. It is the longest of these, and at most [`MAX_PATIENCE`]:
+//!
+//! | Reason | Wait |
+//! |---|---|
+//! | The metric sets | The time for a tick or, if maestro has just given the daemon work, for a move |
+//! | Recent silences | Twice the longest one, up to [`silence_limit`] |
+//! | No downstream aggregator shows whether it works, or maestro has just given it work | While that costs no sample |
+//! | The silence began at its own tick | Until the next tick downstream, if that costs no sample |
+
+use std::time::Duration;
+
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::silence_limit;
+use crate::controller::facts::responsiveness::NewSilence;
+use crate::controller::facts::update_schedule::{MAX_PATIENCE, TICK_MARGIN, slowest_interval, until_next_tick};
+use crate::controller::facts::view::DaemonView;
+use crate::controller::facts::workload::{move_work, tick_work};
+use crate::controller::state::ClusterState;
+use crate::util::time::fraction;
+use crate::util::{MonoTime, Name, Now, WallTime};
+
+/// A change causes lookups up to the next tick, and first fetches for this long after that.
+const WORK_AFTER_TICK: Duration = Duration::from_secs(3);
+/// The allowance for a recent silence is at least this much longer than that silence.
+const SILENCE_MARGIN: Duration = Duration::from_secs(1);
+
+/// An aggregator that has not responded to a request.
+pub(in crate::controller) struct SilentAggregator<'a> {
+    state: &'a ClusterState,
+    name: &'a Name,
+    group: &'a Name,
+    view: &'a DaemonView,
+    /// The metric sets that it has, or is about to have.
+    sets: usize,
+    /// When the request was sent.
+    since: MonoTime,
+    now: Now,
+}
+
+impl<'a> SilentAggregator<'a> {
+    /// Returns `None` unless the daemon is an aggregator that is up.
+    pub(in crate::controller) fn new(
+        state: &'a ClusterState,
+        name: &'a Name,
+        since: MonoTime,
+        now: Now,
+    ) -> Option<SilentAggregator<'a>> {
+        let (group, view) = (state.site.relations.group_of(name)?, state.daemons.up(name)?);
+        let owned = state.planner_of(name).map(|planner| planner.owned_by(name)).unwrap_or_default();
+        let sets = view.offered_sets().max(state.set_counts().of(name, owned).into_values().sum());
+        Some(SilentAggregator { state, name, group, view, sets, since, now })
+    }
+
+    pub(in crate::controller) fn silence(&self) -> NewSilence {
+        NewSilence { since: self.since, excused_until: self.excused_until(), interrupted_tick: self.interrupted_tick() }
+    }
+
+    fn excused_until(&self) -> MonoTime {
+        let for_work = if self.has_recent_work() { move_work(self.sets) } else { tick_work(self.sets) };
+        let for_silences = match self.longest_recent_silence() {
+            Duration::ZERO => Duration::ZERO,
+            longest => (2 * longest + SILENCE_MARGIN).min(silence_limit(&self.state.site, self.name)),
+        };
+        let free = self.free_wait_end().map_or(Duration::ZERO, |end| end - self.now.wall_at(self.since));
+        self.since + for_work.max(for_silences).max(free).min(MAX_PATIENCE)
+    }
+
+    /// Returns whether a sample has been lost by now, if the aggregator has stood still.
+    pub(in crate::controller) fn may_have_lost_samples(&self) -> bool {
+        let first_loss = self.state.schedule.first_loss(self.group, self.last_response() - TICK_MARGIN);
+        first_loss.is_none_or(|time| time <= self.now.wall)
+    }
+
+    fn free_wait_end(&self) -> Option<WallTime> {
+        let ClusterState { site, schedule, daemons, .. } = self.state;
+        let downstream = self.state.connections_to(self.name);
+        let owes_fetch = daemons.boosts(self.name).is_some_and(|boosts| boosts.has_overdue_copies(self.now.mono));
+        // The previous tick may still have been on its way to the stores.
+        let in_transit =
+            if downstream.is_empty() && !owes_fetch { Duration::ZERO } else { fraction(self.interval(), 2) };
+        let tick_time = TICK_MARGIN + tick_work(self.sets) + self.longest_recent_silence();
+        let end = schedule.free_wait_end(site, self.group, self.sets, self.last_response() - tick_time - in_transit)?;
+        if downstream.is_empty() || self.has_recent_work() {
+            return Some(end);
+        }
+        let tick = self.interrupted_tick().filter(|tick| *tick <= self.now.wall_at(self.since))?;
+        let groups = downstream.iter().filter_map(|connection| site.group_of(&connection.aggregator));
+        let until_fetched = groups.map(|group| until_next_tick(&group.updaters, tick)).min()?;
+        Some(end.min(tick + until_fetched))
+    }
+
+    fn interrupted_tick(&self) -> Option<WallTime> {
+        let tick = self.state.schedule.last_tick(self.group, self.now.wall)?;
+        (tick + TICK_MARGIN >= self.last_response()).then_some(tick)
+    }
+
+    fn has_recent_work(&self) -> bool {
+        self.since < self.view.responsiveness.given_work_at + self.interval() + WORK_AFTER_TICK
+    }
+
+    /// Returns the earliest time at which the previous probe was answered.
+    fn last_response(&self) -> WallTime {
+        self.now.wall_at(self.since) - self.state.settings.agents.probe_interval
+    }
+
+    fn longest_recent_silence(&self) -> Duration {
+        self.view.responsiveness.longest_recent_silence(self.now.mono)
+    }
+
+    fn interval(&self) -> Duration {
+        self.state.group(self.group).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters))
+    }
+}
