@@ -36,6 +36,7 @@ mod notifiers;
 mod notifying;
 mod other_users;
 mod page;
+mod real_many_sets;
 mod real_plugins;
 mod refused_files;
 mod reloading;

@@ -7,6 +7,7 @@
 #![allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "small numbers")]
 
 mod balancing;
+mod busy;
 mod configuration;
 mod drains_and_pauses;
 mod dry_run;

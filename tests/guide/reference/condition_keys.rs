@@ -19,7 +19,7 @@ use maestro::report::catalog::metric_sets::*;
 use maestro::report::catalog::notifier::*;
 use maestro::report::catalog::plugins::*;
 use maestro::report::catalog::storage::*;
-use maestro::report::{Cases, Condition, Impact};
+use maestro::report::{Cases, Condition, DownCause, DownReason, Impact};
 use maestro::simulation::testbed::golden::compare;
 use maestro::util::{Name, NameSet};
 
@@ -115,6 +115,8 @@ impl Examples {
             ClockSkew { daemons: nodes(), is_ahead: true, example: "n1".into(), skew: Duration::from_secs(9) },
             "found the clock of n[1-2] is ahead",
         );
+        let reason = DownReason::Unreachable(DownCause::ResolveFailed { error: "temporary failure".into() });
+        self.add(LocalFailure { daemons: nodes(), service: LocalService::Names, reason }, "found LOCAL_FAILURE names");
     }
 
     fn collection(&mut self) {
@@ -290,6 +292,7 @@ impl Examples {
             },
             "found NOT_VERIFIED storage policy mem",
         );
+        self.add(TooManySets { aggregators: only("top") }, "found TOO_MANY_SETS");
         self.add(
             SetsNotPulled { group: group(), policy: "policy mem of top".into(), sets: sets() },
             "found nobody fetches meminfo of n[1-2], which policy mem of top is to store",

@@ -182,8 +182,8 @@ aggregators:
   - { daemons: "d-[3-4]", peers: [ { daemons: "d-[1-2]", updaters: [ { interval: 2s, offset: 400ms } ] } ] }
   - { daemons: d-5, peers: [ { daemons: "d-[3-4]", updaters: [ { interval: 2s, offset: 800ms } ] } ] }
 "#;
-    check_strictly(yaml).assert(0, &["c.yaml:6:", "note: ", "150ms for `d-[3-4]`", "300ms for `d-5`"]);
-    for exact in [yaml.replace("800ms", "600ms"), yaml.replace("400ms", "150ms").replace("800ms", "300ms")] {
+    check_strictly(yaml).assert(0, &["c.yaml:6:", "note: ", "200ms for `d-[3-4]`", "400ms for `d-5`"]);
+    for exact in [yaml.replace("800ms", "600ms"), yaml.replace("400ms", "200ms").replace("800ms", "400ms")] {
         assert_eq!(check_strictly(&exact).stderr, "");
     }
 }

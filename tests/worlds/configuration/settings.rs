@@ -60,7 +60,7 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
     let begin_us = world.now_us();
     world.configure(read(&with_interval("2s")));
     world.run_for(30 * SECOND_US);
-    assert_eq!(schedules(&mut world), [(2_000_000, Some(150_000)), (2_000_000, Some(300_000))]);
+    assert_eq!(schedules(&mut world), [(2_000_000, Some(200_000)), (2_000_000, Some(400_000))]);
     assert_eq!(meminfo_starts(&world, begin_us), ["2000000"]);
     world.skip_convergence_check();
 }

@@ -4,18 +4,36 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use maestro::agent::{AgentSettings, ConnectionInfo, LeaseCheck, Message, Report, Target};
+use maestro::agent::{AgentSettings, ConnectionInfo, FailureKind, LeaseCheck, Message, Report, Target};
 use maestro::controller;
 use maestro::ldmsd::Numbering;
-use maestro::report::DownReason;
+use maestro::report::{DownCause, DownReason};
 use maestro::simulation::VirtualAgent;
 use maestro::simulation::daemon::Reply;
 use maestro::util::{Name, Shared};
+use serde::{Deserialize, Serialize};
 
 use super::world::{SimEvent, World};
 
 /// How long a daemon may take to respond before it counts as down.
 pub(crate) const PROBE_DEADLINE_US: u64 = 3_000_000;
+
+/// A service on maestro's own host that each new connection needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum HostService {
+    Munged,
+    Names,
+}
+
+impl HostService {
+    fn failure(self) -> Report {
+        let (cause, kind) = match self {
+            Self::Munged => (DownCause::Other("munged is not running".into()), FailureKind::LocalFaultInHandshake),
+            Self::Names => (DownCause::ResolveFailed { error: "temporary failure".into() }, FailureKind::Other),
+        };
+        Report::Down { reason: DownReason::Unreachable(cause), kind }
+    }
+}
 
 #[derive(Debug)]
 pub(crate) struct Agent {
@@ -49,6 +67,9 @@ impl Agent {
 /// The agents' event handlers.
 impl World {
     pub(crate) fn agent_connects(&mut self, name: &Name) {
+        if let Some(service) = self.missing_service {
+            return self.agent_reports(name, [service.failure()]);
+        }
         if !self.is_cut(name) {
             return self.agent_is_connected(name);
         }

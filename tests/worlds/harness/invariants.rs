@@ -12,7 +12,7 @@ use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
 
 use super::agents::PROBE_DEADLINE_US;
-use super::history::FaultCategory;
+use super::history::{FaultCategory, FaultPeriod};
 use super::judgement::Rule;
 use super::recovery::takes_producer;
 use super::routes::Route;
@@ -138,8 +138,15 @@ impl World {
             let is_collected = |there: &BTreeSet<Name>| {
                 there.contains(producer) || whole.as_ref().is_some_and(|whole| there.contains(whole))
             };
-            if could && !is_collected(&self.collected_on(to)) && configured.is_none_or(|it| !self.is_stranded(to, &it))
+            if !could || is_collected(&self.collected_on(to)) || configured.is_some_and(|it| self.is_stranded(to, &it))
             {
+                continue;
+            }
+            // The commands wait behind the work that the new owner has.
+            let due_us = self.network.work_ends_at_us(&self.hosts[to]) + TAKEOVER_US + ARRIVAL_US;
+            if due_us > self.now_us() {
+                self.at(due_us, SimEvent::TakeoverDue { taken: vec![(group.clone(), producer.clone(), to.clone())] });
+            } else {
                 self.violation(
                     Rule::LateFailover,
                     format!("{producer} is not collected on {to} within 50 ms of the loss"),
@@ -158,10 +165,39 @@ impl World {
         let others = config.aggregators.iter().filter(|other| *other != hung);
         let ready = others.into_iter().any(|other| self.is_healthy(other));
         if ready && has_settled && self.is_healthy(hung) {
-            let at_us = self.now_us() + PROBE_DEADLINE_US + AFTER_DEADLINE_US;
+            let at_us = self.now_us() + PROBE_DEADLINE_US.max(self.longest_patience_us(hung)) + AFTER_DEADLINE_US;
             let hung_us = self.now_us();
             self.at(at_us, SimEvent::ReplacementDue { group, hung: hung.clone(), hung_us });
         }
+    }
+
+    /// Returns for how long failover_rules.md lets an aggregator that hangs now count as busy. The loss table limits
+    /// what that may cost.
+    fn longest_patience_us(&self, hung: &Name) -> u64 {
+        let interval_us = self.slowest_us();
+        let is_last_level =
+            self.history.routes.iter().any(|route| route.level_of(hung) == Some(route.levels.len() - 1));
+        let recently_us = self.now_us() - 2 * interval_us - 3 * SECOND_US;
+        let has_work = self.history.commands_since(recently_us).any(|sent| sent.daemon == *hung)
+            || self.history.maestro_started_us >= recently_us
+            || self.network.worked_us(&self.hosts[hung]) > 0;
+        // The sample of the next tick stays upstream for less than one more interval.
+        let free_us =
+            if is_last_level || has_work { (2 * interval_us).saturating_sub(4 * SECOND_US) } else { interval_us / 10 };
+        let limit_us = if is_last_level { interval_us.max(15 * SECOND_US) } else { interval_us };
+        free_us.max(if self.is_prompt(hung, self.now_us()) { 0 } else { limit_us }).min(60 * SECOND_US)
+    }
+
+    /// Returns whether nothing has delayed the responses of an aggregator in the 10 minutes before `at_us`.
+    pub(super) fn is_prompt(&self, aggregator: &Name, at_us: u64) -> bool {
+        let is_recent_silence = |fault: &FaultPeriod| {
+            fault.daemon.as_ref() == Some(aggregator)
+                && matches!(fault.category, FaultCategory::Hangs | FaultCategory::Silent | FaultCategory::OutOfReach)
+                && fault.until_us.is_some_and(|until_us| (at_us - 600 * SECOND_US..=at_us).contains(&until_us))
+        };
+        !self.history.fault_periods.iter().any(is_recent_silence)
+            && !self.history.reply_delays_us.contains_key(aggregator)
+            && self.network.worked_us(&self.hosts[aggregator]) == 0
     }
 
     pub(crate) fn check_replacement(&mut self, group: &Name, hung: &Name, hung_us: u64) {

@@ -48,6 +48,8 @@ pub(crate) enum Rule {
     /// A restart of maestro changes a converged cluster.
     RestartChanges,
 
+    /// maestro starts beside a healthy cluster, and moves a producer, or costs or doubles a row.
+    HarmfulStart,
     LostBeyondTable,
     LostWithoutCause,
     DoubledBeyondTable,
@@ -73,8 +75,8 @@ impl Rule {
             Panic | DaemonCrashed | ForeignObjectChanged | UnauthorizedCommand | HazardousLookup => Class::Safety,
             RowsStayMissing | RowsStayDoubled | WrongState | StatusStaysWrong | UpdaterLacksProducer | NoRest
             | RestartChanges => Class::Recovery,
-            LostBeyondTable | LostWithoutCause | DoubledBeyondTable | LateFailover | MissedAlarm | FalseAlarm
-            | WrongEstimate | WrongPreview => Class::PromisedCost,
+            HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | LateFailover | MissedAlarm
+            | FalseAlarm | WrongEstimate | WrongPreview => Class::PromisedCost,
             LostBeyondCeiling | DoubledBeyondCeiling | NeedlessStop | NeedlessCommand | RepeatedCommand
             | RepeatedReport | MemoryGrows => Class::Efficiency,
         }

@@ -58,6 +58,15 @@ impl World {
         self.gaps(since_us).map(|(route, gap)| describe(route, &gap)).collect()
     }
 
+    /// Returns all samples since `since_us` that have more rows than they should, regardless of the cause.
+    pub(crate) fn samples_doubled(&self, since_us: u64) -> Vec<String> {
+        let of_route = |route: &Route| -> Vec<String> {
+            let doubled = self.doubled(route).into_iter().filter(|time_us| *time_us >= since_us);
+            doubled.map(|time_us| format!("{}: {} s is doubled", route.set, World::seconds_at(time_us))).collect()
+        };
+        self.history.routes.iter().flat_map(of_route).collect()
+    }
+
     /// Returns the number of samples that have not reached the top level since `since_us`, and the number of gaps in
     /// all metric sets.
     pub(crate) fn count_missing(&self, since_us: u64) -> (u64, u64) {

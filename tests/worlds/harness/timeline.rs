@@ -8,6 +8,7 @@ use maestro::util::Name;
 use serde::{Deserialize, Serialize};
 
 use super::clusters::Layout;
+use super::costs::Costs;
 use super::faults::{Fault, FaultKind};
 use super::final_checks::REST_US;
 use super::judgement::Judgement;
@@ -72,6 +73,8 @@ pub(crate) struct Timeline {
     /// The delay of each overloaded daemon's replies.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) slow: BTreeMap<Name, Time>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) costs: Costs,
     pub(crate) faults: Vec<Incident>,
     /// When all remaining faults are cleared.
     pub(crate) healed: Time,
@@ -125,6 +128,7 @@ impl Timeline {
             max_daemons_per_step: None,
             max_handovers: None,
             slow: BTreeMap::new(),
+            costs: Costs::new(),
             faults: Vec::new(),
             healed: Time::default(),
             afterwards: Vec::new(),
@@ -143,6 +147,7 @@ impl Timeline {
             max_handovers: self.max_handovers.unwrap_or(usual.max_handovers),
             ..usual
         };
+        world.set_costs(&self.costs);
         for (daemon, delay) in &self.slow {
             world.slow_down(daemon, delay.us);
         }
@@ -211,6 +216,9 @@ impl Scenario for Timeline {
         }
         for daemon in self.slow.keys() {
             smaller.push(changed(self, |timeline| timeline.slow.retain(|other, _| other != daemon)));
+        }
+        for daemon in self.costs.keys() {
+            smaller.push(changed(self, |timeline| timeline.costs.retain(|other, _| other != daemon)));
         }
         if self.max_daemons_per_step.is_some() || self.max_handovers.is_some() {
             smaller.push(Timeline { max_daemons_per_step: None, max_handovers: None, ..self.clone() });

@@ -26,7 +26,7 @@ use maestro::util::Name;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::agents::Agent;
+use super::agents::{Agent, HostService};
 use super::digest::Digest;
 use super::history::History;
 use super::variants::Variant;
@@ -93,6 +93,8 @@ pub(crate) struct World {
     exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
     pub(crate) slow: BTreeMap<Name, u64>,
+    /// The service that is missing on maestro's own host, so that no new connection succeeds.
+    pub(crate) missing_service: Option<HostService>,
     /// How long the report of a sampler waits for the controller.
     pub(crate) report_delay_us: u64,
     at_this_moment: (u64, usize),
@@ -162,6 +164,8 @@ pub(crate) struct Exchange {
     pub(crate) process: u32,
     pub(crate) batch: Batch,
     sent_us: u64,
+    /// The daemon has finished the work that it had when the batch arrived.
+    has_waited: bool,
 }
 
 /// A daemon's replies to a batch, in transit to the agent.
@@ -221,6 +225,7 @@ impl World {
             breaking: BTreeMap::new(),
             exemptions: Exemptions::default(),
             slow: BTreeMap::new(),
+            missing_service: None,
             report_delay_us: 0,
             at_this_moment: (0, 0),
             has_ended: false,

@@ -342,7 +342,8 @@ fn failover_by_a_new_leader_loses_no_later_sample_and_is_logged_once() {
             world.run_until((world.now_us() / (20 * SECOND_US) + 4) * 20 * SECOND_US + 2 * SECOND_US);
             let begin_us = world.now_us();
             world.replace_leader(successor, |world| world.begin_fault(&name("agg-2"), kind));
-            for _ in 0..16 {
+            // An aggregator that accepts the connection is awaited for as long as that costs no sample.
+            for _ in 0..if kind == FaultKind::Hanging { 36 } else { 16 } {
                 world.run_for(500 * MS_US);
                 let (verdict, sentence) = world.verdict();
                 assert!(verdict != Verdict::Critical && !sentence.contains("6 of 6"), "{successor:?}: {sentence}");

@@ -44,7 +44,9 @@ impl Shape {
             for time_us in world.arrivals(route) {
                 *rows.entry(time_us / self.interval_us).or_default() += 1;
             }
-            let due = during_us.start.div_ceil(self.interval_us)..during_us.end.div_ceil(self.interval_us);
+            // A later sample has not had the tick of the last level yet.
+            let end_us = during_us.end.min(world.now_us() - route.last_offset_us);
+            let due = during_us.start.div_ceil(self.interval_us)..end_us.div_ceil(self.interval_us);
             let wanted = due.filter(|sample| is_wanted(rows.get(sample).copied().unwrap_or(0)));
             wanted.map(|sample| sample * self.interval_us).collect()
         };

@@ -32,7 +32,8 @@ impl World {
         if let Some(digest) = &mut self.digest {
             digest.record_batch(daemon, &batch, sent_us);
         }
-        let exchange = Exchange { instance, daemon: daemon.clone(), connection, process, batch, sent_us };
+        let exchange =
+            Exchange { instance, daemon: daemon.clone(), connection, process, batch, sent_us, has_waited: false };
         let latency_us = self.latency_us();
         self.at(self.now_us() + latency_us, SimEvent::Arrival(exchange));
     }
@@ -60,6 +61,10 @@ impl World {
             self.held.entry(daemon).or_default().push(exchange);
             return;
         }
+        let idle_at_us = self.network.idle_at_us(&host);
+        if idle_at_us > self.now_us() && !exchange.has_waited {
+            return self.at(idle_at_us, SimEvent::Arrival(Exchange { has_waited: true, ..exchange }));
+        }
         let Batch { commands, directory } = exchange.batch;
         let changing = commands.iter().any(|command| !command.verb.is_query());
         let break_position = if changing { self.breaking.remove(&daemon) } else { None };
@@ -81,7 +86,8 @@ impl World {
             };
             directory_text(&entries)
         });
-        let latency_us = self.latency_us() + self.slow.get(&daemon).copied().unwrap_or(0);
+        let own_work_us = self.network.idle_at_us(&host).saturating_sub(idle_at_us);
+        let latency_us = self.latency_us() + own_work_us + self.slow.get(&daemon).copied().unwrap_or(0);
         if let Some(delay_us) = self.slow.get(&daemon) {
             let longest_us = self.history.reply_delays_us.entry(daemon.clone()).or_default();
             *longest_us = (*longest_us).max(*delay_us);

@@ -1,0 +1,66 @@
+//! A site with 24,000 metric sets, whose daemons have the measured costs.
+
+use std::collections::BTreeMap;
+
+use maestro::report::status::Verdict;
+use maestro::simulation::daemon::{LdmsVersion, SetCosts};
+
+use crate::harness::clusters::{edited, read};
+use crate::harness::scenarios::name;
+use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::variants::Variant;
+use crate::harness::world::{SECOND_US, World};
+
+const SITE: Shape = Shape { nodes: 240, ..SHAPE };
+const SETS_PER_NODE: usize = 100;
+
+/// Returns how many rows each sample time has.
+fn rows_by_tick(world: &World) -> BTreeMap<u64, usize> {
+    let mut rows = BTreeMap::new();
+    for row in &world.network.rows {
+        *rows.entry(row.sampled_us).or_default() += 1;
+    }
+    rows
+}
+
+/// Runs for some intervals, and asserts that the storing aggregator is idle for at least half of any 3 s.
+fn run_without_overload(world: &mut World, intervals: u64) {
+    let window_us = 3 * SECOND_US;
+    for _ in 0..intervals * SITE.interval_us / window_us {
+        let before_us = world.network.worked_us("top-1");
+        assert_eq!(world.watch_for_alarms(window_us), [""; 0]);
+        let worked_us = world.network.worked_us("top-1") - before_us;
+        let lookups_us = SetCosts::MEASURED.lookup_us * (SITE.nodes * SETS_PER_NODE) as u64;
+        assert!(worked_us < window_us / 2 + lookups_us / 2, "{worked_us} us of work at {} s", world.seconds());
+    }
+}
+
+#[test]
+fn large_site_is_started_drained_and_failed_over_without_harm() {
+    let plugin = format!("meminfo: {{ config: {{ num_sets: {SETS_PER_NODE} }}, interval");
+    let cluster = read(&edited(&SITE.yaml(), &[("meminfo: { interval", &plugin)]));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, cluster);
+    world.set_costs(&SITE.all_aggregators().into_iter().map(|each| (each, SetCosts::MEASURED)).collect());
+    world.run_to_phase(SITE.interval_us, 6 * SECOND_US);
+    world.start_maestro();
+    run_without_overload(&mut world, 2);
+    assert_eq!(world.verdict().0, Verdict::Ok, "one interval after the first tick");
+
+    world.start_maestro();
+    run_without_overload(&mut world, 1);
+    world.drain(&name("agg-3"));
+    run_without_overload(&mut world, 2);
+    assert_eq!(world.collected_on(&name("agg-3")).len(), 0);
+    assert_eq!(world.reported_down(0), [""; 0]);
+
+    world.run_to_phase(SITE.interval_us, 8 * SECOND_US);
+    world.kill(&name("agg-2"));
+    run_without_overload(&mut world, 2);
+    world.run_to_phase(SITE.interval_us, 15 * SECOND_US);
+    assert_eq!(world.reported_down(0).len(), 1);
+    assert_eq!(world.reported_losses_since(0), [""; 0]);
+    let rows: Vec<usize> = rows_by_tick(&world).into_values().collect();
+    let ticks = (world.seconds() as u64 * SECOND_US / SITE.interval_us) as usize;
+    assert_eq!(rows, vec![SITE.nodes * SETS_PER_NODE; ticks]);
+    world.skip_convergence_check();
+}

@@ -1,0 +1,40 @@
+//! Draws the time that aggregators need for each metric set. High costs let a few sets stand for tens of thousands.
+//!
+//! A cost is no fault, and excuses nothing. With the default offsets, each level finishes its tick in time, even if one
+//! aggregator has all sets.
+
+use std::collections::BTreeMap;
+
+use maestro::simulation::daemon::SetCosts;
+use maestro::util::Name;
+
+use super::seeds::Dice;
+use super::shape::{Shape, names};
+use super::world::{SECOND_US, World};
+
+pub(crate) type Costs = BTreeMap<Name, SetCosts>;
+
+/// Draws costs for all aggregators. The storing level takes up to a third of the interval for a tick, and any other
+/// level up to 8%.
+pub(crate) fn draw_costs(dice: &mut Dice, shape: Shape) -> Costs {
+    let mut up_to = |all_sets_us: u64| dice.roll(0..all_sets_us / shape.nodes as u64);
+    let upstream = SetCosts {
+        lookup_us: up_to(shape.interval_us / 12),
+        fetch_us: up_to(shape.interval_us / 12),
+        store_us: 0,
+        deletion_us: up_to(shape.interval_us / 12),
+        listing_us: up_to(SECOND_US.min(shape.interval_us / 20) / 2),
+    };
+    let storing = SetCosts { store_us: up_to(shape.interval_us / 4), ..upstream };
+    let tops = names("top", shape.tops);
+    let costs_of = |name: Name| (name.clone(), if tops.contains(&name) { storing } else { upstream });
+    shape.all_aggregators().into_iter().map(costs_of).collect()
+}
+
+impl World {
+    pub(crate) fn set_costs(&mut self, costs: &Costs) {
+        for (daemon, costs) in costs {
+            self.network.set_costs(&self.hosts[daemon], *costs);
+        }
+    }
+}
