@@ -101,11 +101,6 @@ impl Boosts {
         has_pending
     }
 
-    /// Starts the pending boosts that count on a tick which the daemon may not have finished.
-    pub(super) fn on_tick_interrupted(&mut self, tick: WallTime, now: MonoTime) {
-        self.active.iter_mut().filter(|boost| boost.served_until >= Some(tick)).for_each(|boost| boost.start_by(now));
-    }
-
     /// Ends the boosts that await new copies from this producer alone. Returns whether there were any.
     pub(super) fn withdraw(&mut self, producer: &Name) -> bool {
         let count = self.active.len();
@@ -225,6 +220,11 @@ impl Boosts {
     /// Like [`Self::start_for`], but only for boosts that await one of `sets`.
     pub(in crate::controller) fn start_for_sets(&self, producer: &Name, sets: &[&str]) -> Option<MonoTime> {
         self.of_new_copies(producer).filter(|boost| boost.awaits_any(sets)).map(Boost::starts_at).min()
+    }
+
+    /// Returns whether a running boost fetches every set that a producer offers, not only those that it awaits.
+    pub(in crate::controller) fn fetches_all_of(&self, producer: &Name, now: MonoTime) -> bool {
+        self.of_new_copies(producer).any(|boost| boost.is_due(now) && !boost.names_its_sets())
     }
 
     /// Returns whether a boost for a producer has had to wait for a tick, or still has to.

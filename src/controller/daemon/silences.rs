@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Reconciler;
 use super::returns::Returns;
-use crate::controller::facts::responsiveness::{NewSilence, Responsiveness};
+use crate::controller::facts::responsiveness::Responsiveness;
 use crate::controller::facts::update_schedule::slowest_interval;
 use crate::desired::IndexedCluster;
 use crate::util::{MonoTime, Name};
@@ -31,14 +31,16 @@ impl Reconciler {
     }
 
     /// Records the start of a silence. A silence that has already begun keeps its times.
-    pub(in crate::controller) fn on_silent(&mut self, silence: NewSilence, now: MonoTime) {
+    pub(in crate::controller) fn on_silent(&mut self, since: MonoTime, excused_until: MonoTime) {
         let responsiveness = &mut self.view.responsiveness;
         if responsiveness.silent_since.is_none() {
-            (responsiveness.silent_since, responsiveness.excused_until) = (Some(silence.since), silence.excused_until);
-            if let Some(tick) = silence.interrupted_tick {
-                self.boosts.on_tick_interrupted(tick, now);
-            }
+            (responsiveness.silent_since, responsiveness.excused_until) = (Some(since), excused_until);
         }
+    }
+
+    /// Records that the daemon has completed a query or an order.
+    pub(in crate::controller) fn on_heard(&mut self, now: MonoTime) {
+        self.view.responsiveness.heard_at = now;
     }
 
     /// Records a response of the same process.

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::util::{MonoTime, WallTime};
+use crate::util::MonoTime;
 
 /// A silence is remembered for this long, or for [`MIN_REMEMBERED_LIMITS`] times its limit if that is longer.
 const MEMORY: Duration = Duration::from_secs(600);
@@ -14,6 +14,8 @@ const MIN_REMEMBERED_LIMITS: u32 = 3;
 
 #[derive(Debug, Default)]
 pub(in crate::controller) struct Responsiveness {
+    /// When the daemon last completed a query or an order.
+    pub(in crate::controller) heard_at: MonoTime,
     /// When the unanswered request was sent. It stays set while the daemon counts as down, but may be alive.
     pub(in crate::controller) silent_since: Option<MonoTime>,
     /// Until when the current silence is no sign of a failure ([`crate::controller::failover::patience`]).
@@ -27,15 +29,6 @@ pub(in crate::controller) struct Responsiveness {
     pub(in crate::controller) given_work_at: MonoTime,
     /// Each entry is newer and shorter than the one before it.
     silences: Vec<PastSilence>,
-}
-
-/// A silence that has just been noticed. [`Responsiveness`] describes the times.
-#[derive(Debug, Clone, Copy)]
-pub(in crate::controller) struct NewSilence {
-    pub(in crate::controller) since: MonoTime,
-    pub(in crate::controller) excused_until: MonoTime,
-    /// The daemon's own tick, if it has not been heard since.
-    pub(in crate::controller) interrupted_tick: Option<WallTime>,
 }
 
 #[derive(Debug)]

@@ -92,6 +92,11 @@ impl UpdateSchedule {
         Some(self.first_loss(group, served_until)? - TAKEOVER_TIME - move_work(sets))
     }
 
+    /// Returns the next tick of a group's own updaters.
+    pub(in crate::controller) fn next_tick(&self, group: &Name, after: WallTime) -> Option<WallTime> {
+        self.fetches.get(group)?.iter().map(|fetch| fetch.ticks.next_after(after)).min()
+    }
+
     /// Returns the latest tick of a group's own updaters.
     pub(in crate::controller) fn last_tick(&self, group: &Name, time: WallTime) -> Option<WallTime> {
         self.fetches.get(group)?.iter().map(|fetch| time - fetch.ticks.since_last(time)).max()

@@ -59,6 +59,10 @@ impl DaemonView {
         DaemonView { health, source, ..DaemonView::default() }
     }
 
+    pub(in crate::controller) fn is_silent(&self) -> bool {
+        self.responsiveness.silent_since.is_some()
+    }
+
     /// Counts the metric sets that the started producers offer.
     pub(in crate::controller) fn offered_sets(&self) -> usize {
         self.producers.values().map(|producer| producer.offered).sum()

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::silence_limit;
-use crate::controller::facts::responsiveness::NewSilence;
 use crate::controller::facts::update_schedule::{MAX_PATIENCE, TICK_MARGIN, slowest_interval, until_next_tick};
 use crate::controller::facts::view::DaemonView;
 use crate::controller::facts::workload::{move_work, tick_work};
@@ -53,11 +52,7 @@ impl<'a> SilentAggregator<'a> {
         Some(SilentAggregator { state, name, group, view, sets, since, now })
     }
 
-    pub(in crate::controller) fn silence(&self) -> NewSilence {
-        NewSilence { since: self.since, excused_until: self.excused_until(), interrupted_tick: self.interrupted_tick() }
-    }
-
-    fn excused_until(&self) -> MonoTime {
+    pub(in crate::controller) fn excused_until(&self) -> MonoTime {
         let for_work = if self.has_recent_work() { move_work(self.sets) } else { tick_work(self.sets) };
         let for_silences = match self.longest_recent_silence() {
             Duration::ZERO => Duration::ZERO,
@@ -85,15 +80,10 @@ impl<'a> SilentAggregator<'a> {
         if downstream.is_empty() || self.has_recent_work() {
             return Some(end);
         }
-        let tick = self.interrupted_tick().filter(|tick| *tick <= self.now.wall_at(self.since))?;
+        let tick = schedule.last_tick(self.group, self.now.wall_at(self.since))?;
         let groups = downstream.iter().filter_map(|connection| site.group_of(&connection.aggregator));
         let until_fetched = groups.map(|group| until_next_tick(&group.updaters, tick)).min()?;
-        Some(end.min(tick + until_fetched))
-    }
-
-    fn interrupted_tick(&self) -> Option<WallTime> {
-        let tick = self.state.schedule.last_tick(self.group, self.now.wall)?;
-        (tick + TICK_MARGIN >= self.last_response()).then_some(tick)
+        (tick + TICK_MARGIN >= self.last_response()).then(|| end.min(tick + until_fetched))
     }
 
     fn has_recent_work(&self) -> bool {

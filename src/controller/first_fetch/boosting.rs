@@ -6,18 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::agent::LATE_REPLY_AGE;
 use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{BoostSources, Boosts};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
-use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, fetch_interval};
-use crate::controller::facts::view::CollectionState;
+use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, fetch_interval};
+use crate::controller::facts::view::{CollectionState, Health};
 use crate::controller::group::plan::MovePhase;
 use crate::controller::state::{ClusterState, Connection};
 use crate::report::Moving;
-use crate::util::{MonoTime, Name, WallTime};
+use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// Returns the boosts for one move of producers, ordered from upstream to downstream.
 pub(in crate::controller) fn for_move(
@@ -69,6 +70,31 @@ pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name)
     let paths = new_owners.map(|owner| for_downstream(state, owner, &Arc::default(), None));
     let is_in_placed = |request: &BoostRequest| state.members(placed).contains(&request.aggregator);
     paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
+}
+
+/// Returns the boosts for an aggregator that responds again, if it has been silent from one of its ticks until the next
+/// level has fetched. That level has then missed the sample, which is on offer until the next tick.
+pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Name, now: Now) -> Vec<BoostRequest> {
+    let is_late = || {
+        let view = state.daemons.of(aggregator)?;
+        let silent_since = match view.health {
+            Health::Up => view.responsiveness.silent_since?,
+            Health::Unknown => state.planner_of(aggregator)?.known_since(),
+            // Its return has boosts of its own.
+            Health::Down => return None,
+        };
+        let tick = state.schedule.last_tick(state.site.relations.group_of(aggregator)?, now.wall)?;
+        let downstream = state.site.relations.groups_above(aggregator);
+        let fetched_at = downstream.filter_map(|group| state.schedule.next_tick(group, tick)).min()?;
+        let was_silent = now.mono >= silent_since + LATE_REPLY_AGE
+            && now.wall_at(silent_since) <= tick + state.settings.agents.probe_interval + TICK_MARGIN;
+        Some(was_silent && fetched_at <= now.wall + TICK_MARGIN)
+    };
+    if is_late() == Some(true) && state.schedule.is_fetched_slowly(&state.site.relations, aggregator) {
+        for_downstream(state, aggregator, &Arc::default(), None)
+    } else {
+        Vec::new()
+    }
 }
 
 /// Returns the boosts that test the connections to an unresponsive aggregator.
@@ -143,9 +169,10 @@ pub(in crate::controller) fn sources_of(state: &ClusterState, aggregator: &Name,
     let producers = state.daemons.boosts(aggregator).map(Boosts::producers).unwrap_or_default();
     let is_busy = |producer: &&Name| {
         let upstream = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);
-        upstream.and_then(|upstream| state.aggregator(upstream)).filter(|daemon| daemon.is_up()).is_some_and(|daemon| {
-            daemon.view().responsiveness.silent_since.is_some() || daemon.boosts().is_fetching_new_copies(now)
-        })
+        upstream
+            .and_then(|upstream| state.aggregator(upstream))
+            .filter(|daemon| daemon.is_up())
+            .is_some_and(|daemon| daemon.view().is_silent() || daemon.boosts().is_fetching_new_copies(now))
     };
     let busy = producers.iter().copied().filter(is_busy).cloned().collect();
     BoostSources { sets: state.set_counts().of(aggregator, producers), busy }

@@ -18,6 +18,7 @@
 //! | A deliberate disconnection has ended | [`boosting::for_reconnect`] |
 //! | A group gets its first plan while a level before it fails over | [`boosting::for_first_plan`] |
 //! | The producer for a hung aggregator is stopped, which frees the names of its sets | [`boosting::for_released_sets`] |
+//! | An aggregator responds again, and its tick was too late for the next level | [`boosting::for_late_tick`] |
 //! | A dead connection is restarted | [`Repair::Reconnect`] |
 //! | A producer has its sets again, or they have come back upstream | `daemon::returns` |
 //! | The previous maestro instance has left sets without a sample | `daemon::abandoned_sets` |
@@ -28,7 +29,7 @@
 //! | Question | Answer |
 //! |---|---|
 //! | Which aggregators, and which sets? | [`boosting`], as one [`BoostRequest`] for each aggregator |
-//! | Up to which tick were the old copies stored? | [`served_ticks`] |
+//! | Up to which tick were the old copies stored? | [`served_ticks`], with the evidence of [`tick_probes`] |
 //! | Which tick is then missed, and do the intervals allow an exact move? | [`ExactTiming`] |
 //! | Does a handover use a boost, or the regular ticks? When does the previous owner stop? | `group::handover` and `group::handover_progress` |
 //!
@@ -49,3 +50,4 @@
 
 pub(super) mod boosting;
 pub(super) mod served_ticks;
+pub(super) mod tick_probes;

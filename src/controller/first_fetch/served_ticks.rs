@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::agent::LATE_REPLY_AGE;
+use super::tick_probes;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::Edges;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::copies::SetCopy;
-use crate::controller::facts::update_schedule::{TICK_MARGIN, tick_duration, until_deletion_is_safe};
-use crate::controller::facts::view::offered_sets;
+use crate::controller::facts::update_schedule::{tick_duration, until_deletion_is_safe};
+use crate::controller::facts::view::{DaemonView, offered_sets};
 use crate::controller::group::plan::{Disconnection, MovePhase};
 use crate::controller::state::{ClusterState, Connection};
 use crate::util::{MonoTime, Name, Now, WallTime};
@@ -28,11 +28,8 @@ pub(in crate::controller) fn at_failure(
     let path = settled_path(state, aggregator, now)?;
     let sets = path.iter().filter_map(|daemon| state.daemons.observed(daemon)).map(offered_sets).max()?;
     // The failure may have interrupted a tick.
-    // Its own tick may be a long one, whose silence is not noticed yet.
-    let is_prompt = state.daemons.of(aggregator)?.responsiveness.is_prompt(now.mono);
-    let own_silence = (since == now.mono && !is_prompt).then(|| now.mono - LATE_REPLY_AGE);
-    let silences = downstream_silences(state, aggregator).chain(own_silence);
-    let served_until = before_silences(state, silences, now.wall - tick_duration(sets), now);
+    let unconfirmed = path.iter().filter_map(|daemon| tick_probes::before_unconfirmed_tick(state, daemon, now));
+    let served_until = unconfirmed.fold(now.wall - tick_duration(sets), WallTime::min);
     if since < now.mono { Some(served_until.min(before_hang(state, aggregator, now)?)) } else { Some(served_until) }
 }
 
@@ -59,24 +56,11 @@ fn at_stop(state: &ClusterState, aggregator: &Name, stopped_at: MonoTime, now: N
     let ticks = state.schedule.ticks_affecting(&state.site.relations, aggregator);
     let told_at = now.wall_at(stopped_at);
     let served_until = told_at + until_deletion_is_safe(told_at, &ticks, 0);
-    before_silences(state, downstream_silences(state, aggregator), served_until, now)
-}
-
-/// Returns since when each silent aggregator downstream of `aggregator` has been so.
-fn downstream_silences<'a>(state: &'a ClusterState, aggregator: &'a Name) -> impl Iterator<Item = MonoTime> {
+    // A silent aggregator downstream may not have finished any tick since its last response.
     let hops = downstream::walk(&state.site, aggregator, Edges::Planned(state), |hop| hop.ascends(&state.site));
-    hops.into_iter().filter_map(|hop| state.daemons.of(hop.aggregator)?.responsiveness.silent_since)
-}
-
-/// Returns `served_until`, or an earlier time before any tick that one of these silences may have interrupted.
-fn before_silences(
-    state: &ClusterState,
-    silences: impl Iterator<Item = MonoTime>,
-    served_until: WallTime,
-    now: Now,
-) -> WallTime {
-    let unheard_for = state.settings.agents.probe_interval + TICK_MARGIN;
-    silences.map(|since| now.wall_at(since) - unheard_for).fold(served_until, WallTime::min)
+    let silent = hops.iter().filter(|hop| state.daemons.of(hop.aggregator).is_some_and(DaemonView::is_silent));
+    let unconfirmed = silent.filter_map(|hop| tick_probes::before_unconfirmed_tick(state, hop.aggregator, now));
+    unconfirmed.fold(served_until, WallTime::min)
 }
 
 /// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.

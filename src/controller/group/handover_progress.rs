@@ -198,6 +198,16 @@ fn has_distant_boost(context: PlanContext<'_>, daemon: &Name) -> bool {
         .any(|start| start <= context.now.mono)
 }
 
+/// Returns whether a boost downstream of a new owner would fetch the moving sets before their missed tick, and so store
+/// a sample twice. At short intervals, no move is that exact.
+fn would_fetch_early(context: PlanContext<'_>, owner: &Name) -> bool {
+    let fetches_all = |hop: &Hop<'_>| {
+        context.views.boosts(hop.aggregator).is_some_and(|boosts| boosts.fetches_all_of(hop.producer, context.now.mono))
+    };
+    context.schedule.longest_interval(context.name) > MAX_FAST_INTERVAL
+        && downstream::walk(context.site, owner, Edges::Configured, |_| true).iter().any(fetches_all)
+}
+
 fn next_step(
     state: &GroupState,
     context: PlanContext<'_>,
@@ -354,6 +364,9 @@ impl PendingHandover<'_> {
             if successors.iter().any(|(_, owner)| context.disconnections.contains_key(*owner)) {
                 return Step::wait(Hold::NewOwner, now.mono + MAX_OBSERVATION_DELAY);
             }
+            if now.mono < self.deadline() && successors.iter().any(|(_, owner)| would_fetch_early(context, owner)) {
+                return Step::wait(Hold::FirstFetch, self.deadline());
+            }
         }
         let earliest = self.earliest_stop(ready_since).max(now.mono);
         let links = self.contested_links();
@@ -394,7 +407,7 @@ impl PendingHandover<'_> {
         let hops = downstream::walk(context.site, &self.key.from, Edges::Configured, collects);
         let path = hops.iter().map(|hop| hop.aggregator).chain([&self.key.from]);
         let busy_until = path.filter_map(|name| context.views.of(name)).filter_map(|view| {
-            if view.responsiveness.silent_since.is_some() {
+            if view.is_silent() {
                 Some(self.deadline().min(now + TICK_MARGIN))
             } else {
                 Some(view.responsiveness.recovered_at? + tick_work(self.sets_per_tick))

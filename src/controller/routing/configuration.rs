@@ -158,6 +158,7 @@ impl Controller {
             configuration: _,
             assigned_shard: _,
             health_events: _,
+            tick_probes: _,
             boosted_for_exit: _,
         } = self;
         scheduler.retain(state);

@@ -66,6 +66,18 @@ impl Controller {
         self.probe_samples(aggregator, &producers, Urgency::WithNextProbe);
     }
 
+    pub(in crate::controller) fn poll_tick_probes(&mut self, now: Now) {
+        for aggregator in self.tick_probes.poll(&self.state, now) {
+            let mut producers = sample_flow::producers_to_probe(&self.state, &aggregator);
+            if producers.is_empty() {
+                // A probe without a metric set has no report.
+                let mut all = self.state.daemons.up(&aggregator).into_iter().flat_map(|view| &view.producers);
+                producers.extend(all.find(|(_, view)| view.state().is_ready()).map(|(name, _)| name.clone()));
+            }
+            self.probe_samples(&aggregator, &producers, Urgency::Immediately);
+        }
+    }
+
     /// Reports the failovers whose samples have arrived on the last level of aggregators.
     pub(super) fn poll_failovers(&mut self, now: Now) {
         for set in self.failovers.awaited_sets() {

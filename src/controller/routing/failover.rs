@@ -41,10 +41,13 @@ impl Controller {
             self.plan_group_soon(daemon, "is responding again", now);
         }
         let may_have_lost = self.may_have_lost_unseen(daemon, now);
-        if silence != Silence::Recovered {
+        if silence == Silence::Recovered {
+            self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
+            if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
+                reconciler.on_responding(&self.state.site, now.mono);
+            }
+        } else {
             self.record_silence(daemon, now);
-        } else if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
-            reconciler.on_responding(&self.state.site, now.mono);
         }
         let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
         self.emit(event.map(|event| event.with_unseen_loss(may_have_lost)));
@@ -52,9 +55,17 @@ impl Controller {
 
     fn record_silence(&mut self, daemon: &Name, now: Now) {
         let since = now.mono - LATE_REPLY_AGE;
-        let silence = SilentAggregator::new(&self.state, daemon, since, now).map(|silent| silent.silence());
-        if let Some((reconciler, silence)) = self.state.daemons.get_mut(daemon).zip(silence) {
-            reconciler.on_silent(silence, now.mono);
+        let excused_until = SilentAggregator::new(&self.state, daemon, since, now).map(|each| each.excused_until());
+        if let Some((reconciler, excused_until)) = self.state.daemons.get_mut(daemon).zip(excused_until) {
+            reconciler.on_silent(since, excused_until);
+        }
+    }
+
+    /// Handles the first response of an aggregator on a new connection.
+    pub(super) fn on_first_response(&mut self, daemon: &Name, now: Now) {
+        self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
+        if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+            reconciler.on_first_response();
         }
     }
 

@@ -17,14 +17,13 @@ impl Controller {
         if self.state.is_overloaded {
             reconciler.expect_late_report(now);
         }
+        if matches!(report, Report::Observed { .. } | Report::Done { .. } | Report::Sets { .. }) {
+            reconciler.on_heard(now.mono);
+        }
         let event = reconciler.strip_name_prefix(&mut report, &self.state.site, &self.state.settings.cluster);
         self.emit_about(daemon, event);
         match report {
-            Report::FirstResponse => {
-                if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
-                    reconciler.on_first_response();
-                }
-            }
+            Report::FirstResponse => self.on_first_response(daemon, now),
             Report::Up { session, pid, addresses, numbering, observed } => {
                 self.on_up(daemon, AgentSession { id: session, pid, numbering }, addresses, *observed, now);
             }

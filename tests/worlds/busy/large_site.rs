@@ -64,3 +64,23 @@ fn large_site_is_started_drained_and_failed_over_without_harm() {
     assert_eq!(rows, vec![SITE.nodes * SETS_PER_NODE; ticks]);
     world.skip_convergence_check();
 }
+
+#[test]
+fn second_drain_waits_for_the_temporary_updater_of_the_first() {
+    let shape = SHAPE;
+    let plugin = "meminfo: { config: { num_sets: 600 }, interval";
+    let cluster = read(&edited(&shape.yaml(), &[("meminfo: { interval", plugin)]));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, cluster);
+    // The temporary updater of the store runs for several seconds.
+    world.set_costs(&[(name("top-1"), SetCosts { lookup_us: 500, ..SetCosts::default() })].into());
+    world.start_maestro();
+    world.run_for(3 * shape.interval_us);
+    world.run_to_phase(shape.interval_us, 10 * SECOND_US);
+    world.drain(&name("agg-3"));
+    world.run_to_phase(shape.interval_us, 4 * SECOND_US);
+    world.drain(&name("agg-2"));
+    world.run_for(3 * shape.interval_us + 10 * SECOND_US);
+    let rows: Vec<usize> = rows_by_tick(&world).into_values().collect();
+    assert_eq!(rows, vec![shape.nodes * 600; rows.len()]);
+    world.skip_convergence_check();
+}

@@ -163,3 +163,40 @@ fn hang_of_all_stores_is_reported_as_a_loss() {
         world.assert_converges();
     }
 }
+
+#[test]
+fn silence_across_the_ticks_of_two_levels_loses_nothing() {
+    // maestro has just started in both cases, so it waits instead of failing over.
+    for is_before_start in [true, false] {
+        let mut world = with_slow_stores(SHAPE, &SHAPE.yaml(), 1);
+        let (begin_us, hung) = (world.now_us(), name("agg-1"));
+        world.stop_maestro();
+        if !is_before_start {
+            world.start_maestro();
+        }
+        world.run_for(1_900 * MS_US);
+        world.hang(&hung);
+        if is_before_start {
+            world.start_maestro();
+        }
+        world.run_for(4 * SECOND_US);
+        world.resume(&hung);
+        world.run_for(3 * SHAPE.interval_us);
+        assert_eq!(world.reported_down(begin_us), [""; 0]);
+        assert_eq!(world.inexact_samples(begin_us - SECOND_US), [""; 0], "before the start: {is_before_start}");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn crash_of_a_store_in_a_long_tick_loses_nothing() {
+    for phase_ms in (4_100..5_500).step_by(200) {
+        let mut world = with_slow_stores(TWO_STORES, &TWO_STORES.yaml(), 900);
+        world.run_to_phase(TWO_STORES.interval_us, phase_ms * MS_US);
+        let begin_us = world.now_us();
+        world.kill(&name("top-1"));
+        world.run_for(3 * TWO_STORES.interval_us);
+        assert_eq!(world.samples_missing(begin_us - TWO_STORES.interval_us), [""; 0], "{phase_ms} ms after a sample");
+        world.skip_convergence_check();
+    }
+}

@@ -32,8 +32,15 @@ pub(crate) fn draw_costs(dice: &mut Dice, shape: Shape) -> Costs {
 }
 
 impl World {
+    /// Returns how long an aggregator that has all sets needs for a tick, and for the listings that may precede it.
+    pub(super) fn longest_tick_us(&self) -> u64 {
+        let per_set_us = self.costs.values().map(|costs| costs.fetch_us + costs.store_us + 2 * costs.listing_us).max();
+        per_set_us.unwrap_or(0) * self.history.routes.len() as u64
+    }
+
     pub(crate) fn set_costs(&mut self, costs: &Costs) {
         for (daemon, costs) in costs {
+            self.costs.insert(daemon.clone(), *costs);
             self.network.set_costs(&self.hosts[daemon], *costs);
         }
     }

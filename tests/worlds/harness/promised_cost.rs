@@ -214,8 +214,8 @@ impl World {
         let is_last = fault.daemon.as_ref().and_then(|daemon| route.level_of(daemon)) == Some(route.levels.len() - 1);
         let may_store_again =
             is_last && moves == 1 && matches!(fault.category, FaultCategory::Hangs | FaultCategory::Silent);
-        let is_during_tick =
-            !episode[0].is_move() && fault.since_us % route.step_us < route.last_offset_us + STORING_US;
+        let is_during_tick = !episode[0].is_move()
+            && fault.since_us % route.step_us < route.last_offset_us + STORING_US + self.longest_tick_us();
         let is_exact = is_one_fault && route.is_in_step && !may_store_again;
         let doubled = is_exact.then_some(sum.doubled.max(u64::from(is_during_tick)));
         Some(Promise { lost: sum.lost, doubled })

@@ -27,6 +27,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::agents::{Agent, HostService};
+use super::costs::Costs;
 use super::digest::Digest;
 use super::history::History;
 use super::variants::Variant;
@@ -93,6 +94,7 @@ pub(crate) struct World {
     exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
     pub(crate) slow: BTreeMap<Name, u64>,
+    pub(super) costs: Costs,
     /// The service that is missing on maestro's own host, so that no new connection succeeds.
     pub(crate) missing_service: Option<HostService>,
     /// How long the report of a sampler waits for the controller.
@@ -225,6 +227,7 @@ impl World {
             breaking: BTreeMap::new(),
             exemptions: Exemptions::default(),
             slow: BTreeMap::new(),
+            costs: Costs::new(),
             missing_service: None,
             report_delay_us: 0,
             at_this_moment: (0, 0),

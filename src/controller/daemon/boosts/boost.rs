@@ -72,8 +72,6 @@ pub(super) struct Boost {
     /// The updater has been in the desired state, so the daemon may have it.
     is_issued: bool,
     starts_at: MonoTime,
-    /// The old copies are believed to have served all ticks up to this time.
-    pub(super) served_until: Option<WallTime>,
     /// `starts_at` is a missed tick that was still ahead when the boost was requested.
     pub(super) is_deferred: bool,
     /// When the old copies of the sets would have been fetched next. Upstream of the stores, a boost starts earlier.
@@ -112,7 +110,6 @@ impl Boost {
             updaters,
             sets,
             starts_at,
-            served_until: request.served_until,
             is_deferred: false,
             overdue_at: starts_at,
             running_since: None,
@@ -126,7 +123,7 @@ impl Boost {
         boost.is_worthwhile().then_some(boost)
     }
 
-    fn names_its_sets(&self) -> bool {
+    pub(super) fn names_its_sets(&self) -> bool {
         !self.sets.is_empty() && (self.sets.len() <= MAX_NAMED_SETS || self.has_share())
     }
 
@@ -215,7 +212,6 @@ impl Boost {
 
     pub(super) fn absorb(&mut self, other: Boost) {
         self.overdue_at = self.overdue_at.min(other.overdue_at);
-        self.served_until = self.served_until.max(other.served_until);
         self.config.producers.extend(other.config.producers);
         self.sets.extend(other.sets);
         self.offered = self.offered.max(self.sets.len());
