@@ -109,8 +109,8 @@ struct Arguments {
     #[arg(help_heading = "Balancing")]
     standby: bool,
 
-    /// Time between health probes of an aggregator (100ms to 1h). Samplers are queried at five times this interval,
-    /// and at most every 5s
+    /// Time between health probes of an aggregator (100ms to 1h). A longer interval also slows the routine
+    /// queries of samplers, which come at five times this interval
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration_between("100ms", "1h"))]
     #[arg(help_heading = "Failure detection")]
     probe_interval: Duration,

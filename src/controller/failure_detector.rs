@@ -334,6 +334,12 @@ impl FailureDetector {
         }
     }
 
+    /// Like [`Self::timed_out_without_proof_since`], but includes an aggregator that may only be busy.
+    pub(super) fn overdue_without_proof_since(&self, aggregator: &Name) -> Option<MonoTime> {
+        let suspect = self.suspects.get(aggregator).filter(|_| self.has_timed_out(aggregator))?;
+        suspect.proof.is_none().then_some(suspect.since)
+    }
+
     /// Returns whether several members of an aggregator's group, and at least half, became unresponsive together.
     fn may_be_cut_off(&self, site: &IndexedCluster, views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
         let Some((group, own)) = site.group_of(aggregator).zip(self.suspects.get(aggregator)) else { return false };

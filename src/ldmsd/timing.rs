@@ -14,5 +14,5 @@ pub(crate) const FETCH_TIME: Duration = Duration::from_millis(50);
 pub(crate) const TICK_TIME: Duration = FETCH_TIME.saturating_mul(2);
 /// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
 pub(crate) const HINT_DELAY: Duration = Duration::from_millis(100);
-/// The CPU time for fetching and storing one small metric set. The measured time is 8 µs.
+/// The CPU time for fetching and storing one small metric set. The measured times are 8 to 12 µs.
 pub(crate) const TIME_PER_SET: Duration = Duration::from_micros(10);

@@ -138,7 +138,7 @@ impl ClusterEvent {
     }
 
     /// Adds, if `is_possible`, that an aggregator may have stood still while it did not respond.
-    pub(crate) fn with_unseen_loss(self, is_possible: bool) -> ClusterEvent {
+    pub(crate) fn with_possible_loss_in_silence(self, is_possible: bool) -> ClusterEvent {
         let text = "It is unknown whether samples were lost while it did not respond. Check the stored data.";
         if is_possible { self.with_uncounted_loss(text) } else { self }
     }

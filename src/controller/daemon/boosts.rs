@@ -4,7 +4,7 @@
 //! ([`crate::ldmsd::operations::ticks`]). The regular updaters alone would therefore miss a sample.
 //!
 //! A boost is *pending* until the missed tick of its sets ([`ExactTiming`]), or starts at once if that is unknown. It
-//! runs until its sets have a sample, or make no more progress. A silence of the daemon does not end it.
+//! runs until its sets have a sample, or make no more progress. A silence of the daemon restarts its timeouts.
 //!
 //! A regular updater that starts between a multiple of its interval and its offset skips that tick. A boost that ends
 //! before the skipped tick is repeated then.
@@ -23,6 +23,7 @@ use crate::agent::Scope;
 use crate::config::model::Updater;
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
 use crate::controller::facts::update_schedule::ExactTiming;
+use crate::controller::facts::view::offered_sets;
 use crate::desired::BoostConfig;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::CollectedSet;
@@ -172,8 +173,11 @@ impl Boosts {
         }
         let (pause, scope) = match names.filter(|names| names.len() <= MAX_SETS_BY_NAME) {
             Some(names) => (SAMPLE_POLL_INTERVAL, Scope { samples: names.into_iter().collect(), ..Scope::default() }),
-            // A set that lacks its sample now has probably just been looked up.
-            None => (JUST_MORE_THAN_A_SECOND, Scope { all_samples: true, ..Scope::default() }),
+            None => {
+                // The response may exceed its limit, and then does not show how many sets there are.
+                let pause = JUST_MORE_THAN_A_SECOND.max(times(PAUSE_PER_LISTED_SET, offered_sets(observed)));
+                (pause, Scope { all_samples: true, ..Scope::default() })
+            }
         };
         self.next_poll_at = now + pause;
         Some(scope)

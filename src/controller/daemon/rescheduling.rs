@@ -20,6 +20,7 @@ const MAX_INTERVALS: u32 = 5;
 /// Since when some aggregators have been running updaters with the configured offsets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Rescheduled {
+    /// There is nothing to wait for.
     #[default]
     Always,
     Since(WallTime),

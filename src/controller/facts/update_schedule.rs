@@ -92,9 +92,10 @@ impl UpdateSchedule {
         Some(self.first_loss(group, served_until)? - TAKEOVER_TIME - move_work(sets))
     }
 
-    /// Returns the next tick of a group's own updaters.
-    pub(in crate::controller) fn next_tick(&self, group: &Name, after: WallTime) -> Option<WallTime> {
-        self.fetches.get(group)?.iter().map(|fetch| fetch.ticks.next_after(after)).min()
+    /// Returns the next tick of those of a group's own updaters whose interval exceeds [`MAX_FAST_INTERVAL`].
+    pub(in crate::controller) fn next_slow_tick(&self, group: &Name, after: WallTime) -> Option<WallTime> {
+        let slow = self.fetches.get(group)?.iter().filter(|fetch| fetch.ticks.interval() > MAX_FAST_INTERVAL);
+        slow.map(|fetch| fetch.ticks.next_after(after)).min()
     }
 
     /// Returns the latest tick of a group's own updaters.

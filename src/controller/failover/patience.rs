@@ -1,6 +1,7 @@
 //! Decides for how long the silence of an aggregator is no sign of a failure, because it may only be busy.
 //!
-//! The wait is fixed when the silence begins. It is the longest of these, and at most [`MAX_PATIENCE`]:
+//! The wait is fixed when the silence begins. It is the longest of these. All but the second end after
+//! [`MAX_PATIENCE`] at the latest.
 //!
 //! | Reason | Wait |
 //! |---|---|
@@ -11,12 +12,14 @@
 
 use std::time::Duration;
 
+use crate::agent::LATE_REPLY_AGE;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::silence_limit;
 use crate::controller::facts::update_schedule::{MAX_PATIENCE, TICK_MARGIN, slowest_interval, until_next_tick};
 use crate::controller::facts::view::DaemonView;
 use crate::controller::facts::workload::{move_work, tick_work};
 use crate::controller::state::ClusterState;
+use crate::ldmsd::timing::TICK_TIME;
 use crate::util::time::fraction;
 use crate::util::{MonoTime, Name, Now, WallTime};
 
@@ -59,13 +62,14 @@ impl<'a> SilentAggregator<'a> {
             longest => (2 * longest + SILENCE_MARGIN).min(silence_limit(&self.state.site, self.name)),
         };
         let free = self.free_wait_end().map_or(Duration::ZERO, |end| end - self.now.wall_at(self.since));
-        self.since + for_work.max(for_silences).max(free).min(MAX_PATIENCE)
+        self.since + for_work.max(free).min(MAX_PATIENCE).max(for_silences)
     }
 
-    /// Returns whether a sample has been lost by now, if the aggregator has stood still.
+    /// Returns whether a sample has been lost by now, if the aggregator has stood still. Pushed samples have no known
+    /// time, so they count only once the excuse has ended.
     pub(in crate::controller) fn may_have_lost_samples(&self) -> bool {
-        let first_loss = self.state.schedule.first_loss(self.group, self.last_response() - TICK_MARGIN);
-        first_loss.is_none_or(|time| time <= self.now.wall)
+        let first_loss = self.state.schedule.first_loss(self.group, self.served_until(TICK_MARGIN));
+        first_loss.map_or(!self.view.responsiveness.is_excused(self.now.mono), |time| time <= self.now.wall)
     }
 
     fn free_wait_end(&self) -> Option<WallTime> {
@@ -76,23 +80,27 @@ impl<'a> SilentAggregator<'a> {
         let in_transit =
             if downstream.is_empty() && !owes_fetch { Duration::ZERO } else { fraction(self.interval(), 2) };
         let tick_time = TICK_MARGIN + tick_work(self.sets) + self.longest_recent_silence();
-        let end = schedule.free_wait_end(site, self.group, self.sets, self.last_response() - tick_time - in_transit)?;
+        let end = schedule.free_wait_end(site, self.group, self.sets, self.served_until(tick_time) - in_transit)?;
         if downstream.is_empty() || self.has_recent_work() {
             return Some(end);
         }
         let tick = schedule.last_tick(self.group, self.now.wall_at(self.since))?;
         let groups = downstream.iter().filter_map(|connection| site.group_of(&connection.aggregator));
         let until_fetched = groups.map(|group| until_next_tick(&group.updaters, tick)).min()?;
-        (tick + TICK_MARGIN >= self.last_response()).then(|| end.min(tick + until_fetched))
+        (tick >= self.served_until(TICK_MARGIN)).then(|| end.min(tick + until_fetched))
     }
 
     fn has_recent_work(&self) -> bool {
         self.since < self.view.responsiveness.given_work_at + self.interval() + WORK_AFTER_TICK
     }
 
-    /// Returns the earliest time at which the previous probe was answered.
-    fn last_response(&self) -> WallTime {
-        self.now.wall_at(self.since) - self.state.settings.agents.probe_interval
+    /// Returns the time up to which the aggregator has finished its ticks, each of which takes `tick_time`.
+    fn served_until(&self, tick_time: Duration) -> WallTime {
+        let probe_interval = self.state.settings.agents.probe_interval;
+        let before = |unheard_for: Duration| self.now.wall_at(self.since) - unheard_for - tick_time;
+        // With rare probes, the response after the previous tick is the better evidence.
+        let confirmed = self.now.wall_at(self.view.responsiveness.heard_at) - TICK_TIME;
+        before(probe_interval).max(confirmed.min(before(probe_interval.min(LATE_REPLY_AGE))))
     }
 
     fn longest_recent_silence(&self) -> Duration {

@@ -163,7 +163,7 @@ impl Arrival {
             FailoverUndelivered { group, aggregator, lacking, elapsed: now.mono - self.takeover.failed_at }.into()
         };
         if self.takeover.may_have_worked && before.is_some_and(|before| !before.is_observed()) {
-            return event.with_unseen_loss(gap.is_some());
+            return event.with_possible_loss_in_silence(gap.is_some());
         }
         event.with(gap).with_unknown_loss(before.is_none())
     }

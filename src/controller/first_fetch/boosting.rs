@@ -85,16 +85,12 @@ pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Na
         };
         let tick = state.schedule.last_tick(state.site.relations.group_of(aggregator)?, now.wall)?;
         let downstream = state.site.relations.groups_above(aggregator);
-        let fetched_at = downstream.filter_map(|group| state.schedule.next_tick(group, tick)).min()?;
+        let fetched_at = downstream.filter_map(|group| state.schedule.next_slow_tick(group, tick)).min()?;
         let was_silent = now.mono >= silent_since + LATE_REPLY_AGE
             && now.wall_at(silent_since) <= tick + state.settings.agents.probe_interval + TICK_MARGIN;
         Some(was_silent && fetched_at <= now.wall + TICK_MARGIN)
     };
-    if is_late() == Some(true) && state.schedule.is_fetched_slowly(&state.site.relations, aggregator) {
-        for_downstream(state, aggregator, &Arc::default(), None)
-    } else {
-        Vec::new()
-    }
+    if is_late() == Some(true) { for_downstream(state, aggregator, &Arc::default(), None) } else { Vec::new() }
 }
 
 /// Returns the boosts that test the connections to an unresponsive aggregator.

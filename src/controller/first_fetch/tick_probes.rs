@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use crate::controller::facts::update_schedule::MAX_FAST_INTERVAL;
 use crate::controller::state::ClusterState;
 use crate::ldmsd::timing::{FETCH_TIME, TICK_TIME};
 use crate::util::time::earlier;
@@ -55,6 +54,5 @@ pub(super) fn before_unconfirmed_tick(state: &ClusterState, aggregator: &Name, n
 /// first level that does not store.
 fn next_probed_tick(state: &ClusterState, group: &Name, after: WallTime) -> Option<WallTime> {
     let is_awaited = state.site.relations.level_of(group) > 1 || !state.group(group)?.stores.is_empty();
-    let is_slow = state.schedule.longest_interval(group) > MAX_FAST_INTERVAL;
-    state.schedule.next_tick(group, after).filter(|_| is_awaited && is_slow)
+    state.schedule.next_slow_tick(group, after).filter(|_| is_awaited)
 }

@@ -92,7 +92,8 @@ impl GroupPlanner {
         }
         let extension =
             if is_delivering(context, aggregator) { context.settings.agents.probe_deadline } else { Duration::ZERO };
-        Some(self.response_deadline(context) + extension).max(self.free_wait_end(context))
+        let may_be_busy = view.source.down.as_ref().is_none_or(|reason| reason.cause().is_unanswered());
+        Some(self.response_deadline(context) + extension).max(self.free_wait_end(context).filter(|_| may_be_busy))
     }
 
     /// Returns when the first aggregator of the group was seen to be up.
@@ -105,17 +106,13 @@ impl GroupPlanner {
         self.first_up_at(context).unwrap_or(self.known_since) + context.settings.agents.probe_deadline
     }
 
-    /// Returns until when a longer wait costs no sample that a takeover could save; `None` if the aggregators that are
-    /// up collect nothing yet.
+    /// Returns until when a longer wait costs no sample that a takeover could save.
     fn free_wait_end(&self, context: PlanContext<'_>) -> Option<MonoTime> {
-        let sets = context.up().map(|(_, view)| view.offered_sets()).max();
-        if sets == Some(0) {
-            return None;
-        }
+        let sets = context.up().map(|(_, view)| view.offered_sets()).max().unwrap_or(0);
         let (now, deadline) = (context.now, self.response_deadline(context));
         let deadline_wall = now.wall_at(deadline.min(now.mono)) + (deadline - now.mono);
         let served_until = context.schedule.last_tick(context.name, deadline_wall)? - TICK_MARGIN;
-        let end = context.schedule.free_wait_end(context.site, context.name, sets.unwrap_or(0), served_until)?;
+        let end = context.schedule.free_wait_end(context.site, context.name, sets, served_until)?;
         Some(deadline + (end - deadline_wall).min(MAX_PATIENCE))
     }
 

@@ -1,6 +1,7 @@
 //! Decides which events about a daemon are reported, so that operators see each problem once.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use crate::agent::FailureKind;
 use crate::controller::daemon::HealthChange;
@@ -14,13 +15,17 @@ use crate::report::catalog::events::daemons::{
     SamplerRestarted, SamplerReturned, SamplerWentDown,
 };
 use crate::report::{DownCause, DownReason};
-use crate::util::Name;
+use crate::util::{MonoTime, Name};
+
+/// How long after maestro's start a part of the name service may still be missing, although some daemons can be reached.
+const NAME_SERVICE_DELAY: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(in crate::controller) struct HealthEvents {
     /// The faults on maestro's own host that have been reported since a daemon last came up.
     reported_local_faults: Vec<DownReason>,
-    /// A connection to a host name has succeeded, so the name service works.
+    has_connected: bool,
+    /// A connection to a host name has succeeded.
     has_resolved: bool,
 }
 
@@ -39,10 +44,20 @@ impl HealthEvents {
     }
 
     /// Returns a finding if a failure to connect is a fault of maestro's own host.
-    pub(in crate::controller) fn local_failure(&self, reason: &DownReason, kind: FailureKind) -> Option<Finding> {
+    pub(in crate::controller) fn local_failure(
+        &self,
+        reason: &DownReason,
+        kind: FailureKind,
+        now: MonoTime,
+    ) -> Option<Finding> {
+        let is_service_missing = |is_temporary: bool| {
+            !self.has_connected || (now < MonoTime::ORIGIN + NAME_SERVICE_DELAY && (is_temporary || !self.has_resolved))
+        };
         let service = match reason.cause() {
             _ if kind.is_local_fault() => LocalService::Munge,
-            DownCause::ResolveFailed { .. } | DownCause::ResolveTimeout { .. } if !self.has_resolved => {
+            DownCause::ResolveTimeout { .. } if is_service_missing(true) => LocalService::Names,
+            // This is the text of `EAI_AGAIN`.
+            DownCause::ResolveFailed { error } if is_service_missing(error.contains("Temporary failure")) => {
                 LocalService::Names
             }
             _ => return None,
@@ -53,6 +68,7 @@ impl HealthEvents {
 
     /// Forgets the local faults, because a connection has succeeded. `addresses` are those of the daemon's host name.
     pub(in crate::controller) fn on_up(&mut self, addresses: &[IpAddr]) {
+        self.has_connected = true;
         self.has_resolved |= !addresses.is_empty();
         self.reported_local_faults.clear();
     }

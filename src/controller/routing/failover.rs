@@ -31,7 +31,8 @@ use crate::controller::planning::plan_context;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller};
-use crate::report::DownReason;
+use crate::report::catalog::events::failover::AggregatorResponding;
+use crate::report::{ClusterEvent, DownReason};
 use crate::util::{MonoTime, Name, Now};
 
 impl Controller {
@@ -40,7 +41,7 @@ impl Controller {
         if silence == Silence::Recovered && self.failure_detector.has_timed_out(daemon) {
             self.plan_group_soon(daemon, "is responding again", now);
         }
-        let may_have_lost = self.may_have_lost_unseen(daemon, now);
+        let may_have_lost = silence == Silence::Recovered && self.may_have_lost_unseen(daemon, now);
         if silence == Silence::Recovered {
             self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
             if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
@@ -50,7 +51,7 @@ impl Controller {
             self.record_silence(daemon, now);
         }
         let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
-        self.emit(event.map(|event| event.with_unseen_loss(may_have_lost)));
+        self.report_response(daemon, event, may_have_lost);
     }
 
     fn record_silence(&mut self, daemon: &Name, now: Now) {
@@ -71,7 +72,7 @@ impl Controller {
 
     /// Returns whether a silence has lasted long enough to cost a sample, and nothing shows that the daemon has worked.
     pub(super) fn may_have_lost_unseen(&self, daemon: &Name, now: Now) -> bool {
-        let since = self.failure_detector.timed_out_without_proof_since(daemon);
+        let since = self.failure_detector.overdue_without_proof_since(daemon);
         let silent = since.and_then(|since| SilentAggregator::new(&self.state, daemon, since, now));
         silent.is_some_and(|silent| silent.may_have_lost_samples())
     }
@@ -98,7 +99,7 @@ impl Controller {
         if self.state.daemons.health(daemon) != Health::Unknown {
             return false;
         }
-        let local = self.health_events.local_failure(reason, kind);
+        let local = self.health_events.local_failure(reason, kind, now.mono);
         let may_be_busy = || {
             let group = self.state.site.relations.group_of(daemon)?;
             let context = plan_context::for_group(&self.state, self.plan_inputs(), group, now)?;
@@ -116,7 +117,15 @@ impl Controller {
 
     pub(super) fn clear_suspicion(&mut self, daemon: &Name, may_have_lost: bool) {
         let event = self.failure_detector.on_response(daemon);
-        self.emit(event.map(|event| event.with_unseen_loss(may_have_lost)));
+        self.report_response(daemon, event, may_have_lost);
+    }
+
+    /// Reports the end of a silence, if its start was reported or it may have cost samples.
+    fn report_response(&mut self, daemon: &Name, event: Option<ClusterEvent>, may_have_lost: bool) {
+        let group = self.state.site.relations.group_of(daemon).filter(|_| may_have_lost);
+        let unannounced = group.map(|group| AggregatorResponding { group: group.clone(), aggregator: daemon.clone() });
+        let event = event.or(unannounced.map(ClusterEvent::from));
+        self.emit(event.map(|event| event.with_possible_loss_in_silence(may_have_lost)));
     }
 
     /// Marks the aggregators that have failed as down. Asks the downstream aggregators whether samples still arrive

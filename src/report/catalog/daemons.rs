@@ -209,8 +209,8 @@ conditions! {
             LocalService::Names => ("names", "Check the name service of maestro's host, and `hosts` in the YAML file."),
         };
         Condition::warning(format!("maestro cannot connect to {} ({})", list(daemons), reason.explain()))
-            .advice(format!("{check} Existing collection continues, but there is no failover."))
-            .resolution("maestro's host no longer keeps it from connecting")
+            .advice(format!("{check} Existing collection continues, but maestro cannot manage these daemons."))
+            .resolution("the fault on maestro's host no longer prevents connections")
             .affecting(daemons)
             .object(object)
     }

@@ -200,3 +200,20 @@ fn crash_of_a_store_in_a_long_tick_loses_nothing() {
         world.skip_convergence_check();
     }
 }
+
+#[test]
+fn excused_silence_that_costs_samples_is_reported() {
+    let shape = Shape { interval_us: SECOND_US, ..SHAPE };
+    let mut world = with_slow_stores(shape, &shape.yaml(), 1);
+    let stop_for = |world: &mut World, seconds: u64| {
+        let begin_us = world.now_us();
+        world.hang(&name("top-1"));
+        world.run_for(seconds * SECOND_US);
+        world.resume(&name("top-1"));
+        world.run_for(30 * SECOND_US);
+        (world.reported_down(begin_us).len(), world.reported_losses_since(begin_us).len())
+    };
+    assert_eq!(stop_for(&mut world, 7), (1, 1));
+    assert_eq!(stop_for(&mut world, 12), (0, 1));
+    world.skip_convergence_check();
+}

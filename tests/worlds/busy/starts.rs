@@ -6,7 +6,7 @@ use std::sync::Arc;
 use maestro::ha::Role;
 use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
-use maestro::simulation::daemon::LdmsVersion;
+use maestro::simulation::daemon::{LdmsVersion, SetCosts};
 use serde::{Deserialize, Serialize};
 
 use super::with_narrow_offsets;
@@ -18,7 +18,7 @@ use crate::harness::random_worlds::VERSIONS;
 use crate::harness::replay::{Scenario, changed};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds};
-use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::startup_files::{commands_of_files, run_files};
 use crate::harness::timeline::{Time, VersionText};
 use crate::harness::variants::Variant;
@@ -62,7 +62,7 @@ impl Scenario for Start {
 fn draw(seed: u64) -> Start {
     let mut dice = Dice::new(seed);
     let interval_us = dice.pick(&[1, 2, 5, 10, 20, 60]) * SECOND_US;
-    let shape = Shape { interval_us, levels: dice.pick(&[1, 2, 2, 3]), tops: dice.pick(&[1, 2]), ..SHAPE };
+    let shape = Shape { interval_us, levels: dice.pick(&[1, 2, 2, 3]), tops: dice.pick(&[1, 2, 2, 4]), ..SHAPE };
     let variant = Variant::choose(seed);
     // Generated files neither balance advertisers nor split a sampler, so their cluster is not balanced in those
     // variants.
@@ -163,6 +163,23 @@ fn first_aggregator_to_respond_does_not_get_the_producers_of_the_others() {
     assert_eq!(world.reported_down(begin_us), [""; 0]);
     world.slow.clear();
     world.assert_converges();
+}
+
+#[test]
+fn idle_store_does_not_get_the_producers_of_the_busy_ones() {
+    let shape = Shape { aggregators: 2, tops: 3, ..SHAPE };
+    let mut world = shape.world(1);
+    shape.settle(&mut world, 0);
+    world.stop_maestro();
+    let costs = SetCosts { store_us: 2_300 * MS_US, ..SetCosts::default() };
+    world.set_costs(&names("top", 3).into_iter().map(|top| (top, costs)).collect());
+    world.run_to_phase(shape.interval_us, 4_500 * MS_US);
+    let begin_us = world.now_us();
+    world.start_maestro();
+    world.run_for(3 * shape.interval_us);
+    assert_eq!(world.reported_down(begin_us), [""; 0]);
+    assert_eq!(world.inexact_samples(begin_us - shape.interval_us), [""; 0]);
+    world.skip_convergence_check();
 }
 
 #[test]

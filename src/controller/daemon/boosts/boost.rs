@@ -297,7 +297,7 @@ impl Boost {
     }
 
     fn stall_timeout(&self) -> Duration {
-        // Any other boost ends only by this timeout.
+        // A boost that does not know its sets always runs until this timeout, so it gets no extension.
         let lookups = if self.kind.knows_its_sets() { move_work(self.offered) } else { Duration::ZERO };
         STALL_TIMEOUT + 2 * self.interval() + lookups
     }

@@ -220,7 +220,7 @@ events! {
             .in_group(group)
     }
 
-    /// An aggregator that was reported as unreachable has responded before any failover.
+    /// An aggregator has responded before any failover. It was reported as unreachable, or may have lost samples.
     AGGREGATOR_DOWN = AggregatorResponding { group: Name, aggregator: Name } => {
         ClusterEvent::resolved(format!("aggregator {aggregator} is responding again and has kept its producers"))
             .of([aggregator])
