@@ -29,20 +29,40 @@ impl SetCounts<'_> {
             Some(self.views.observed(member)?.producers.get(producer)?.sets.len()).filter(|sets| *sets > 0)
         };
         let members = || self.site.group_of(aggregator).into_iter().flat_map(|group| &group.aggregators);
+        let group = self.site.relations.group_of(aggregator);
         // A producer that nobody has seen probably resembles the others.
-        let largest = LazyCell::new(|| {
+        let typical = LazyCell::new(|| {
             let known = self.views.observed(aggregator).into_iter().flat_map(|daemon| daemon.producers.values());
-            known.map(|producer| producer.sets.len()).max().unwrap_or(0).max(1)
+            let advertised = group.map(|group| self.per_advertiser(group));
+            known.map(|producer| producer.sets.len()).chain(advertised).max().unwrap_or(0).max(1)
+        });
+        let shares = LazyCell::new(|| {
+            let upstream = group.into_iter().flat_map(|group| self.site.relations.all_upstream_groups(group));
+            upstream.map(|upstream| (upstream, self.advertised_share(upstream))).collect()
         });
         let estimate = |producer: &Name| {
-            let known = self.at_source(aggregator, producer).max(observed(aggregator, producer));
-            known.or_else(|| members().find_map(|member| observed(member, producer))).unwrap_or_else(|| *largest)
+            let known = self.at_source(aggregator, producer, &shares).max(observed(aggregator, producer));
+            known.or_else(|| members().find_map(|member| observed(member, producer))).unwrap_or_else(|| *typical)
         };
         producers.into_iter().map(|producer| (producer.clone(), estimate(producer))).collect()
     }
 
-    /// Counts the sets that the daemon behind a producer samples, and those that it is to collect.
-    fn at_source(self, aggregator: &Name, producer: &Name) -> Option<usize> {
+    /// Returns the mean number of sets of those daemons that advertise to a group, and have reported any.
+    fn per_advertiser(self, group: &Name) -> usize {
+        let reports = self.site.relations.daemons_advertising_to(group).filter_map(|daemon| self.views.report(daemon));
+        let counts: Vec<usize> = reports.map(|report| report.profile.sets.len()).filter(|sets| *sets > 0).collect();
+        counts.iter().sum::<usize>().checked_div(counts.len()).unwrap_or(0)
+    }
+
+    /// Returns how many sets each member of a group can expect from advertisers. No plan has them before they advertise.
+    fn advertised_share(self, group: &Name) -> usize {
+        let members = self.site.cluster.groups.get(group).map_or(0, |group| group.aggregators.len());
+        self.per_advertiser(group) * self.site.relations.daemons_advertising_to(group).count() / members.max(1)
+    }
+
+    /// Counts the sets that the daemon behind a producer samples, and those that it is to collect. `shares` has the
+    /// [`Self::advertised_share`] of each upstream group.
+    fn at_source(self, aggregator: &Name, producer: &Name, shares: &BTreeMap<&Name, usize>) -> Option<usize> {
         let relations = &self.site.relations;
         let group = relations.group_of(aggregator)?;
         let source = self.site.cluster.daemon_behind(group, producer)?;
@@ -55,6 +75,7 @@ impl SetCounts<'_> {
         let passed_on = |(name, sets): (Name, usize)| {
             config.producers.get(&name).and_then(|owned| owned.share.as_ref()).map_or(sets, |share| share.sets.len())
         };
-        Some(sampled.unwrap_or(0) + self.of(source, owned).into_iter().map(passed_on).sum::<usize>())
+        let planned: usize = self.of(source, owned).into_iter().map(passed_on).sum();
+        Some(sampled.unwrap_or(0) + planned.max(shares.get(upstream).copied().unwrap_or(0)))
     }
 }

@@ -84,3 +84,16 @@ fn second_drain_waits_for_the_temporary_updater_of_the_first() {
     assert_eq!(rows, vec![shape.nodes * 600; rows.len()]);
     world.skip_convergence_check();
 }
+
+#[test]
+fn start_of_many_advertised_sets_overloads_no_store() {
+    let plugin = format!("meminfo: {{ config: {{ num_sets: {SETS_PER_NODE} }}, interval");
+    let cluster = read(&edited(&SITE.yaml(), &[("meminfo: { interval", &plugin)]));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Advertise, cluster);
+    world.set_costs(&SITE.all_aggregators().into_iter().map(|each| (each, SetCosts::MEASURED)).collect());
+    world.run_to_phase(SITE.interval_us, 6 * SECOND_US);
+    world.start_maestro();
+    run_without_overload(&mut world, 2);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+    world.skip_convergence_check();
+}
