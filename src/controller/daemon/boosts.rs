@@ -226,9 +226,11 @@ impl Boosts {
         self.of_new_copies(producer).filter(|boost| boost.awaits_any(sets)).map(Boost::starts_at).min()
     }
 
-    /// Returns whether a running boost fetches every set that a producer offers, not only those that it awaits.
-    pub(in crate::controller) fn fetches_all_of(&self, producer: &Name, now: MonoTime) -> bool {
-        self.of_new_copies(producer).any(|boost| boost.is_due(now) && !boost.names_its_sets())
+    /// Returns whether a running boost would fetch one of `sets` from a producer. A boost for many sets also fetches
+    /// those that it does not await.
+    pub(in crate::controller) fn fetches_any(&self, producer: &Name, sets: &[&str], now: MonoTime) -> bool {
+        self.of_new_copies(producer)
+            .any(|boost| boost.is_due(now) && (!boost.names_its_sets() || boost.awaits_any(sets)))
     }
 
     /// Returns whether a boost for a producer has had to wait for a tick, or still has to.

@@ -25,6 +25,8 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// A change causes lookups up to the next tick, and first fetches for this long after that.
 const WORK_AFTER_TICK: Duration = Duration::from_secs(3);
+/// On a busy host, the lookups of 50,000 sets have kept a store silent for 12 s, where the estimate is 10 s.
+const MOVE_MARGIN: u32 = 2;
 /// The allowance for a recent silence is at least this much longer than that silence.
 const SILENCE_MARGIN: Duration = Duration::from_secs(1);
 
@@ -56,7 +58,7 @@ impl<'a> SilentAggregator<'a> {
     }
 
     pub(in crate::controller) fn excused_until(&self) -> MonoTime {
-        let for_work = if self.has_recent_work() { move_work(self.sets) } else { tick_work(self.sets) };
+        let for_work = if self.has_recent_work() { MOVE_MARGIN * move_work(self.sets) } else { tick_work(self.sets) };
         let for_silences = match self.longest_recent_silence() {
             Duration::ZERO => Duration::ZERO,
             longest => (2 * longest + SILENCE_MARGIN).min(silence_limit(&self.state.site, self.name)),

@@ -198,16 +198,6 @@ fn has_distant_boost(context: PlanContext<'_>, daemon: &Name) -> bool {
         .any(|start| start <= context.now.mono)
 }
 
-/// Returns whether a boost downstream of a new owner would fetch the moving sets before their missed tick, and so store
-/// a sample twice. At short intervals, no move is that exact.
-fn would_fetch_early(context: PlanContext<'_>, owner: &Name) -> bool {
-    let fetches_all = |hop: &Hop<'_>| {
-        context.views.boosts(hop.aggregator).is_some_and(|boosts| boosts.fetches_all_of(hop.producer, context.now.mono))
-    };
-    context.schedule.longest_interval(context.name) > MAX_FAST_INTERVAL
-        && downstream::walk(context.site, owner, Edges::Configured, |_| true).iter().any(fetches_all)
-}
-
 fn next_step(
     state: &GroupState,
     context: PlanContext<'_>,
@@ -364,7 +354,7 @@ impl PendingHandover<'_> {
             if successors.iter().any(|(_, owner)| context.disconnections.contains_key(*owner)) {
                 return Step::wait(Hold::NewOwner, now.mono + MAX_OBSERVATION_DELAY);
             }
-            if now.mono < self.deadline() && successors.iter().any(|(_, owner)| would_fetch_early(context, owner)) {
+            if now.mono < self.deadline() && successors.iter().any(|(_, owner)| self.would_fetch_early(owner)) {
                 return Step::wait(Hold::FirstFetch, self.deadline());
             }
         }
@@ -391,6 +381,18 @@ impl PendingHandover<'_> {
         } else {
             self.last_step(&links)
         }
+    }
+
+    /// Returns whether a boost downstream of a new owner would fetch the moving sets before their missed tick, and so
+    /// store a sample twice. At short intervals, no move is that exact.
+    fn would_fetch_early(&self, owner: &Name) -> bool {
+        let (context, now) = (self.context, self.context.now.mono);
+        let sets: Vec<&str> = self.sets_on(&self.key.from, &self.key.producer).map(|set| &*set.instance).collect();
+        let fetches = |hop: &Hop<'_>| {
+            context.views.boosts(hop.aggregator).is_some_and(|boosts| boosts.fetches_any(hop.producer, &sets, now))
+        };
+        context.schedule.longest_interval(context.name) > MAX_FAST_INTERVAL
+            && downstream::walk(context.site, owner, Edges::Configured, |_| true).iter().any(fetches)
     }
 
     /// Returns when to check again, if the previous owner or an aggregator downstream of it may be behind with a tick.
