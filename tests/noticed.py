@@ -34,8 +34,8 @@ PROFILE = ["--config", "profile.dev.package.maestro.opt-level=1", "--config", "p
 
 # What is no longer so; the function, and what it returns then; who should notice.
 FUNCTIONS = [
-    ("who is out of reach may still work", "src/controller/failure_detector.rs", "evidence", "Some(Evidence::Disconnected)", WORLDS),
-    ("a lost aggregator is found out by the level above", "src/controller/failure_detector.rs", "evidence", "None", WORLDS),
+    ("who is out of reach may still work", "src/controller/failure_detector/evidence.rs", "evidence", "Some(Evidence::Disconnected)", WORLDS),
+    ("a lost aggregator is found out by the level above", "src/controller/failure_detector/evidence.rs", "evidence", "None", WORLDS),
     ("a busy aggregator is not down", "src/controller/failover/patience.rs", "excused_until", "self.since", WORLDS),
     ("dead connections are renewed", "src/controller/repairs/connection_repair.rs", "diagnose", "Liveness::Cleared", WORLDS),
     ("deletions spare daemons that lose count", "src/controller/repairs/deletion_guard.rs", "refcount_loss", "None", WORLDS),

@@ -21,17 +21,16 @@
 //! A connection that was closed or refused needs no verdict, and neither does a sampler: these daemons are down
 //! immediately.
 
+mod evidence;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use self::evidence::{Evidence, ProofOfLife, evidence, unexpired_sample};
 use crate::agent::{FailureKind, LATE_REPLY_AGE, Silence};
 use crate::controller::cluster::daemons::Daemons;
-use crate::controller::cluster::downstream::collectors;
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::facts::update_schedule::{
-    MAX_FAST_INTERVAL, fetch_interval, longest_arrival_interval, longest_sampling_interval,
-};
-use crate::controller::facts::view::CollectionState;
+use crate::controller::facts::update_schedule::longest_arrival_interval;
 use crate::desired::IndexedCluster;
 use crate::report::ClusterEvent;
 use crate::report::DownCause;
@@ -50,8 +49,6 @@ const PROBING_AFTER_FAILURE: Duration = Duration::from_millis(1_500);
 const PROBING_AFTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Probing begins this long before the excuse of a suspect ends, so that the evidence is at hand by then.
 const PROBING_LEAD: Duration = Duration::from_millis(1_500);
-/// The longest time from when a sample is due until the routine probe, which runs every second, sees it downstream.
-const MAX_SAMPLE_DETECTION_DELAY: Duration = Duration::from_secs(2);
 /// Aggregators that become unresponsive within this window probably have a common cause.
 const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
 /// How long a failover is delayed if maestro may be cut off. It counts from the timeout or, after a [`ProofOfLife`],
@@ -122,15 +119,6 @@ enum Partners {
     Unresponsive,
 }
 
-/// The newest sample that the downstream aggregator has fetched from an unresponsive aggregator. With long intervals,
-/// it may be older than the unanswered request.
-#[derive(Debug, Clone, Copy)]
-struct ProofOfLife {
-    fetched_after: MonoTime,
-    /// When the aggregator counts as failed, unless another sample arrives.
-    expires_at: MonoTime,
-}
-
 #[derive(Debug)]
 enum Phase {
     /// A reply has been outstanding for [`LATE_REPLY_AGE`], but the agent has not timed out.
@@ -150,16 +138,6 @@ enum Phase {
     Failed {
         at: MonoTime,
     },
-}
-
-/// What the downstream aggregators show about an unresponsive aggregator.
-enum Evidence {
-    Alive {
-        fetched_after: MonoTime,
-    },
-    /// A fetch from the suspect hangs.
-    Stuck,
-    Disconnected,
 }
 
 impl FailureDetector {
@@ -466,46 +444,6 @@ fn is_busy(views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
 
 fn is_aggregator_up(site: &IndexedCluster, views: &dyn DaemonViews, daemon: &Name) -> bool {
     site.relations.group_of(daemon).is_some() && views.is_up(daemon)
-}
-
-/// Returns the newest sample that has arrived downstream from a suspect, if the next one is not overdue yet because the
-/// intervals are long. The missing evidence then says nothing about the suspect.
-fn unexpired_sample(
-    site: &IndexedCluster,
-    views: &dyn DaemonViews,
-    suspect: &Name,
-    now: MonoTime,
-) -> Option<ProofOfLife> {
-    let proofs = collectors(site, suspect).filter_map(|(downstream, producer)| {
-        let view = views.running(downstream, producer).filter(|view| view.state() == CollectionState::Fresh)?;
-        let interval = fetch_interval(site.group_of(downstream)?)?.max(longest_sampling_interval(site));
-        let expires_at = view.flow.since + interval + MAX_SAMPLE_DETECTION_DELAY;
-        let fetched_after = view.flow.fetched_after.unwrap_or_default();
-        (interval > MAX_FAST_INTERVAL && now < expires_at).then_some(ProofOfLife { fetched_after, expires_at })
-    });
-    proofs.min_by_key(|proof| proof.expires_at)
-}
-
-/// Returns what the downstream aggregators have shown about a suspect since it became unresponsive. A downstream
-/// aggregator that is down, or has not fetched since, gives no evidence.
-fn evidence(site: &IndexedCluster, views: &dyn DaemonViews, suspect: &Name, since: MonoTime) -> Option<Evidence> {
-    let mut evidence = None;
-    for (downstream, producer) in collectors(site, suspect) {
-        let Some(producer) = views.running(downstream, producer) else { continue };
-        let has_disconnected = !producer.is_connected && producer.connection_since.is_some_and(|at| at > since);
-        if has_disconnected {
-            return Some(Evidence::Disconnected);
-        }
-        if matches!(producer.state(), CollectionState::Stuck { .. }) {
-            return Some(Evidence::Stuck);
-        }
-        if let Some(fetched_after) = producer.flow.fetched_after
-            && fetched_after >= since
-        {
-            evidence = Some(Evidence::Alive { fetched_after });
-        }
-    }
-    evidence
 }
 
 #[cfg(test)]

@@ -127,8 +127,8 @@ pub struct ClientSession {
     handshake: Handshake,
     frames: FrameDecoder,
     records: RecordAssembler,
-    /// The outstanding requests for all collected sets, each with whether its response has exceeded the limit. That
-    /// response is the first to do so, and the session goes on without it.
+    /// The outstanding requests for all collected sets, each with whether its response has exceeded the limit. The
+    /// session discards such a response, and stays connected.
     listings: BTreeMap<u32, bool>,
     /// The parts of unfinished directories by xid.
     directories: BTreeMap<u64, Vec<Vec<u8>>>,

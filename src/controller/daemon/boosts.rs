@@ -37,7 +37,7 @@ const PAUSE_PER_LISTED_SET: Duration = Duration::from_micros(100);
 /// Up to this number of sets are queried by name. A daemon scans all its producers for each name.
 const MAX_SETS_BY_NAME: usize = 50;
 
-/// What the rest of the cluster shows about the producers of a daemon's boosts.
+/// The size and the state of the producers that a daemon's boosts fetch from.
 #[derive(Debug, Default)]
 pub(in crate::controller) struct BoostSources {
     /// The estimated number of each producer's metric sets.

@@ -85,7 +85,7 @@ impl GroupPlanner {
             // The timeouts of its agent end the query.
             return Some(context.now.mono + context.settings.agents.probe_interval);
         }
-        // What has kept maestro from the whole group may have ended since the last attempt.
+        // An outage of the whole group may have ended since maestro last tried this member.
         let is_outdated = |reason: &DownReason| reason.may_be_alive() && view.since < self.first_up_at(context);
         if !view.source.down.as_ref().is_none_or(is_outdated) {
             return None;

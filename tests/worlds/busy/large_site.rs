@@ -23,6 +23,17 @@ fn rows_by_tick(world: &World) -> BTreeMap<u64, usize> {
     rows
 }
 
+/// Returns the site with unconfigured daemons and a maestro that has just started.
+fn starting_site(variant: Variant) -> World {
+    let plugin = format!("meminfo: {{ config: {{ num_sets: {SETS_PER_NODE} }}, interval");
+    let cluster = read(&edited(&SITE.yaml(), &[("meminfo: { interval", &plugin)]));
+    let mut world = World::in_variant(1, LdmsVersion::V45, variant, cluster);
+    world.set_costs(&SITE.all_aggregators().into_iter().map(|each| (each, SetCosts::MEASURED)).collect());
+    world.run_to_phase(SITE.interval_us, 6 * SECOND_US);
+    world.start_maestro();
+    world
+}
+
 /// Runs for some intervals, and asserts that the storing aggregator is idle for at least half of any 3 s.
 fn run_without_overload(world: &mut World, intervals: u64) {
     let window_us = 3 * SECOND_US;
@@ -37,12 +48,7 @@ fn run_without_overload(world: &mut World, intervals: u64) {
 
 #[test]
 fn large_site_is_started_drained_and_failed_over_without_harm() {
-    let plugin = format!("meminfo: {{ config: {{ num_sets: {SETS_PER_NODE} }}, interval");
-    let cluster = read(&edited(&SITE.yaml(), &[("meminfo: { interval", &plugin)]));
-    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, cluster);
-    world.set_costs(&SITE.all_aggregators().into_iter().map(|each| (each, SetCosts::MEASURED)).collect());
-    world.run_to_phase(SITE.interval_us, 6 * SECOND_US);
-    world.start_maestro();
+    let mut world = starting_site(Variant::Peers);
     run_without_overload(&mut world, 2);
     assert_eq!(world.verdict().0, Verdict::Ok, "one interval after the first tick");
 
@@ -87,12 +93,7 @@ fn second_drain_waits_for_the_temporary_updater_of_the_first() {
 
 #[test]
 fn start_of_many_advertised_sets_overloads_no_store() {
-    let plugin = format!("meminfo: {{ config: {{ num_sets: {SETS_PER_NODE} }}, interval");
-    let cluster = read(&edited(&SITE.yaml(), &[("meminfo: { interval", &plugin)]));
-    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Advertise, cluster);
-    world.set_costs(&SITE.all_aggregators().into_iter().map(|each| (each, SetCosts::MEASURED)).collect());
-    world.run_to_phase(SITE.interval_us, 6 * SECOND_US);
-    world.start_maestro();
+    let mut world = starting_site(Variant::Advertise);
     run_without_overload(&mut world, 2);
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.skip_convergence_check();

@@ -24,7 +24,7 @@ use crate::harness::timeline::{Time, VersionText};
 use crate::harness::variants::Variant;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
-/// Who has configured the cluster.
+/// The origin of the daemons' configuration, before maestro starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum Origin {
     GeneratedFiles,
