@@ -353,9 +353,7 @@ impl VirtualCluster {
         let mut due: Vec<String> = due.filter(|name| !self.hung.contains_key(*name)).cloned().collect();
         due.sort_unstable();
         for name in due {
-            if let Some(daemon) = self.daemons.get_mut(&name) {
-                daemon.tick(self.now_us);
-            }
+            self.tick_daemon(&name);
             self.run_actions(&name);
         }
     }

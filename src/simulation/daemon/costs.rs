@@ -16,15 +16,29 @@ pub struct SetCosts {
     pub deletion_us: u64,
     /// For each entry in the response to `prdcr_status` or `prdcr_set_status`.
     pub listing_us: u64,
+    /// For each set that a producer's directory adds, whether or not the daemon ever fetches it.
+    pub entry_us: u64,
+    /// Nanoseconds, for each expression of an updater's match list, at each tick. Other updaters wait meanwhile, but
+    /// commands do not.
+    pub match_ns: u64,
 }
 
 impl SetCosts {
     /// The CPU time of LDMS 4.5.3 with 50,000 sets of one metric and `store_csv`, divided by that number.
-    pub const MEASURED: SetCosts = SetCosts { lookup_us: 36, fetch_us: 10, store_us: 2, deletion_us: 3, listing_us: 2 };
+    pub const MEASURED: SetCosts = SetCosts {
+        lookup_us: 36,
+        fetch_us: 10,
+        store_us: 2,
+        deletion_us: 3,
+        listing_us: 2,
+        entry_us: 21,
+        match_ns: 270,
+    };
 }
 
 impl Daemon {
-    /// Returns the microseconds for the lookups and fetches that a producer's response completes.
+    /// Returns the microseconds for the new entries of a producer's response, and for the lookups and fetches that it
+    /// completes.
     pub(in crate::simulation) fn time_for_listing(&self, producer: &str, listing: &Listing, costs: SetCosts) -> u64 {
         let (Listing::Whole { ticket: answered, sets }, Some(producer)) = (listing, self.producers.get(producer))
         else {
@@ -32,7 +46,7 @@ impl Daemon {
         };
         let store_us = if self.stores() { costs.store_us } else { 0 };
         let times = sets.iter().filter_map(|listed| {
-            let set = producer.sets.get(&listed.instance)?;
+            let Some(set) = producer.sets.get(&listed.instance) else { return Some(costs.entry_us) };
             match &set.state {
                 SetState::Lookup { ticket, .. } if ticket == answered => Some(costs.lookup_us),
                 SetState::Updating { ticket, .. } if ticket == answered => {

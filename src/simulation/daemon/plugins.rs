@@ -183,6 +183,7 @@ impl Daemon {
         let (Some(sampling), Some(set)) = (&mut plugin.running, &mut plugin.set) else { return };
         sampling.since_us = now_us;
         set.hint = Some(format!("{}:{}", sampling.interval_us, sampling.offset_us));
+        plugin.job_sets.values_mut().for_each(|copy| copy.set.hint.clone_from(&set.hint));
         self.actions.push(Action::Announce { kind: 3, set: set.to_json('L') });
         self.actions.push(Action::SamplingStarted {
             instance: set.instance.clone(),

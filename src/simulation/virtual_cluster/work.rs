@@ -1,7 +1,8 @@
 //! Makes daemons take time for their metric sets.
 //!
 //! A daemon does one job at a time, in the order of arrival. A job is a producer's response, a deletion or a listing.
-//! Only a fetch by a downstream aggregator is served between two jobs, so it can find a tick half done.
+//! Only a fetch by a downstream aggregator is served between two jobs, so it can find a tick half done. Updaters test
+//! their match lists on a thread of their own.
 
 use std::collections::VecDeque;
 
@@ -92,6 +93,14 @@ impl VirtualCluster {
     pub(super) fn spend_on_deletion(&mut self, name: &str) {
         if let Some(worker) = self.workers.get_mut(name) {
             worker.accept(worker.costs.deletion_us, self.now_us);
+        }
+    }
+
+    pub(super) fn tick_daemon(&mut self, name: &str) {
+        let Some(daemon) = self.daemons.get_mut(name) else { return };
+        match self.workers.get_mut(name) {
+            Some(worker) => worker.total_us += daemon.tick_with_costs(self.now_us, worker.costs),
+            None => daemon.tick(self.now_us),
         }
     }
 

@@ -21,9 +21,9 @@ pub(crate) fn draw_costs(dice: &mut Dice, shape: Shape) -> Costs {
     let upstream = SetCosts {
         lookup_us: up_to(shape.interval_us / 12),
         fetch_us: up_to(shape.interval_us / 12),
-        store_us: 0,
         deletion_us: up_to(shape.interval_us / 12),
         listing_us: up_to(SECOND_US.min(shape.interval_us / 20) / 2),
+        ..SetCosts::default()
     };
     let storing = SetCosts { store_us: up_to(shape.interval_us / 4), ..upstream };
     let tops = names("top", shape.tops);

@@ -1,10 +1,11 @@
 //! Runs the ticks of updaters, which look up and update sets.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Schedule, Updater};
 use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState};
-use crate::simulation::daemon::{Action, Daemon, LdmsVersion, SECOND_US};
+use crate::simulation::daemon::{Action, Daemon, LdmsVersion, SECOND_US, SetCosts};
 use crate::util::UpdaterMode;
 
 /// A set is not updated during the first second after its lookup (measured: a constant on all versions).
@@ -40,9 +41,15 @@ impl Daemon {
     }
 
     /// Runs the due ticks: looks up sets in START and updates READY ones, with one directory request per producer.
-    pub(in crate::simulation::daemon) fn tick_updaters(&mut self, now_us: u64) {
-        let names: Vec<String> =
-            self.updaters.iter().filter(|(_, updater)| updater.running).map(|(name, _)| name.clone()).collect();
+    ///
+    /// Stops after the first updater whose match list takes time, and returns that time. The others then stay due.
+    pub(in crate::simulation::daemon) fn tick_updaters(&mut self, now_us: u64, costs: SetCosts) -> u64 {
+        let mut running: Vec<(&String, &Updater)> = self.updaters.iter().filter(|(_, each)| each.running).collect();
+        if costs.match_ns > 0 {
+            // ldmsd has no fixed order for simultaneous ticks. This one delays them most.
+            running.sort_by_cached_key(|(_, updater)| (self.next_tick_of(updater), Reverse(updater.matches.len())));
+        }
+        let names: Vec<String> = running.into_iter().map(|(name, _)| name.clone()).collect();
         let mut tickets = BTreeMap::new();
         for name in names {
             let Some(updater) = self.updaters.get(&name) else { continue };
@@ -68,6 +75,8 @@ impl Daemon {
                     Some(PendingFetch { producer: producer.to_owned(), instance: instance.to_owned(), update })
                 })
                 .collect();
+            let listed = self.running_producers().filter(|(name, _)| updater.producers.contains(name.as_str()));
+            let matches = listed.map(|(_, producer)| producer.sets.len()).sum::<usize>() * updater.matches.len();
             let pushed = matches!(updater.mode, UpdaterMode::Push | UpdaterMode::OnChange);
             for work in work {
                 self.fetch(&name, work, pushed, &mut tickets);
@@ -75,7 +84,12 @@ impl Daemon {
             if let Some(updater) = self.updaters.get_mut(&name) {
                 updater.ticked_us = now_us;
             }
+            let matching_us = matches as u64 * costs.match_ns / 1_000;
+            if matching_us > 0 {
+                return matching_us;
+            }
         }
+        0
     }
 
     /// Begins a lookup or an update of one set.
