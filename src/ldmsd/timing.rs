@@ -16,3 +16,7 @@ pub(crate) const TICK_TIME: Duration = FETCH_TIME.saturating_mul(2);
 pub(crate) const HINT_DELAY: Duration = Duration::from_millis(100);
 /// The CPU time for fetching and storing one small metric set. The measured times are 8 to 12 µs.
 pub(crate) const TIME_PER_SET: Duration = Duration::from_micros(10);
+/// The CPU time for listing one set of a producer in the responses to a survey, whether or not the set is fetched.
+pub(crate) const TIME_PER_ENTRY: Duration = Duration::from_micros(3);
+/// The CPU time for testing the name of one set against an alternation of a few hundred names.
+pub(crate) const TIME_PER_MATCH: Duration = Duration::from_nanos(250);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::ldmsd::timing::TIME_PER_SET;
+use crate::ldmsd::timing::{TIME_PER_MATCH, TIME_PER_SET};
 use crate::util::time::times;
 
 /// A daemon may get only a quarter of a core, or have larger sets than those that were measured.
@@ -14,6 +14,12 @@ const MOVE_FACTOR: u32 = 20;
 /// Returns the CPU time for fetching these sets once.
 pub(in crate::controller) fn fetch_work(sets: usize) -> Duration {
     times(TIME_PER_SET, sets)
+}
+
+/// Returns the CPU time for this many tests of a set's name against an expression. Long names take longer than those
+/// that were measured.
+pub(in crate::controller) fn match_work(matches: usize) -> Duration {
+    times(TIME_PER_MATCH, matches).saturating_mul(TICK_FACTOR)
 }
 
 /// Returns how much longer a tick may take with these sets than with a few.

@@ -143,7 +143,8 @@ impl Takeover {
             let view = state.owners().get(producer).and_then(|owner| context.views.running(owner, producer));
             if let Some((owner, view)) = state.owners().get(producer).zip(view.filter(|view| view.state().is_ready())) {
                 // The other sets of a large producer may still be being looked up, or may never be.
-                let lookups = move_work(view.offered.saturating_sub(view.ready));
+                let own_sets = context.share(producer).map_or(view.offered, |share| share.sets.len());
+                let lookups = move_work(own_sets.saturating_sub(view.ready));
                 if lookups > TICK_TIME && context.now.mono < view.ready_since + lookups {
                     outcome.requeue_by(view.ready_since + lookups);
                     missing.insert(producer.clone());

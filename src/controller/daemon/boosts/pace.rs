@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::controller::facts::workload::fetch_work;
+use crate::controller::facts::workload::{fetch_work, match_work};
 use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME};
 use crate::util::alternation::MAX_NAMES_PER_ALTERNATION;
 
@@ -14,15 +14,13 @@ pub(super) const JUST_MORE_THAN_A_SECOND: Duration = SETTLING_TIME.saturating_ad
 /// The possible numbers of ticks in [`JUST_MORE_THAN_A_SECOND`]. They are few, because a new interval needs a new
 /// updater.
 const TICK_RATES: [u32; 4] = [10, 5, 2, 1];
-/// Matching a set against an alternation of a few hundred names takes at most a tenth of the time of a fetch.
-const MATCHES_PER_FETCH: usize = 10;
 
 /// Returns the CPU time for one tick of a boost. Its producers offer `offered` sets, and its match list names `named`
 /// of them. 0 means that all sets are fetched.
 pub(super) fn work_per_tick(named: usize, offered: usize) -> Duration {
     let fetched = if named == 0 { offered } else { named };
     let matches = named.div_ceil(MAX_NAMES_PER_ALTERNATION).saturating_mul(offered);
-    fetch_work(fetched.saturating_add(matches / MATCHES_PER_FETCH))
+    fetch_work(fetched).saturating_add(match_work(matches))
 }
 
 /// Returns the shortest interval at which a daemon may be given this work.

@@ -176,3 +176,20 @@ fn boost_of_a_few_sets_queries_only_those() {
     boosts.add(&[updater(".*", 10 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(0));
     assert_eq!(boosts.active[0].set_names(&Observation::default(), 1), Some(["s-1/a".to_owned()].into()));
 }
+
+#[test]
+fn boosts_of_shares_are_paced_by_all_their_entries() {
+    let intervals_with = |entries: usize| -> BTreeSet<i64> {
+        let mut boosts = Boosts::default();
+        for number in 1..=60 {
+            let names: Vec<String> = (0..50).map(|set| format!("s-1/{number}/{set}")).collect();
+            let sets: Vec<(&str, &str)> = names.iter().map(|set| (set.as_str(), "mem")).collect();
+            let request = request([format!("s-1~{number}").into()].into(), &sets, BoostKind::Move);
+            boosts.add(&[updater(".*", 20 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(SECOND_US));
+        }
+        let wanted = wanted_with(&mut boosts, entries, &Observation::default(), at(SECOND_US));
+        wanted.into_iter().map(|boost| boost.interval_us).collect()
+    };
+    assert_eq!(intervals_with(50), [105_000].into());
+    assert_eq!(intervals_with(5_000), [1_050_000].into());
+}
