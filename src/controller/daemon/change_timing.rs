@@ -129,7 +129,7 @@ impl Reconciler {
         let successors = config.updaters.iter().filter(|wanted| Some(&wanted.name) == configured);
         let delays = successors.map(|successor| {
             let of_offset = self.old_offset_needed_for(&removed, successor, context.other_levels, now);
-            of_offset.unwrap_or_else(|| until_current_tick_done(successor, now.wall))
+            of_offset.unwrap_or_else(|| until_current_tick_done(successor, self.view.offered_sets(), now.wall))
         });
         delays.max().filter(|delay| !delay.is_zero()).map(|delay| now.mono + delay)
     }

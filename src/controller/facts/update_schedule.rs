@@ -175,18 +175,20 @@ pub(in crate::controller) fn since_last_tick(updaters: &[Updater], now: WallTime
 ///
 /// A daemon counts an updater's first tick from the next multiple of its interval. An updater that is started between a
 /// multiple and its offset therefore misses that tick, as seen on 4.4, 4.5 and the development branch. The updater that
-/// it replaces must still be running then.
-pub(in crate::controller) fn until_current_tick_done(updater: &Updater, now: WallTime) -> Duration {
+/// it replaces must still be running then, and until the other updaters have gone through the daemon's `sets`: a stop
+/// cancels a tick that waits for them.
+pub(in crate::controller) fn until_current_tick_done(updater: &Updater, sets: usize, now: WallTime) -> Duration {
     let Some(interval) = interval_of(updater) else { return Duration::ZERO };
     let offset = match updater.mode {
         // The updater uses the offsets of its sets, which a daemon accepts up to half of the interval.
         UpdaterMode::Auto => fraction(interval, 2),
         _ => updater.offset.as_ref().and_then(Interval::duration).unwrap_or_default(),
     };
-    if offset.is_zero() || offset >= interval {
+    if offset >= interval {
         return Duration::ZERO;
     }
-    let done = offset + TICK_TIME.min(fraction(interval - offset, 2));
+    let margin = if offset.is_zero() { Duration::ZERO } else { TICK_TIME };
+    let done = offset + (margin + tick_work(sets)).min(fraction(interval - offset, 2));
     done.saturating_sub(now.phase(interval))
 }
 
@@ -276,7 +278,7 @@ mod tests {
     }
 
     fn until_ticked_us(updater: &Updater, wall_us: u64) -> u64 {
-        micros(until_current_tick_done(updater, WallTime::from_micros(wall_us)))
+        micros(until_current_tick_done(updater, 0, WallTime::from_micros(wall_us)))
     }
 
     fn any_ticks() -> impl Strategy<Value = Ticks> {

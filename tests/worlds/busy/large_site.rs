@@ -1,10 +1,9 @@
 //! A site with 24,000 metric sets, whose daemons have the measured costs.
 
-use std::collections::BTreeMap;
-
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{LdmsVersion, SetCosts};
 
+use super::rows_by_tick;
 use crate::harness::clusters::{edited, read};
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
@@ -13,15 +12,6 @@ use crate::harness::world::{SECOND_US, World};
 
 const SITE: Shape = Shape { nodes: 240, ..SHAPE };
 const SETS_PER_NODE: usize = 100;
-
-/// Returns how many rows each sample time has.
-fn rows_by_tick(world: &World) -> BTreeMap<u64, usize> {
-    let mut rows = BTreeMap::new();
-    for row in &world.network.rows {
-        *rows.entry(row.sampled_us).or_default() += 1;
-    }
-    rows
-}
 
 /// Returns the site with unconfigured daemons and a maestro that has just started.
 fn starting_site(variant: Variant) -> World {

@@ -1,10 +1,13 @@
 //! Daemons that take time for their work, and the default offsets that leave them that time.
 
+mod heavy_samplers;
 mod large_site;
 mod moves;
 mod offsets;
 mod silences;
 mod starts;
+
+use std::collections::BTreeMap;
 
 use maestro::config::model::Cluster;
 use maestro::report::catalog::daemons::AggregatorDown;
@@ -19,6 +22,15 @@ fn with_narrow_offsets(mut cluster: Cluster) -> Cluster {
         group.updaters[0].offset = Some(Interval::from_us(level * 150_000));
     }
     cluster
+}
+
+/// Returns how many rows each sample time has.
+fn rows_by_tick(world: &World) -> BTreeMap<u64, usize> {
+    let mut rows = BTreeMap::new();
+    for row in &world.network.rows {
+        *rows.entry(row.sampled_us).or_default() += 1;
+    }
+    rows
 }
 
 impl World {

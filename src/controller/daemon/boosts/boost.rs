@@ -257,7 +257,7 @@ impl Boost {
     /// Returns the first tick after `now` that one of the regular updaters skips, if they were started at `started_at`.
     pub(super) fn skipped_tick(&self, started_at: WallTime, now: WallTime) -> Option<WallTime> {
         let pulling = self.updaters.iter().map(|each| &each.updater).filter(|each| each.mode == UpdaterMode::Pull);
-        let skipping = pulling.filter(|updater| !until_current_tick_done(updater, started_at).is_zero());
+        let skipping = pulling.filter(|updater| !until_current_tick_done(updater, 0, started_at).is_zero());
         let ticks = skipping.filter_map(|updater| {
             let ticks = ticks_of(updater)?;
             Some(started_at - started_at.phase(ticks.interval()) + Duration::from_micros(ticks.offset_us))
