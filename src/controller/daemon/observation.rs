@@ -1,6 +1,6 @@
 //! Merges what a daemon reports into its observed state, and keeps its view up to date.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use super::own_sets::has_sets_per_job;
@@ -197,10 +197,12 @@ impl Reconciler {
         let group = site.relations.groups_above(self.name()).find_map(|group| site.cluster.groups.get(group));
         let updaters = group.into_iter().flat_map(|group| &group.updaters);
         let fetch_interval = updaters.filter_map(interval_of).min().unwrap_or(DEFAULT_FETCH_INTERVAL);
+        let plugins = self.observed.plugins.iter();
+        let plugin_of: HashMap<&str, &Name> =
+            plugins.flat_map(|(name, plugin)| plugin.sets.iter().map(move |set| (&*set.instance, name))).collect();
         let weigh = |(name, set): (&str, &PublishedSet)| {
-            let mut plugins = self.observed.plugins.iter();
-            let plugin = plugins.find(|(_, plugin)| plugin.sets.iter().any(|own| own.instance == *name));
-            let interval = plugin.and_then(|(plugin, _)| self.interval_of_set(plugin, name)).unwrap_or(fetch_interval);
+            let plugin = plugin_of.get(name);
+            let interval = plugin.and_then(|plugin| self.interval_of_set(plugin, name)).unwrap_or(fetch_interval);
             (name.to_owned(), (set.schema.clone(), Weight::of(set.data_size_bytes, micros(interval))))
         };
         let each: BTreeMap<String, (String, Weight)> = self.lasting_sets().map(weigh).collect();

@@ -161,17 +161,26 @@ impl SourceView {
 pub struct SetsView {
     /// The total of all sets.
     pub load: Load,
-    /// The schema and the weight of each set, by name. Empty if the sampler belongs to another maestro instance and has
-    /// too many sets to publish individually.
+    /// The schema and the weight of each set, by name. Empty if the sampler belongs to another maestro instance, which
+    /// cannot publish that many sets.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub each: BTreeMap<String, (String, Weight)>,
 }
 
 impl SetsView {
+    /// Returns whether the weights of the individual sets are known.
+    pub(in crate::controller) fn is_listed(&self) -> bool {
+        self.each.len() == self.load.sets
+    }
+
+    /// Returns the weight of a set, or the mean weight if the sets are not listed.
+    pub(in crate::controller) fn weight_of(&self, set: &str) -> Option<Weight> {
+        if self.is_listed() { Some(self.each.get(set)?.1) } else { Some(self.load.weight.scaled(1, self.load.sets)) }
+    }
+
     /// Returns the total load of the sets that are keys of `sets`.
     pub(in crate::controller) fn load_of(&self, sets: &BTreeMap<String, String>) -> Load {
-        let known = sets.keys().filter_map(|set| self.each.get(set));
-        known.fold(Load::default(), |load, (_, weight)| load.and(Load::of(*weight)))
+        sets.keys().filter_map(|set| self.weight_of(set)).map(Load::of).fold(Load::default(), Load::and)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Estimates how many samples are lost between the failure of an aggregator and the takeover of its producers.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
@@ -94,6 +94,7 @@ impl LastDelivery {
                 Some(upstream) => upstream.copies().all().collect(),
                 None => held.remove(producer).unwrap_or_default(),
             };
+            let offered = LazyCell::new(|| offered_by(state, group, producer));
             for (set, copy) in copies {
                 if !copy.is_ready || copy.sampled_at.is_none() {
                     continue;
@@ -106,7 +107,7 @@ impl LastDelivery {
                     let mut since = self.delivered_until;
                     if state.daemons.report(sampler).is_some_and(|report| report.set(set).is_none()) {
                         // A job may have begun or ended during the outage.
-                        if upstream.is_none() && !is_offered(state, group, producer, set) {
+                        if upstream.is_none() && !offered.contains(&**set) {
                             continue;
                         }
                         since = since.max(now.wall_at(copy.first_seen_at)).min(resumed_at);
@@ -119,11 +120,11 @@ impl LastDelivery {
     }
 }
 
-/// Returns whether a producer offers a metric set to an aggregator of a group that is up.
-fn is_offered(state: &ClusterState, group: &Name, producer: &Name, set: &str) -> bool {
+/// Returns the metric sets that a producer offers to the aggregators of a group that are up.
+fn offered_by<'a>(state: &'a ClusterState, group: &Name, producer: &Name) -> HashSet<&'a str> {
     let up = state.members(group).iter().filter(|member| state.daemons.is_up(member));
     let found = up.filter_map(|member| state.daemons.observed(member)?.producers.get(producer));
-    found.flat_map(|found| &found.sets).any(|offered| offered.instance == set)
+    found.flat_map(|found| &found.sets).map(|offered| offered.instance.as_str()).collect()
 }
 
 /// Returns the time up to which an aggregator's samples have reached the downstream level, or `None` if maestro has not

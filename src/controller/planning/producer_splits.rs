@@ -148,23 +148,18 @@ impl ProducerSplits {
             let Some(sets) = producer.and_then(|producer| sampler_sets(context, producer)) else { continue };
             let mut current: BTreeMap<&String, &str> =
                 sets.each.iter().map(|(set, (schema, _))| (set, &**schema)).collect();
-            if producer.is_some_and(|producer| context.site.has_job_sets(&producer.daemon)) {
+            let has_job_sets = producer.is_some_and(|producer| context.site.has_job_sets(&producer.daemon));
+            if has_job_sets || !sets.is_listed() {
                 current.extend(offered_to_shares(context, whole).map(|set| (&set.instance, &*set.schema)));
-                for share in shares.values_mut().filter(|_| !sets.each.is_empty()) {
-                    // The updaters lose the names of ended jobs when the next job replaces them anyway.
-                    share.retain(|set, _| current.contains_key(set));
-                }
             }
-            for (set, schema) in current {
-                if shares.values().any(|share| share.contains_key(set)) {
-                    continue;
-                }
-                let weights: Vec<Weight> = shares.values().map(|share| sets.load_of(share).weight).collect();
-                if let Some(share) = lightest_share(&weights).and_then(|index| shares.values_mut().nth(index)) {
-                    share.insert(set.clone(), schema.to_owned());
-                    has_new_sets = true;
-                }
+            if has_job_sets && !sets.each.is_empty() {
+                // The updaters lose the names of ended jobs when the next job replaces them anyway.
+                shares.values_mut().for_each(|share| share.retain(|set, _| current.contains_key(set)));
             }
+            for assigned in shares.values().flat_map(SchemasBySet::keys) {
+                current.remove(assigned);
+            }
+            has_new_sets |= add_to_lightest(shares.values_mut().collect(), current, sets);
         }
         has_new_sets
     }
@@ -201,6 +196,21 @@ impl ProducerSplits {
     }
 }
 
+/// Adds each of the `new` sets, given with their schemas, to the share that is then the lightest. Returns whether there
+/// was one.
+fn add_to_lightest(mut shares: Vec<&mut SchemasBySet>, new: BTreeMap<&String, &str>, sets: &SetsView) -> bool {
+    if new.is_empty() {
+        return false;
+    }
+    let mut weights: Vec<Weight> = shares.iter().map(|share| sets.load_of(share).weight).collect();
+    for (set, schema) in new {
+        let Some(lightest) = lightest_share(&weights) else { return false };
+        shares[lightest].insert(set.clone(), schema.to_owned());
+        weights[lightest] = [weights[lightest], sets.weight_of(set).unwrap_or_default()].into_iter().sum();
+    }
+    true
+}
+
 /// A group with subscriptions cannot split producers, because each message would arrive once for each share.
 fn can_split(group: &AggregatorGroup) -> bool {
     group.aggregators.len() > 1 && group.subscriptions.is_empty()
@@ -219,7 +229,8 @@ fn splittable_weights(context: PlanContext<'_>, producer: &Producer) -> Option<V
     Some(sets.each.values().map(|(_, weight)| *weight).collect())
 }
 
-/// Returns the sets that a split producer offers. Unlike the weights, they include the sets of jobs.
+/// Returns the sets that a split producer offers. Unlike the weights, they include the sets of jobs, and do not
+/// depend on the report of another maestro instance.
 fn offered_to_shares<'a>(context: PlanContext<'a>, whole: &'a Name) -> impl Iterator<Item = &'a ObservedProducerSet> {
     let aggregators = context.up().filter_map(move |(name, _)| context.views.observed(name));
     aggregators
