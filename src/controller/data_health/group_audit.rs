@@ -13,13 +13,18 @@ use std::collections::BTreeMap;
 use self::schemas::Schemas;
 use self::unmatched::{OfferedSet, Supply};
 use crate::config::model::Collision;
+use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::arrival_monitor::{ArrivedSets, surveyed_copies};
 use crate::controller::facts::finding::Finding;
+use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
-use crate::report::catalog::metric_sets::UpdaterOffsetConflict;
+use crate::report::catalog::metric_sets::{BlindSpot, UpdaterOffsetConflict};
 use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::regex::matches_any;
 use crate::util::{Name, NameSet};
+
+/// No report with fewer metric sets is too large to publish. Release 0.5.0 does not mark a report that it has shortened.
+const MIN_SETS_OF_LARGE_REPORT: usize = 1_000;
 
 /// What the configuration alone shows about each group.
 #[derive(Debug, Default)]
@@ -80,8 +85,28 @@ impl GroupAudit {
             let finding = Finding::new(|all| RowsUnidentified { groups: all.places, samplers: all.objects });
             findings.push(finding.with_objects(samplers.clone()));
         }
+        let undescribed = undescribed_samplers(state, name);
+        if !undescribed.is_empty() {
+            findings.push(Finding::unverified("the data".to_owned(), BlindSpot::UnsharedSets, undescribed));
+        }
         Some(findings)
     }
+}
+
+/// Returns the samplers that offer a group many metric sets, although their report has none. The report was too large
+/// for the maestro instance that manages them to publish.
+fn undescribed_samplers(state: &ClusterState, name: &Name) -> NameSet {
+    let owners = state.planners.get(name).into_iter().flat_map(GroupPlanner::owners);
+    let large = owners.filter(|(producer, owner)| {
+        state.daemons.running(owner, producer).is_some_and(|view| view.offered >= MIN_SETS_OF_LARGE_REPORT)
+    });
+    let is_undescribed = |daemon: &&Name| {
+        !state.is_aggregator(daemon)
+            && !state.daemons.manages(daemon)
+            && state.daemons.report(daemon).is_some_and(|report| report.profile.sets.is_empty())
+    };
+    let samplers = large.filter_map(|(producer, _)| state.site.cluster.daemon_behind(name, producer));
+    samplers.filter(is_undescribed).cloned().collect()
 }
 
 /// Returns whether a producer that matches `pattern` may still advertise itself to a group.

@@ -84,6 +84,7 @@ pub enum BlindSpot {
     Expression,
     NoSetsYet,
     MetricNames,
+    UnsharedSets,
 }
 
 conditions! {
@@ -94,6 +95,10 @@ conditions! {
             BlindSpot::Expression => "Only ldmsd can evaluate what it selects. Check the stored data.",
             BlindSpot::NoSetsYet => "It matches no metric set now, but samplers that are idle or down may create one.",
             BlindSpot::MetricNames => "maestro cannot read the names of the metrics. Check the stored data.",
+            BlindSpot::UnsharedSets => {
+                "Another maestro instance manages these samplers, and cannot pass on that many metric sets. Upgrade it \
+                 if it runs 0.5.0 or earlier. Until then, check the stored data."
+            }
         };
         with_sole_group(condition, groups)
             .advice(advice)

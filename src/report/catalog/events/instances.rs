@@ -85,7 +85,8 @@ events! {
             .advice("This instance sends no commands until the check succeeds.")
     }
 
-    /// The description of a sampler's metric sets exceeds 1 MiB, so the other instances get only a summary.
+    /// The description of a sampler's metric sets exceeds 1 MiB even if compressed, so the other instances get only a
+    /// summary.
     SAMPLER_REPORT_TOO_LARGE = SamplerReportTooLarge { sampler: Name } => {
         ClusterEvent::warning(format!("{sampler} has too many metric sets to list them for the other instances"))
             .advice("The other instances see only its total load. They cannot split the sampler or check its schemas.")

@@ -18,6 +18,8 @@ const RETRY_US: u64 = 200 * MS_US;
 
 #[derive(Debug, Default)]
 pub(crate) struct FakeEtcd {
+    /// Large reports are published without their metric sets, as release 0.5.0 does.
+    pub(crate) drops_packed_reports: bool,
     /// The names of the configured instances, in order; instances are numbered from 1.
     pub(crate) names: Vec<Name>,
     /// When etcd lost its quorum, if it is currently down.

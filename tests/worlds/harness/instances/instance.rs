@@ -283,7 +283,10 @@ impl World {
     pub(crate) fn publish_bulletin(&mut self, bulletin: Bulletin) {
         let Some(member) = self.member() else { return };
         let since_revision = member.coordinator.since_revision();
-        let (topic, value) = encode_bulletin(bulletin);
+        let (topic, mut value) = encode_bulletin(bulletin);
+        if self.etcd().drops_packed_reports {
+            value.as_mut().and_then(|value| value.as_object_mut()?.remove("packed"));
+        }
         self.call(Call::Publish { since_revision, topic, text: value.map(|value| value.to_string()) });
     }
 
