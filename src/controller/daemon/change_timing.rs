@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn updater_stays_until_its_producers_are_stopped() {
-        let (at_tick_us, between_ticks_us) = (2_000_000, 2_600_000);
+        let (at_tick_us, between_ticks_us) = (2_001_000, 2_600_000);
         let commands = [(Verb::UpdtrAdd, "updtr_0.1"), (Verb::UpdtrStop, "updtr_0"), (Verb::UpdtrDel, "updtr_0")];
         // The change that adds an updater may also remove an outdated one.
         for commands in [&commands[1..], &commands[..]] {
