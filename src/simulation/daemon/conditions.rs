@@ -18,6 +18,8 @@ pub struct Conditions {
     pub refusing_plugins: BTreeSet<String>,
     /// Plugins that fail at each sample.
     pub failing_plugins: BTreeSet<String>,
+    /// Plugins that skip each sample without an error.
+    pub skipping_plugins: BTreeSet<String>,
     /// Plugins whose next sample does not return while this condition lasts.
     pub hanging_plugins: BTreeMap<String, Hang>,
     /// Plugins that fail at each sample and leave their metric set inconsistent.
@@ -33,6 +35,8 @@ pub struct Conditions {
     pub missing_files: BTreeSet<String>,
     /// The metrics that each `static` decomposition needs, by path. Other decompositions store every set.
     pub static_decompositions: BTreeMap<String, Vec<String>>,
+    /// Storage policies that crash the daemon at the second sample of a metric set.
+    pub fatal_policies: BTreeSet<String>,
     /// Transports that are not installed, such as `rdma`.
     pub missing_transports: BTreeSet<String>,
     /// Host names that the daemon cannot resolve. It accepts the command that starts an advertised producer of such a

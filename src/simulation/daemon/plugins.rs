@@ -50,13 +50,15 @@ struct Sampling {
     hang: Option<(u64, Hang)>,
     /// When another plugin begins to hang in the thread that runs this one.
     blocked_us: Option<u64>,
+    /// Since when the plugin skips its samples.
+    skipping_us: Option<u64>,
 }
 
 impl Sampling {
     /// Returns the time of the latest sample, if one was taken since the start.
     fn latest_us(self, now_us: u64) -> Option<u64> {
         let hang_us = self.hang.map(|(hang_us, hang)| if hang == Hang::InTransaction { hang_us } else { hang_us - 1 });
-        let until_us = [hang_us, self.blocked_us].into_iter().flatten().fold(now_us, u64::min);
+        let until_us = [hang_us, self.blocked_us, self.skipping_us].into_iter().flatten().fold(now_us, u64::min);
         let latest_us = last_multiple_us(self.interval_us, self.offset_us, until_us);
         (latest_us > self.since_us).then_some(latest_us)
     }
@@ -169,8 +171,15 @@ impl Daemon {
         if plugin.facts.result(Trial::Sample) == Some(TrialResult::Fatal) {
             return self.crash("a plugin crashed at its first sample");
         }
-        plugin.running =
-            Some(Sampling { interval_us, offset_us, since_us: now_us, exclusive_thread, hang: None, blocked_us: None });
+        plugin.running = Some(Sampling {
+            interval_us,
+            offset_us,
+            since_us: now_us,
+            exclusive_thread,
+            hang: None,
+            blocked_us: None,
+            skipping_us: None,
+        });
         self.begin_sampling(name.to_owned(), now_us);
         self.stop_failing_plugins(now_us);
         self.block_hanging_plugins(now_us);
@@ -236,12 +245,14 @@ impl Daemon {
         }
     }
 
-    /// Applies the condition `hanging_plugins`. The daemon has one worker thread, which all plugins without a thread of
-    /// their own share.
+    /// Applies the conditions `hanging_plugins` and `skipping_plugins`. The daemon has one worker thread, which all
+    /// plugins without a thread of their own share.
     pub(super) fn block_hanging_plugins(&mut self, now_us: u64) {
         for plugin in self.plugins.values_mut() {
             let hang = self.conditions.hanging_plugins.get(plugin.library_name());
+            let skips = self.conditions.skipping_plugins.contains(plugin.library_name());
             let Some(sampling) = &mut plugin.running else { continue };
+            sampling.skipping_us = skips.then(|| sampling.skipping_us.unwrap_or(now_us));
             sampling.hang = hang.map(|hang| sampling.hang.unwrap_or((sampling.next_us(now_us), *hang)));
         }
         let running = self.plugins.values_mut().filter_map(|plugin| plugin.running.as_mut());

@@ -16,6 +16,8 @@ pub(super) struct Policy {
     schema: Option<String>,
     regex: Option<String>,
     decomposition: Option<String>,
+    /// The metrics that the decomposition needs. ldmsd reads its file only once.
+    decomposed_metrics: Vec<String>,
     flush_us: i64,
     running: bool,
     /// Whether `store_time_stats` was queried for this policy by name. That leaks a reference, so the policy can no
@@ -159,6 +161,9 @@ impl Daemon {
             schema: own(schema),
             regex: own(regex),
             decomposition: own(decomposition),
+            decomposed_metrics: decomposition
+                .and_then(|path| self.conditions.static_decompositions.get(path).cloned())
+                .unwrap_or_default(),
             flush_us,
             running: false,
             has_leaked_reference: false,
@@ -348,12 +353,11 @@ impl Daemon {
             if policy.sender_stats.is_none_or(|(time_s, _)| now_s >= time_s + SENDER_STATS_INTERVAL_S) {
                 policy.sender_stats = Some((now_s, policy.sent_rows));
             }
+            if self.conditions.fatal_policies.contains(name) && policy.rows.contains_key(&set.instance) {
+                return self.actions.push(Action::Exit { reason: "a fatal storage policy got its second sample" });
+            }
             let is_accepted = match &policy.decomposition {
-                Some(path) => self
-                    .conditions
-                    .static_decompositions
-                    .get(path)
-                    .is_none_or(|columns| has_metrics(&set.metric_names(), columns)),
+                Some(_) => has_metrics(&set.metric_names(), &policy.decomposed_metrics),
                 None => policy.digest == Some(set.digest()),
             };
             if is_accepted {
