@@ -46,7 +46,7 @@ FUNCTIONS = [
     ("who takes over is updated faster at first", "src/controller/daemon/boosts.rs", "due", "Vec::new()", WORLDS),
     ("who changes what maestro set gets a truce", "src/controller/daemon/drift.rs", "postpone_stops", "None", WORLDS),
     ("what is refused is tried less and less often", "src/controller/daemon/retries.rs", "postponed_until", "None", WORLDS),
-    ("a policy that ends its daemon is withheld", "src/controller/daemon/policy_quarantine.rs", "on_daemon_down", "", WORLDS),
+    ("a policy that ends its daemon is withheld", "src/controller/repairs/crash_loops.rs", "begin_search", "", WORLDS),
     ("a heavy sampler is cut", "src/controller/planning/producer_splits.rs", "split_heavy", "false", WORLDS),
     ("who just returned may go again", "src/controller/group/eligibility.rs", "return_delay", "Duration::ZERO", WORLDS),
     ("a new host inherits no backoff", "src/controller/group/eligibility.rs", "forget", "", WORLDS),

@@ -7,8 +7,8 @@ use crate::agent::{Message, Report, Target};
 use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::controller::checkpoint::{CheckpointEntries, CheckpointWrite};
 use crate::controller::cluster::daemons::Shard;
-use crate::controller::facts::decomposition::Decompositions;
 use crate::controller::instances::bulletin::Bulletin;
+use crate::ldmsd::decomposition::Decompositions;
 use crate::report::{ClusterEvent, Condition, ConditionId};
 use crate::util::{Name, NameSet, Shared};
 
@@ -33,7 +33,7 @@ pub enum Event {
     Exempted(Exemptions),
     /// The complete list of aggregators whose disks are full.
     FullDisks(NameSet),
-    /// The decomposition files that maestro can read on its own host have changed.
+    /// The decomposition files on maestro's own host. Sent on each change, and after [`Action::ReadDecompositions`].
     DecompositionsRead(Decompositions),
     /// Whether the following reports may be seconds old, because maestro cannot keep up with them.
     Overloaded(bool),
@@ -55,6 +55,8 @@ pub enum Action {
     WriteCheckpoint(CheckpointWrite),
     /// Remove the `--until-up` drain of a sampler that has started, unless an operator has replaced it meanwhile.
     EndDrain { daemon: Name, drain: Exemption },
+    /// Read the decomposition files now, because an ldmsd has just loaded one.
+    ReadDecompositions,
     /// Report a one-time event to operators.
     Emit(ClusterEvent),
     /// Replace all current conditions, by ID. New conditions are reported to operators.

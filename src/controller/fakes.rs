@@ -217,6 +217,8 @@ pub(super) fn reconcile_context<'a>(
         site,
         schedule,
         plugin_stats,
+        decompositions: const { &BTreeMap::new() },
+        withheld_policies: const { &BTreeMap::new() },
         open_listeners,
         is_weighed: false,
         is_paused: false,

@@ -10,7 +10,6 @@ use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors, hop
 use crate::controller::cluster::set_counts::SetCounts;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{Reconciler, Rescheduled};
-use crate::controller::facts::decomposition::Decompositions;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::sampler_report::SetReport;
 use crate::controller::facts::settings::Settings;
@@ -21,6 +20,7 @@ use crate::controller::instances::report_table::PUBLISH_INTERVAL;
 use crate::controller::sampling::PluginStats;
 use crate::desired::{Assignment, IndexedCluster, Subject};
 use crate::ldmsd::Expectation;
+use crate::ldmsd::decomposition::Decompositions;
 use crate::report::status::Refusal;
 use crate::util::{Name, Now};
 

@@ -17,6 +17,7 @@ use super::subject::Subject;
 use super::write_only::AppliedAttributes;
 use crate::config::model::AuthDomain;
 use crate::ldmsd::Verb;
+use crate::ldmsd::decomposition::Decomposition;
 use crate::util::{Name, Shared};
 
 /// The maximum number of entries in the checkpoint. A limit is needed because every producer may be undeletable.
@@ -295,6 +296,9 @@ pub struct DaemonRecord {
     /// The digest of the metric sets that each storage policy has first received, by policy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub first_digests: BTreeMap<Name, u64>,
+    /// The storage policies whose creation maestro has seen, each with the decomposition that it has loaded.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub known_policies: BTreeMap<Name, Option<Decomposition>>,
     /// On LDMS 4.4, the plugin instances whose sets keep the name `DAEMON/INSTANCE`. maestro 0.2 does not write this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_set_names: Option<BTreeSet<Name>>,

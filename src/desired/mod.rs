@@ -17,6 +17,7 @@ mod comparison;
 mod config;
 mod daemon_config;
 mod destinations;
+mod doubled_data;
 mod edits;
 mod indexed_cluster;
 mod inventory;
@@ -50,6 +51,7 @@ pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,
     ProducerDefinition, ProducerWanted, Roles, Run, Schedule, SetNaming, UpdaterWanted,
 };
+pub(crate) use doubled_data::{duplicate_plugins, duplicate_policies};
 pub(crate) use edits::{Edit, edits};
 pub use indexed_cluster::IndexedCluster;
 pub use inventory::{Inventory, ManagedPlugin};

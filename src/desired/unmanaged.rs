@@ -28,7 +28,7 @@ const MAX_COMPARED_PRODUCERS: usize = 1_000;
 pub(crate) struct UnmanagedObjects {
     /// Unmanaged updaters that fetch sets that maestro's updaters also fetch.
     pub updaters: NameSet,
-    /// Unmanaged producers that connect to the same address as a producer of the group.
+    /// Unmanaged producers that connect to the same address as a producer of the group, or to one of its advertisers.
     pub producers: NameSet,
     /// Unmanaged producers at other addresses that maestro's own updaters fetch from. They may belong to another
     /// cluster whose maestro uses the same updater names.
@@ -70,7 +70,13 @@ impl IndexedCluster {
             observed.producers.iter().filter(|(name, found)| is_unknown(name, found) && is_fetched(name, found));
         let addresses = LazyCell::new(|| {
             let definitions = group.definitions.values();
-            definitions.map(|definition| (definition.host.as_str(), definition.port)).collect::<HashSet<_>>()
+            let groups = self.relations.group_of(aggregator).into_iter();
+            let advertising = groups.flat_map(|group| self.relations.daemons_advertising_to(group));
+            let advertised = advertising
+                .filter_map(|name| self.cluster.daemons.get(name))
+                .flat_map(|daemon| daemon.endpoints.iter().map(|endpoint| (daemon.host_of(endpoint), endpoint.port)));
+            let configured = definitions.map(|definition| (definition.host.as_str(), definition.port));
+            configured.chain(advertised).collect::<HashSet<_>>()
         });
         let mut objects = UnmanagedObjects { updaters, ..UnmanagedObjects::default() };
         for (name, found) in unknown {

@@ -9,6 +9,7 @@ pub mod client;
 pub mod codec;
 pub mod command;
 mod config_hazard;
+pub mod decomposition;
 pub mod hazards;
 pub mod line;
 pub mod observation;

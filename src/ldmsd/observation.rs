@@ -382,6 +382,12 @@ pub struct PublishedSet {
 }
 
 impl Observation {
+    /// Returns the metric sets that the started producers offer, each with its producer.
+    pub(crate) fn offered_sets(&self) -> impl Iterator<Item = (&Name, &ObservedProducerSet)> {
+        let started = self.producers.iter().filter(|(_, producer)| producer.state.is_started());
+        started.flat_map(|(name, producer)| producer.sets.iter().map(move |set| (name, set)))
+    }
+
     /// Returns the LDMS version of a daemon that uses this numbering.
     pub fn ldms_version(&self, numbering: Numbering) -> LdmsVersion {
         if self.is_development_branch { LdmsVersion::Main } else { numbering.into() }

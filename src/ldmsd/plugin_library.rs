@@ -85,6 +85,8 @@ pub(crate) enum PluginProperty {
     HasAbout200Metrics,
     /// Messages trigger the samples, so the plugin creates metric sets even without an interval.
     SamplesMessages,
+    /// The plugin skips its samples without an error while its data source is absent.
+    SkipsSamples,
     /// A metric set stays, without new samples, after its job has ended.
     KeepsEndedSets,
     /// The plugin creates a metric set for each job, process or kind of message.
@@ -176,6 +178,7 @@ impl PluginLibrary {
     pub(crate) fn expectation(self) -> Expectation {
         let may_stand_still = self.has(PluginProperty::SamplesMessages) || self.has(PluginProperty::KeepsEndedSets);
         match self.role {
+            PluginRole::Periodic if self.has(PluginProperty::SkipsSamples) => Expectation::OnEvent,
             PluginRole::Periodic if self.is_standard() => Expectation::Periodic,
             PluginRole::Periodic => Expectation::Unknown,
             PluginRole::EventDriven if self.is_standard() && !may_stand_still => Expectation::WhilePresent,

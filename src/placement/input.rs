@@ -57,6 +57,9 @@ pub struct Candidate {
     /// The aggregator fails to store data that another member of its group can store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cannot_store: bool,
+    /// The aggregator does not run a storage policy that another member runs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_policies: bool,
     /// A downstream aggregator is not connected to this aggregator.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_disconnected: bool,
@@ -81,6 +84,7 @@ impl Candidate {
             is_paused: false,
             is_unresponsive: false,
             cannot_store: false,
+            lacks_policies: false,
             is_disconnected: false,
             most_producers: None,
             unstored: NameSet::default(),
@@ -93,6 +97,7 @@ impl Candidate {
             is_paused: self.is_paused,
             is_unresponsive: self.is_unresponsive,
             cannot_store: self.cannot_store,
+            lacks_policies: self.lacks_policies,
             is_disconnected: self.is_disconnected,
             is_returning: !self.is_schedulable,
             is_drained: self.is_drained,

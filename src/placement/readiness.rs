@@ -15,6 +15,8 @@ pub struct Readiness {
     pub is_unresponsive: bool,
     /// The aggregator fails to store what another member of its group can store.
     pub cannot_store: bool,
+    /// The aggregator does not run a storage policy that another member runs. If that lasts, it `cannot_store`.
+    pub lacks_policies: bool,
     /// A downstream aggregator is not connected to the aggregator, and would miss its samples.
     pub is_disconnected: bool,
     /// The aggregator has not stayed up for long enough. A drained aggregator is better than one that may be flapping.
@@ -35,6 +37,10 @@ impl Readiness {
 
     pub(super) fn once_connected(self) -> Readiness {
         Readiness { is_disconnected: false, ..self }
+    }
+
+    fn once_storing(self) -> Readiness {
+        Readiness { lacks_policies: false, ..self }
     }
 
     fn once_returned(self) -> Readiness {
@@ -61,7 +67,7 @@ pub fn roles(group: &[Readiness]) -> Vec<Role> {
         let is_beyond_control = (readiness.is_paused || readiness.is_unresponsive) && !readiness.is_down;
         if Some(*readiness) == best {
             Role::Takes
-        } else if is_beyond_control || Some(readiness.once_connected()) <= best {
+        } else if is_beyond_control || Some(readiness.once_connected().once_storing()) <= best {
             Role::Keeps
         } else {
             Role::Yields
@@ -98,6 +104,8 @@ mod tests {
             ([Readiness { is_down: true, ..paused }, ready], [Yields, Takes]),
             ([cannot_store, drained], [Yields, Takes]),
             ([cannot_store, paused], [Takes, Keeps]),
+            ([Readiness { lacks_policies: true, ..ready }, drained], [Keeps, Takes]),
+            ([Readiness { lacks_policies: true, ..ready }, down], [Takes, Yields]),
             ([disconnected, ready], [Keeps, Takes]),
             ([disconnected, drained], [Keeps, Takes]),
             ([disconnected, down], [Takes, Yields]),

@@ -131,9 +131,9 @@ impl ClusterEvent {
         ClusterEvent { gap: Some(Box::new(gap)), ..self }
     }
 
-    /// Adds, if `is_unknown`, that the outage began while this maestro instance was not watching.
+    /// Adds, if `is_unknown`, that this maestro instance has not seen the last samples before the outage.
     pub(crate) fn with_unknown_loss(self, is_unknown: bool) -> ClusterEvent {
-        let text = "The number of samples that were lost before this maestro instance took over is unknown.";
+        let text = "The number of samples that were lost is unknown, because maestro has not seen when the loss began.";
         if is_unknown { self.with_uncounted_loss(text) } else { self }
     }
 

@@ -194,6 +194,9 @@ fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
     if !node.why.is_empty() {
         remarks.push(node.why.clone());
     }
+    if node.has_no_plugin {
+        remarks.push("no plugin".to_owned());
+    }
     if !node.not_stored.is_empty() {
         remarks.push(format!("not stored: {}", node.not_stored.join(", ")));
     }

@@ -16,13 +16,14 @@ use crate::cli::target::finder::{BadEtcdFile, Finder, Response};
 use crate::cli::target::name_query::query_by_names;
 use crate::http::QueryError;
 use crate::report::catalog::daemons::ClockSkew;
+use crate::report::catalog::plugins::NoPlugins;
 use crate::report::status::daemon_detail::{about, condition_lines, conditions_of, steps};
 use crate::report::status::nodes::findings_for;
 use crate::report::status::text::{overview, wrap_below_first_line};
 use crate::report::status::{DaemonCondition, DaemonDetail, DaemonState, DataPath, Status, Verdict};
 use crate::report::{LoggedEvent, Severity};
 use crate::util::printable::printable_lines;
-use crate::util::words::format_elapsed;
+use crate::util::words::{format_elapsed, plural};
 use crate::util::{hostlist, printable};
 
 /// The Nagios exit status UNKNOWN.
@@ -259,7 +260,11 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
         };
     }
     let verdict = verdict_for_daemons(daemons, status);
-    let remark = if verdict == Verdict::Ok {
+    let has_no_plugin =
+        |detail: &DaemonDetail| detail.conditions.iter().any(|condition| condition.code == NoPlugins::CODE);
+    let remark = if verdict == Verdict::Ok && daemons.iter().all(has_no_plugin) {
+        plural(daemons.len(), ", but has no plugin", ", but have no plugin")
+    } else if verdict == Verdict::Ok {
         ""
     } else if warnings(daemons).any(|warning| warning.code == ClockSkew::CODE) {
         ", with a wrong clock"

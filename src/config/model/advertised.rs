@@ -3,7 +3,7 @@
 //! The YAML cannot name these producers, because an aggregator names each after the host name that its daemon reports
 //! ([`crate::ldmsd::operations::advertising`]). Only a running maestro adds them, and never stores the result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use super::{Cluster, Daemon, Producer, ProducerKind, parse_share_name};
 use crate::util::Name;
@@ -21,6 +21,20 @@ impl Cluster {
             let host = producer.rsplit_once(':').map_or(producer.as_str(), |(host, _)| host).to_owned();
             self.daemons.insert(daemon.clone(), Daemon { name: daemon.clone(), host, ..Daemon::default() });
         }
+    }
+
+    /// Returns the daemons whose endpoints are in the `names` of a `prdcr_listen`, each with the listening group.
+    pub(crate) fn expected_advertisers(&self) -> Vec<(&Name, &Name)> {
+        let mut expected = Vec::new();
+        for (name, group) in &self.groups {
+            let endpoints: HashSet<&Name> = group.listeners.values().flat_map(|listener| &listener.endpoints).collect();
+            if !endpoints.is_empty() {
+                let is_named =
+                    |daemon: &&Daemon| daemon.endpoints.iter().any(|endpoint| endpoints.contains(&endpoint.name));
+                expected.extend(self.daemons.values().filter(is_named).map(|daemon| (&daemon.name, name)));
+            }
+        }
+        expected
     }
 
     /// Reverts [`Cluster::add_advertised`] for all producers.

@@ -49,6 +49,9 @@ impl Relations {
         for advertiser in cluster.samplers.values().flat_map(|group| &group.advertisers) {
             relations.add_advertiser(advertiser);
         }
+        for (daemon, group) in cluster.expected_advertisers() {
+            relations.advertises_to.entry(daemon.clone()).or_default().insert(group.clone());
+        }
         let mut below: BTreeMap<Name, BTreeSet<Name>> =
             cluster.groups.keys().map(|name| (name.clone(), BTreeSet::new())).collect();
         for (aggregator, group) in

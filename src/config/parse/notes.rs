@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::config::model::{Cluster, Relations, Updater};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
-use crate::util::Name;
+use crate::util::{Name, hostlist};
 
 /// Above this number of connections from the advertising samplers of one group, smaller groups are advisable.
 const MAX_ADVERTISED_CONNECTIONS: usize = 50_000;
@@ -15,6 +15,27 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     let relations = Relations::of(cluster);
     note_inexact_moves(cluster, &relations, report);
     note_many_connections(cluster, &relations, report);
+    note_daemons_without_plugins(cluster, &relations, report);
+}
+
+/// Notes the daemons that maestro configures and a group collects, although they get no plugin.
+fn note_daemons_without_plugins(cluster: &Cluster, relations: &Relations, report: &Report) {
+    let mut by_group: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
+    for daemon in cluster.daemons.keys().filter(|daemon| relations.plugins_of(cluster, daemon).next().is_none()) {
+        if let Some(group) = relations.groups_above(daemon).next()
+            && relations.group_of(daemon).is_none()
+            && cluster.is_managed(daemon)
+        {
+            by_group.entry(group).or_default().push(daemon);
+        }
+    }
+    for (group, daemons) in by_group {
+        report.note_at(
+            &ClusterPart::Peers(group.clone()),
+            format!("`{group}` collects from `{}`, where maestro loads no plugin", hostlist::fold(&daemons)),
+            "to sample there, add these daemons to an entry of `samplers`".to_owned(),
+        );
+    }
 }
 
 /// Notes the groups that need very many connections, because each sampler advertises to many aggregators.

@@ -125,7 +125,7 @@ impl Reconciler {
         for overdue in self.sampling.faults(plugin_stats, &refused) {
             let OverduePlugin { name: plugin, fault, schedule, last_sample_at: since } = overdue;
             // The refusal is the cause, and must not be taken for a device that the node lacks.
-            if fault == SamplingFault::Absent && self.lacks_set_memory(plugin) {
+            if fault == SamplingFault::Absent && self.is_refused_on_any_host(plugin) {
                 continue;
             }
             let sets = self.observed.plugins.get(plugin).into_iter().flat_map(|observed| &observed.sets);
@@ -140,9 +140,9 @@ impl Reconciler {
         self.faults(plugin_stats).iter().any(|plugin| plugin.fault.is_interruption())
     }
 
-    fn lacks_set_memory(&self, plugin: &Name) -> bool {
+    fn is_refused_on_any_host(&self, plugin: &Name) -> bool {
         let subject = Subject::Plugin(plugin.clone());
-        self.retries.refusals().any(|(refused, refusal)| *refused == subject && refusal.lacks_set_memory())
+        self.retries.refusals().any(|(refused, refusal)| *refused == subject && !refusal.may_mean_missing_device())
     }
 
     fn refused_plugins(&self) -> BTreeSet<Name> {

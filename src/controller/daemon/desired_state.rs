@@ -6,7 +6,6 @@ use super::{ReconcileOutcome, Reconciler};
 use crate::config::model::{Daemon, UpdaterMode};
 use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::update_schedule::UpdateSchedule;
-use crate::controller::sampling::PluginStats;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, ListenerAuth, Peering, PluginWanted, Roles,
@@ -15,6 +14,7 @@ use crate::desired::{
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
+use crate::report::catalog::storage::WithheldPolicies;
 use crate::util::{Name, Now};
 
 impl Reconciler {
@@ -24,7 +24,7 @@ impl Reconciler {
         site: &IndexedCluster,
         schedule: &UpdateSchedule,
         assignment: &Arc<Assignment>,
-        plugin_stats: &PluginStats,
+        withheld_policies: &WithheldPolicies,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> (DaemonConfig, Vec<Withheld>) {
@@ -49,8 +49,7 @@ impl Reconciler {
         self.adapt_to_version(&mut config, outcome);
         let version = self.observed.ldms_version(self.numbering);
         let withheld = config.withhold_hazards(version, &self.observed, &self.last_applied);
-        self.remove_quarantined_policies(&mut config, plugin_stats, now);
-        outcome.requeue_by(self.quarantine.next_deadline());
+        config.policies.retain(|policy, _| !withheld_policies.contains_key(policy));
 
         config.stale_producers = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());
@@ -176,14 +175,5 @@ impl Reconciler {
                 warn(Unsupported::LogLevels);
             }
         }
-    }
-
-    /// Removes the storage policies that crash the daemon, or are suspected of it.
-    fn remove_quarantined_policies(&mut self, config: &mut DaemonConfig, plugin_stats: &PluginStats, now: Now) {
-        let policies = config.policies.keys().cloned().collect();
-        let schema = |policy: &Name| config.policies.get(policy)?.policy.schema.as_deref();
-        let has_lists = |policy: &Name| schema(policy).is_some_and(|schema| plugin_stats.has_lists(schema));
-        let withheld = self.quarantine.select_withheld(&policies, has_lists, now.mono);
-        config.policies.retain(|policy, _| !withheld.contains(policy));
     }
 }

@@ -6,15 +6,17 @@ use super::Reconciler;
 use crate::controller::facts::finding::Finding;
 use crate::desired::startup::{InactiveOption, inactive_options};
 use crate::desired::{
-    DaemonConfig, DaemonPlugins, IndexedCluster, Renamed, Subject, UnmanagedObjects, Withheld, stores_needing_restart,
+    DaemonConfig, DaemonPlugins, IndexedCluster, Renamed, Subject, UnmanagedObjects, Withheld, duplicate_plugins,
+    duplicate_policies, stores_needing_restart,
 };
 use crate::ldmsd::{ConfigHazard, Numbering};
 use crate::report::catalog::collection::AdvertisingIncompatible;
 use crate::report::catalog::daemon_settings::{
-    ClustersMixed, CommandIneffective, ConfigWithheld, DuplicateProducers, DuplicateUpdaters, OptionNeedsRestart,
-    PluginNeedsRestart, SetNamesWillChange,
+    ClustersMixed, CommandIneffective, ConfigWithheld, DuplicatePlugins, DuplicateProducers, DuplicateStoragePolicies,
+    DuplicateUpdaters, OptionNeedsRestart, PluginNeedsRestart, SetNamesWillChange,
 };
 use crate::report::catalog::metric_sets::TooManySets;
+use crate::report::catalog::plugins::NoPlugins;
 use crate::report::catalog::storage::StoreNeedsRestart;
 use crate::util::{Name, NameSet};
 
@@ -40,9 +42,10 @@ impl Reconciler {
         findings.extend(self.conflicts.finding());
         findings.extend(self.found.finding());
         findings.extend(self.unmanaged_objects(site, config));
+        findings.extend(self.doubled_data(config));
+        findings.extend(self.lack_of_plugins(site));
         findings.extend(self.sets_renamed_on_restart(site, config));
         findings.extend(self.ineffective_commands());
-        findings.extend(self.quarantine.findings());
         findings.extend(self.hung_plugins.findings());
         findings.extend(self.options_needing_restart(site));
         findings.extend(self.stores_needing_restart(config));
@@ -72,6 +75,35 @@ impl Reconciler {
             findings.push(finding.with_objects(foreign));
         }
         findings
+    }
+
+    /// Finds storage policies and plugins that maestro did not create, and that double the rows of its own.
+    fn doubled_data(&self, config: &DaemonConfig) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        let policies = duplicate_policies(config, &self.observed);
+        if !policies.is_empty() {
+            let finding =
+                Finding::new(|all| DuplicateStoragePolicies { aggregators: all.places, policies: all.objects });
+            findings.push(finding.with_objects(policies));
+        }
+        for (plugin, can_unload) in duplicate_plugins(config, &self.observed, self.numbering) {
+            findings.push(Finding::new(move |all| DuplicatePlugins {
+                samplers: all.places,
+                plugin: plugin.clone(),
+                can_unload,
+            }));
+        }
+        findings
+    }
+
+    /// Finds that a sampler is collected, and has no plugin from the configuration or from a file of its own.
+    fn lack_of_plugins(&self, site: &IndexedCluster) -> Option<Finding> {
+        let name = self.name();
+        let is_empty = self.observed.plugins.is_empty()
+            && !site.should_sample(name)
+            && site.relations.group_of(name).is_none()
+            && site.relations.groups_above(name).next().is_some();
+        is_empty.then(|| Finding::new(|all| NoPlugins { samplers: all.places }))
     }
 
     fn sets_renamed_on_restart(&self, site: &IndexedCluster, config: &DaemonConfig) -> Option<Finding> {

@@ -26,6 +26,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) has_ended_boosts: bool,
     /// The aggregator accepts advertisements from now on.
     pub(in crate::controller) has_begun_listening: bool,
+    /// The daemon has just read a decomposition file, so maestro must read it too.
+    pub(in crate::controller) has_loaded_decomposition: bool,
     /// The number of ready metric sets that have disappeared from producers that are still to be collected.
     pub(in crate::controller) sets_deleted: usize,
     /// The producers to which the daemon has connected since the previous report.

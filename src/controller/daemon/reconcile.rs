@@ -23,7 +23,8 @@ impl Reconciler {
     ///
     /// The caller passes the returned order through [`Reconciler::dispatch`] before sending it.
     pub(in crate::controller) fn reconcile(&mut self, mut context: ReconcileContext<'_>) -> ReconcileOutcome {
-        let ReconcileContext { site, schedule, plugin_stats, is_weighed, is_paused, now, .. } = context;
+        let ReconcileContext { site, schedule, plugin_stats, withheld_policies, is_weighed, is_paused, now, .. } =
+            context;
         self.advertisers.set_disconnected(
             site,
             &self.target.daemon,
@@ -60,7 +61,8 @@ impl Reconciler {
         outcome.has_ended_boosts = self.boosts.poll(&self.observed, &context.boost_sources, now);
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
 
-        let (mut config, withheld) = self.desired_state(site, schedule, &assignment, plugin_stats, &mut outcome, now);
+        let (mut config, withheld) =
+            self.desired_state(site, schedule, &assignment, withheld_policies, &mut outcome, now);
         self.match_listeners(site, context.open_listeners, &mut config, &mut outcome, now);
         self.review_record(&config, &mut outcome);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
@@ -84,12 +86,16 @@ impl Reconciler {
             self.poll_boosts(&mut outcome, now);
         } else {
             self.mark_configured(site, is_weighed, &mut outcome);
+            outcome.needs_replan |= !is_paused && self.update_idle_policies(site, now.mono);
             let has_pending_changes = due.is_postponed || is_paused || self.hung_plugins.awaits_observation();
             if !has_pending_changes {
                 self.mark_in_sync(&mut outcome);
             }
             if config.is_settled {
-                outcome.findings = Some(self.findings(site, &config, withheld, context.incompatible_aggregators));
+                let mut findings = self.findings(site, &config, withheld, context.incompatible_aggregators);
+                findings.extend(self.withheld_policies(site, withheld_policies));
+                findings.extend(self.changed_decompositions(context.decompositions));
+                outcome.findings = Some(findings);
             }
             self.poll(site, &assignment, &mut outcome, now);
             self.poll_boosts(&mut outcome, now);

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Reconciler;
-use super::policy_quarantine::PolicyQuarantine;
 use crate::agent::Target;
 use crate::controller::facts::boost_request::BoostRequest;
 use crate::controller::facts::update_schedule::UpdateSchedule;
@@ -31,9 +30,8 @@ impl Reconciler {
         self.assignment = assignment;
     }
 
-    /// Adapts to a new configuration, which also gives quarantined storage policies another chance.
+    /// Adapts to a new configuration.
     pub(in crate::controller) fn reconfigure(&mut self, before: &IndexedCluster, after: &IndexedCluster) {
-        self.quarantine = PolicyQuarantine::default();
         self.on_plugins_changed();
         let previous_services = before.relations.services_of(&before.cluster, self.name());
         let services = after.relations.services_of(&after.cluster, self.name());

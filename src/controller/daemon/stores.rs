@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Reconciler;
+use super::known_policies::KnownPolicies;
+use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
-use crate::desired::{Change, DaemonConfig, Subject};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
-use crate::report::catalog::storage::{StoreChangeBlocked, StoreLocked};
+use crate::report::catalog::storage::{StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, WithheldPolicies};
 use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
@@ -22,6 +24,7 @@ pub(super) struct StoreState {
     pub(super) columns: Columns,
     /// The digest that each storage policy accepts. ldmsd keeps it for the life of the policy, and does not report it.
     pub(super) first_digests: BTreeMap<Name, u64>,
+    pub(super) known: KnownPolicies,
     /// The last batch of changes, if it stopped a storage policy and the daemon did not respond to it.
     unanswered: Option<Arc<[Change]>>,
     /// Until when an unresponsive daemon suggests that a container is locked.
@@ -66,6 +69,7 @@ impl Reconciler {
         for change in changes.iter().filter(|change| change.sends(Verb::StrgpAdd) || change.sends(Verb::StrgpDel)) {
             if let Subject::StoragePolicy(policy) = &change.subject {
                 self.stores.first_digests.remove(policy);
+                self.stores.known.forget(policy);
             }
         }
         let opens_lockable = |change: &Change| {
@@ -77,6 +81,40 @@ impl Reconciler {
             let interval = config.updaters.iter().filter_map(|wanted| wanted.interval.duration()).max();
             self.stores.lock_suspected_until = Some(now + 2 * interval.unwrap_or_default() + FIRST_ROW_MARGIN);
         }
+    }
+
+    /// Records which of the configured policies are not running. Returns whether that has changed.
+    pub(super) fn update_idle_policies(&mut self, site: &IndexedCluster, now: MonoTime) -> bool {
+        let configured = site.group_of(self.name()).into_iter().flat_map(|group| group.stores.keys());
+        let idle = configured.filter(|policy| self.observed.policies.get(*policy).is_none_or(|found| !found.running));
+        let idle = idle.map(|policy| (policy.clone(), self.view.idle_policies.get(policy).copied().unwrap_or(now)));
+        let idle = idle.collect();
+        let has_changed = self.view.idle_policies != idle;
+        self.view.idle_policies = idle;
+        has_changed
+    }
+
+    /// Returns a finding for each policy that is withheld because of crashes.
+    pub(super) fn withheld_policies(&self, site: &IndexedCluster, withheld: &WithheldPolicies) -> Vec<Finding> {
+        let finding = |(name, &withholding): (&Name, _)| {
+            let configured = site.group_of(self.name())?.stores.get(name)?;
+            let (policy, has_decomposition) = (name.clone(), configured.decomposition.is_some());
+            let finding = Finding::new(move |all| StoragePolicyCrashes {
+                aggregators: all.places,
+                policy: policy.clone(),
+                withholding,
+                has_decomposition,
+                unstored_sets: all.unstored_sets,
+            });
+            Some(finding.with_unstored_sets(self.count_sets_for(configured)).without_delay())
+        };
+        withheld.iter().filter_map(finding).collect()
+    }
+
+    /// Counts the metric sets that the daemon is offered, and that a policy would store.
+    fn count_sets_for(&self, policy: &StoragePolicy) -> usize {
+        let filter = PolicyFilter::new(policy.schema.as_deref(), policy.regex.as_deref(), &policy.producers);
+        self.observed.offered_sets().filter(|(producer, set)| filter.matches(&set.schema, producer)).count()
     }
 
     /// Remembers an interrupted order (a batch of changes) that stops a storage policy. Stopping can block ldmsd for
@@ -104,15 +142,12 @@ impl Reconciler {
 
     /// Returns the findings that may explain why the daemon has stopped responding. If there are any, a restart that
     /// follows does not count as a crash.
-    pub(super) fn explain_unresponsiveness(&mut self, now: MonoTime) -> Vec<Finding> {
+    pub(super) fn explain_unresponsiveness(&self, now: MonoTime) -> Vec<Finding> {
         let mut findings = Vec::new();
         if self.is_stopping_queued_policy() {
             findings.push(Finding::new(|all| StoreChangeBlocked { aggregators: all.places }));
         } else if self.stores.lock_suspected_until.is_some_and(|until| now < until) {
             findings.push(Finding::new(|all| StoreLocked { aggregators: all.places }));
-        }
-        if !findings.is_empty() {
-            self.quarantine.clear_suspects();
         }
         findings
     }

@@ -9,6 +9,7 @@ mod hidden_sets;
 mod policy_facts;
 mod undelivered_sets;
 mod unfetched_sets;
+mod unstored_samples;
 
 pub(in crate::controller) use comparison::{ArrivedSets, surveyed_copies};
 pub(in crate::controller) use policy_facts::Inquiry;
@@ -23,6 +24,7 @@ use self::hidden_sets::HiddenSets;
 use self::policy_facts::PolicyFacts;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
+use self::unstored_samples::UnstoredSamples;
 use crate::config::model::{Routes, Ticks};
 use crate::controller::daemon::Reconciler;
 use crate::controller::data_health::{Cause, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
@@ -82,6 +84,7 @@ pub(in crate::controller) struct ArrivalMonitor {
     hidden_sets: HiddenSets,
     undelivered_sets: UndeliveredSets,
     unfetched_sets: UnfetchedSets,
+    unstored_samples: UnstoredSamples,
     /// The active alerts, by the ID of their condition.
     alerts: BTreeMap<ConditionId, Alert>,
     /// How many producers each aggregator has memory for, if that is fewer than its group has.
@@ -252,6 +255,7 @@ impl ArrivalMonitor {
             || !self.alerts.is_empty()
             || self.undelivered_sets.has_suspects()
             || self.unfetched_sets.has_suspects()
+            || self.unstored_samples.is_counting()
             || aggregators.iter().any(|(_, daemon)| daemon.copies().has_suspect_stores());
         let min_interval = if is_urgent { URGENT_INTERVAL } else { MIN_INTERVAL };
         times(INTERVAL_PER_SET, sets).clamp(min_interval, MAX_INTERVAL)
@@ -329,6 +333,7 @@ impl ArrivalMonitor {
         events.extend(self.file_columns.update(state, &intakes));
         let inquiries = self.policy_facts.inquiries(state, &intakes, now.mono);
         events.extend(self.unfetched_sets.update(state, &arrived, recovered_at, self.unseen_until, now));
+        events.extend(self.unstored_samples.update(state, &arrived, recovered_at, self.unseen_until, now));
         let groups_to_replan = self.replace_limits(state, limits);
         self.last_evaluated_at = now.mono;
         let arrived = arrived.into_iter().map(|(group, sets)| (group.clone(), sets)).collect();

@@ -2,14 +2,14 @@
 //!
 //! Such a store drops a set that has more metrics, and writes the values of a set that has fewer into the wrong
 //! columns. ldmsd reports neither. maestro cannot read the container, so it assumes that the columns are those of the
-//! sets that it first saw arrive.
+//! sets that it first saw the policy accept.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::{Arrived, Level};
+use super::{Arrived, Intake, Level};
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::{Columns, SetCopies, SetCopy};
 use crate::ldmsd::PluginProperty;
@@ -19,18 +19,28 @@ use crate::util::Name;
 const MAX_UNCONFIGURED_TABLES: usize = 256;
 
 /// Returns the columns that an aggregator's tables have now: the recorded ones, and those of new tables. A table whose
-/// sets differ from each other is left out, because it is unknown which set came first.
+/// policy may have accepted different sets is left out, because it is unknown which set came first.
 pub(crate) fn current_columns(
     level: &Level<'_>,
     aggregator: &Name,
     copies: &SetCopies,
     arrived: &BTreeMap<Arc<str>, Arrived>,
+    intakes: &[Intake],
 ) -> Columns {
     let recorded = level.columns.get(aggregator).copied().cloned().unwrap_or_default();
     let columns_of = |policy: &StoragePolicy| {
         let table = fixed_column_table(level, aggregator, policy)?;
         let digest = recorded.get(&table).copied().or_else(|| {
-            let mut digests = row_digests(level, copies, policy, arrived).into_iter().map(|(_, _, digest)| digest);
+            if !level.demands.contains_key(&(aggregator, &policy.name)) {
+                return None;
+            }
+            let intake =
+                intakes.iter().find(|intake| intake.aggregator == *aggregator && intake.policy == policy.name)?;
+            let refused = intake.kinds.iter().filter(|kind| kind.acceptance.is_refused());
+            let refused: HashSet<&Arc<str>> = refused.flat_map(|kind| &kind.sets).collect();
+            let taken =
+                row_digests(level, copies, policy, arrived).into_iter().filter(|(set, ..)| !refused.contains(set));
+            let mut digests = taken.map(|(_, _, digest)| digest);
             digests.next().filter(|first| digests.all(|digest| digest == *first))
         })?;
         Some((table, digest))

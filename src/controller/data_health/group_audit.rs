@@ -19,6 +19,7 @@ use crate::controller::facts::finding::Finding;
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
 use crate::report::catalog::metric_sets::{BlindSpot, UpdaterOffsetConflict};
+use crate::report::catalog::plugins::SamplersNotListed;
 use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::regex::matches_any;
 use crate::util::{Name, NameSet};
@@ -33,6 +34,8 @@ pub(in crate::controller) struct GroupAudit {
     collisions: Vec<Collision>,
     /// The samplers whose stored rows do not identify them, by storing group.
     unidentified: BTreeMap<Name, NameSet>,
+    /// The samplers with plugins that no group is configured to collect.
+    unlisted: Vec<Name>,
 }
 
 impl GroupAudit {
@@ -51,6 +54,32 @@ impl GroupAudit {
             (name.clone(), samplers)
         });
         self.unidentified = unidentified.filter(|(_, samplers)| !samplers.is_empty()).collect();
+        // A daemon may advertise itself to an aggregator of another cluster.
+        let is_unlisted = |daemon: &&Name| {
+            site.relations.groups_above(daemon).next().is_none()
+                && site.relations.group_of(daemon).is_none()
+                && site.advertisers.get(*daemon).is_none_or(BTreeMap::is_empty)
+                && site.should_sample(daemon)
+        };
+        self.unlisted = site.cluster.daemons.keys().filter(is_unlisted).cloned().collect();
+    }
+
+    /// Finds the samplers that the configuration leaves out of every group, unless a producer that maestro did not
+    /// create still collects them.
+    pub(in crate::controller) fn unlisted_samplers(&self, state: &ClusterState) -> Option<Finding> {
+        let copies: Vec<_> = state.planners.keys().flat_map(|group| surveyed_copies(state, group)).collect();
+        let is_collected =
+            |set: &str| copies.iter().any(|(_, copies)| copies.newest(set).is_some_and(|copy| copy.is_ready));
+        let (mut samplers, mut lost_sets) = (NameSet::default(), 0);
+        for sampler in self.unlisted.iter().filter(|_| !copies.is_empty()) {
+            let Some(report) = state.daemons.report(sampler).filter(|report| report.is_up()) else { continue };
+            if report.sets().next().is_some() && !report.sets().any(|(set, _)| is_collected(&set)) {
+                samplers.insert(sampler.clone());
+                lost_sets += report.sets().count();
+            }
+        }
+        let finding = Finding::new(|all| SamplersNotListed { samplers: all.objects, lost_sets: all.unstored_sets });
+        (lost_sets > 0).then(|| finding.with_objects(samplers).with_unstored_sets(lost_sets))
     }
 
     /// Returns the findings of a group; `None` while it is offered no metric set, so that the earlier ones stand.

@@ -84,7 +84,13 @@ impl PolicyCheck<'_> {
             return sets.filter_map(|(set, copy)| self.missing(set, copy, fault)).collect();
         }
         let mismatched = mismatched_sets(self.level, self.aggregator, self.copies, policy, self.arrived);
-        if !mismatched.is_empty() {
+        // While the policy stores sets that fit its table, it refuses the others, which is reported below.
+        let stores_fitting_sets = || {
+            let misfits: HashSet<&Arc<str>> = mismatched.iter().map(|(set, _)| *set).collect();
+            let taken = kinds.iter().filter(|kind| !kind.acceptance.is_refused());
+            taken.flat_map(|kind| &kind.sets).any(|set| !misfits.contains(set))
+        };
+        if !mismatched.is_empty() && !stores_fitting_sets() {
             let sets = mismatched.into_iter();
             return sets.filter_map(|(set, copy)| self.missing(set, copy, StoreFault::OtherColumns)).collect();
         }
@@ -95,7 +101,7 @@ impl PolicyCheck<'_> {
                 Acceptance::Refused(fault, difference) => missing.extend(
                     self.all_missing(kind, *fault).map(|set| Missing { difference: difference.clone(), ..set }),
                 ),
-                Acceptance::Accepted | Acceptance::Unverified => others.push(kind),
+                Acceptance::Accepted | Acceptance::Unverified(_) => others.push(kind),
             }
         }
         let refused: HashSet<Arc<str>> = missing.iter().map(|missing| Arc::clone(&missing.set)).collect();

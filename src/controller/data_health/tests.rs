@@ -93,7 +93,12 @@ impl Fixture {
                     .stores
                     .keys()
                     .filter(|policy| **policy == "meminfo")
-                    .map(|policy| ((&name, policy), Demand::FirstSet { metrics: &[], is_listed: false, digest: None }))
+                    .map(|policy| {
+                        (
+                            (&name, policy),
+                            Demand::FirstSet { metrics: &[], origin: super::ListOrigin::FirstSet, digest: None },
+                        )
+                    })
                     .collect(),
                 columns: BTreeMap::new(),
                 aggregators: aggregators.clone(),

@@ -3,6 +3,7 @@
 //! [`crate::controller::reporting::conditions`] merges the findings with the same ID into one condition.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,12 +11,17 @@ use crate::report::catalog::metric_sets::{BlindSpot, NotVerified};
 use crate::report::{Condition, ConditionId};
 use crate::util::NameSet;
 
+/// After this time, all similar daemons have been checked, so one condition covers them all.
+const REPORT_DELAY: Duration = Duration::from_secs(10);
+
 pub(in crate::controller) struct Finding {
     pub(in crate::controller) id: ConditionId,
     /// The affected updaters or producers, for a problem that can affect many.
     pub(in crate::controller) objects: NameSet,
     /// The number of metric sets that are not stored because of the problem.
     pub(in crate::controller) unstored_sets: usize,
+    /// How long the finding must last before it is reported.
+    pub(in crate::controller) delay: Duration,
     describe: Box<dyn Fn(FindingTotals) -> Condition + Send + Sync>,
 }
 
@@ -42,7 +48,13 @@ impl Finding {
         entry: impl Fn(FindingTotals) -> C + Send + Sync + 'static,
     ) -> Finding {
         let describe = Box::new(move |extent| entry(extent).into());
-        Finding { id: describe(FindingTotals::default()).id(), objects: NameSet::default(), unstored_sets: 0, describe }
+        Finding {
+            id: describe(FindingTotals::default()).id(),
+            objects: NameSet::default(),
+            unstored_sets: 0,
+            delay: REPORT_DELAY,
+            describe,
+        }
     }
 
     /// Creates the finding that a storage policy or an updater of a group cannot be checked for some samplers.
@@ -62,6 +74,10 @@ impl Finding {
 
     pub(in crate::controller) fn with_unstored_sets(self, unstored_sets: usize) -> Finding {
         Finding { unstored_sets, ..self }
+    }
+
+    pub(in crate::controller) fn without_delay(self) -> Finding {
+        Finding { delay: Duration::ZERO, ..self }
     }
 
     /// Returns the condition for all findings with this ID. Its other details come from this finding.

@@ -6,7 +6,6 @@
 //! | [`view`] | The part of a daemon's state on which decisions about others depend |
 //! | [`sampler_report`] | The metric sets and the plugins of a sampler |
 //! | [`copies`], [`store_progress`], [`sender_progress`] | Track the metric sets that an aggregator holds and stores |
-//! | [`decomposition`] | What a decomposition needs of a metric set |
 //! | [`drains`] | Holds the drains and pauses |
 //! | [`update_schedule`] | Computes when updaters tick, and when sets can be deleted safely |
 //! | [`workload`], [`responsiveness`] | Estimate how long a daemon is busy, from its metric sets and from its silences |
@@ -15,7 +14,6 @@
 
 pub(super) mod boost_request;
 pub(super) mod copies;
-pub(super) mod decomposition;
 pub(super) mod drains;
 pub(super) mod finding;
 pub(super) mod responsiveness;

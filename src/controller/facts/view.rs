@@ -48,6 +48,8 @@ pub(in crate::controller) struct DaemonView {
     /// The daemon runs LDMS 4.4.
     pub(in crate::controller) is_v44: bool,
     pub(in crate::controller) source: SourceView,
+    /// The configured storage policies that were not running when the daemon last had all its changes, and since when.
+    pub(in crate::controller) idle_policies: BTreeMap<Name, MonoTime>,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
 }

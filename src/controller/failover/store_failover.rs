@@ -1,7 +1,7 @@
 //! Finds aggregators that cannot store while another aggregator of their group can.
 //!
-//! An aggregator cannot store if its disk is full, or if it refuses a storage policy or the policy's plugin. Such an
-//! aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
+//! An aggregator cannot store if its disk is full, if a storage policy is not running, or if it refuses what a policy
+//! needs. Such an aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::state::ClusterState;
 use crate::util::{MonoTime, Name, NameSet, Now, WallTime};
 
-/// How long an aggregator must have refused a storage policy before the policy counts as failed.
+/// How long an aggregator must have been without a storage policy before its producers are taken away.
 const REFUSAL_GRACE: Duration = Duration::from_secs(60);
 /// The minimum time between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -49,7 +49,7 @@ impl StoreFailover {
                 .aggregators
                 .iter()
                 .filter(|aggregator| state.daemons.is_up(aggregator))
-                .map(|aggregator| (aggregator, self.failed_policies(state, group, aggregator, now.wall)))
+                .map(|aggregator| (aggregator, self.failed_policies(state, group, aggregator, now)))
                 .collect();
             to_drain.extend(strictly_worse_aggregators(&failures).cloned());
         }
@@ -57,19 +57,15 @@ impl StoreFailover {
     }
 
     /// Returns the storage policies for which an aggregator stores nothing.
-    fn failed_policies(
-        &self,
-        state: &ClusterState,
-        group: &AggregatorGroup,
-        aggregator: &Name,
-        now: WallTime,
-    ) -> NameSet {
+    fn failed_policies(&self, state: &ClusterState, group: &AggregatorGroup, aggregator: &Name, now: Now) -> NameSet {
         if self.full_disks.contains(aggregator) {
             return group.stores.keys().cloned().collect();
         }
-        let mut failed = NameSet::default();
+        let idle = state.daemons.up(aggregator).into_iter().flat_map(|view| &view.idle_policies);
+        let mut failed: NameSet =
+            idle.filter(|(_, since)| now.mono >= **since + REFUSAL_GRACE).map(|(policy, _)| policy.clone()).collect();
         for refusal in state.refusals_of(aggregator) {
-            if now >= WallTime::from_millis(refusal.since_ms) + REFUSAL_GRACE {
+            if now.wall >= WallTime::from_millis(refusal.since_ms) + REFUSAL_GRACE {
                 failed.extend(refusal.policies.iter().cloned());
             }
         }

@@ -6,14 +6,15 @@
 //! has it.
 //!
 //! No aggregator can delete an advertised producer ([`crate::ldmsd::operations::advertising`]). The producer of a daemon
-//! that has left the configuration is therefore *retired*: it is kept stopped.
+//! that has left the configuration is therefore *retired*: it is kept stopped. So is the producer of a host that a
+//! daemon has left, where the old ldmsd still advertises metric sets of the same names.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::GroupPlanner;
-use super::identification::{Sighting, identify};
+use super::identification::{Sighting, former_host_of, has_moved_again, identify};
 use super::presence::{Presence, Presences};
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon, Producer};
 use crate::controller::facts::view::DaemonView;
@@ -37,6 +38,8 @@ pub(super) struct Roster {
     pub(super) presences: Presences,
     /// The producers that are not in `daemons` yet, and when each was first seen.
     newcomers: BTreeMap<Name, MonoTime>,
+    /// The producers whose daemons have got another address since they were identified.
+    doubted: NameSet,
 }
 
 impl Roster {
@@ -94,20 +97,27 @@ impl GroupPlanner {
         let mut seen = SortedLookup::new(&sightings);
         let unseen: BTreeSet<&Name> = known.keys().filter(|producer| seen.get(producer).is_none()).collect();
         sightings.extend(unseen.iter().map(|producer| (*producer, Sighting::default())));
-        let identified = identify(context, &sightings, known);
+        let identified = identify(context, &sightings, known, &self.roster.doubted);
 
+        let cluster = &context.site.cluster;
         let (mut previous, mut identified) = (SortedLookup::new(known), SortedLookup::new(&identified));
         let daemons = sightings.iter().filter_map(|(&producer, sighting)| {
-            let previous = previous.get(producer);
+            let previous = previous.get(producer).filter(|daemon| !has_moved_again(cluster, daemon));
             let has_left =
                 |daemon: &&Name| *daemon != producer && !context.site.relations.is_advertising(daemon, context.name);
             let is_unlisted = listens && (sighting.connections > 0 || previous == Some(producer));
             let retired =
                 || previous.filter(has_left).or_else(|| context.site.peer_named_by(context.name, sighting.set?));
             let is_gone = are_all_up && unseen.contains(producer);
-            let unidentified = || retired().or(is_unlisted.then_some(producer)).filter(|_| !is_gone);
-            let daemon = identified.get(&producer).copied().or_else(unidentified)?;
-            Some((producer.clone(), daemon.clone()))
+            // Another producer has turned out to be the daemon.
+            let superseded = || {
+                let daemon = previous.filter(|daemon| *daemon != producer && sighting.connections > 0)?;
+                cluster.daemons.get(daemon).map(former_host_of)
+            };
+            let unlisted = || is_unlisted.then(|| producer.clone());
+            let unidentified = || retired().cloned().or_else(superseded).or_else(unlisted).filter(|_| !is_gone);
+            let daemon = identified.get(&producer).map(|daemon| (*daemon).clone()).or_else(unidentified)?;
+            Some((producer.clone(), daemon))
         });
         let mut daemons: AdvertisedDaemons = daemons.collect();
         self.roster.newcomers = self.roster.hold_back_newcomers(&mut daemons, &sightings, context);
@@ -115,6 +125,7 @@ impl GroupPlanner {
             return false;
         }
         self.pass_on_homes(&daemons);
+        self.roster.doubted.retain(|producer| daemons.get(producer) == self.roster.daemons.get(producer));
         self.roster.daemons = daemons;
         self.homes_changed = true;
         true
@@ -134,9 +145,16 @@ impl GroupPlanner {
         context.group.advertised().filter(lacks_connection).collect()
     }
 
-    /// Keeps the producers of daemons to which a new configuration only gives another name.
-    pub(in crate::controller) fn follow_renames(&mut self, previous: &Cluster, current: &Cluster) {
+    /// Keeps the producers of daemons to which a new configuration only gives another name, and doubts those of daemons
+    /// that get another address.
+    pub(in crate::controller) fn follow_daemons(&mut self, previous: &Cluster, current: &Cluster) {
         let address = |daemon: &Daemon| Some((daemon.host.clone(), daemon.endpoints.first()?.port));
+        let has_moved = |daemon: &Name| {
+            let [was, is] = [previous, current].map(|cluster| cluster.daemons.get(daemon).and_then(address));
+            was.zip(is).is_some_and(|(was, is)| was != is)
+        };
+        let moved = self.roster.daemons.iter().filter(|(_, daemon)| has_moved(daemon));
+        self.roster.doubted.extend(moved.map(|(producer, _)| producer.clone()));
         let new_names = LazyCell::new(|| {
             let new = current.daemons.values().filter(|daemon| !previous.daemons.contains_key(&daemon.name));
             new.filter_map(|daemon| Some((address(daemon)?, &daemon.name))).collect::<BTreeMap<_, _>>()

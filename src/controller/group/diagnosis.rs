@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::GroupPlanner;
 use super::advertised::absent_daemons;
 use super::identification::endpoint_aliases;
-use crate::config::model::{Coverage, Daemon, Producer, ProducerKind};
+use crate::config::model::{Coverage, Daemon, Producer, ProducerKind, UpdaterMode};
 use crate::controller::facts::update_schedule::fetch_interval;
 use crate::controller::facts::view::{CollectionState, DaemonView, Health, ProducerView};
 use crate::controller::group::plan::PlanContext;
@@ -51,6 +51,8 @@ pub(super) struct Diagnosis<'a> {
     /// The producers that some aggregator is collecting.
     collected: HashSet<&'a Name>,
     advertised_hosts: OnceCell<AdvertisedHosts<'a>>,
+    /// The hosts and ports that are collected through producers which maestro did not create.
+    unmanaged: OnceCell<HashSet<(&'a str, u16)>>,
 }
 
 impl<'a> Diagnosis<'a> {
@@ -66,6 +68,7 @@ impl<'a> Diagnosis<'a> {
             coverage: context.group.updaters.iter().map(Coverage::of).collect(),
             collected: collected_producers(context),
             advertised_hosts: OnceCell::new(),
+            unmanaged: OnceCell::new(),
         }
     }
 
@@ -166,6 +169,8 @@ impl<'a> Diagnosis<'a> {
             {
                 None
             }
+            // An aggregator holds each set only once. `DUPLICATE_PRODUCERS` reports the other producer.
+            CollectionState::NotReady if self.has_unmanaged_producer(name) => None,
             CollectionState::NotReady => Some(UncollectedReason::NotReady),
             CollectionState::StandsBy => Some(down_or(UncollectedReason::NotReady)),
             CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => {
@@ -268,8 +273,20 @@ impl<'a> Diagnosis<'a> {
             (_, UncollectedReason::NoSets | UncollectedReason::Stale) if is_paused() => {
                 Some(CollectionObstacle::DaemonPaused)
             }
+            (Some(producer), UncollectedReason::NotReady | UncollectedReason::Stale) if self.awaits_push(producer) => {
+                Some(CollectionObstacle::NeverPushed)
+            }
             _ => None,
         }
+    }
+
+    /// Returns whether a producer is a sampler, and has only updaters with `mode: push`.
+    fn awaits_push(&self, producer: &Producer) -> bool {
+        let updaters = self.context.group.updaters.iter().zip(&self.coverage);
+        let mut own = updaters.filter(|(_, coverage)| coverage.as_ref().is_none_or(|all| all.has(&producer.name)));
+        self.context.site.relations.group_of(&producer.daemon).is_none()
+            && own.clone().next().is_some()
+            && own.all(|(updater, _)| updater.mode == UpdaterMode::Push)
     }
 
     /// Returns the daemons that should advertise themselves to the group, but have not been seen. Those that are up are
@@ -315,6 +332,9 @@ impl<'a> Diagnosis<'a> {
         if problem.why != UncollectedReason::NotConnected || context.now.mono < problem.since + ADVERTISEMENT_TIMEOUT {
             return None;
         }
+        if context.site.cluster.is_managed(daemon) && context.site.advertised_within(context.name, daemon).is_none() {
+            return Some(CollectionObstacle::NoAdvertiser);
+        }
         let daemon = context.site.cluster.daemons.get(daemon)?;
         let hosts = self.advertised_hosts.get_or_init(|| AdvertisedHosts::of(context.group.advertised()));
         Some(match hosts.find_conflict(daemon) {
@@ -337,6 +357,25 @@ impl<'a> Diagnosis<'a> {
     fn is_collected(&self, name: &Name) -> bool {
         self.collected.contains(name)
             || self.context.share(name).is_some_and(|share| self.collected.contains(&share.of))
+    }
+
+    /// Returns whether the daemon behind a producer is being collected through one that maestro did not create.
+    fn has_unmanaged_producer(&self, name: &Name) -> bool {
+        let context = self.context;
+        let addresses = self.unmanaged.get_or_init(|| {
+            let observed = context.up().filter_map(|(aggregator, _)| context.views.observed(aggregator));
+            let producers = observed.flat_map(|observed| observed.producers.values());
+            producers
+                .filter(|found| {
+                    self.collected.contains(&found.name) && !context.group.producers.contains_key(&found.name)
+                })
+                .map(|found| (found.host.as_str(), found.port))
+                .collect()
+        });
+        let daemon = context.daemon_of(name).and_then(|daemon| context.site.cluster.daemons.get(daemon));
+        daemon.is_some_and(|daemon| {
+            daemon.endpoints.iter().any(|endpoint| addresses.contains(&(daemon.host_of(endpoint), endpoint.port)))
+        })
     }
 
     /// Returns whether a producer cannot have metric sets.

@@ -90,6 +90,8 @@ impl DrainEvents {
         state.returned.insert(aggregator.clone());
         let refill = if context.drains.is_paused(aggregator) {
             Refill::Paused
+        } else if context.lacks_policies(aggregator) {
+            Refill::LacksPolicies
         } else if context.views.is_up(aggregator) {
             Refill::Returning { paused_owners: context.paused_among(state.substitute_owners(aggregator)) }
         } else {

@@ -52,10 +52,12 @@ pub(super) fn find_misplaced(state: &mut GroupState, context: PlanContext<'_>) {
     }
 }
 
-/// Cancels each handover whose new owner is down while the previous owner still collects the producer.
+/// Cancels each handover whose new owner is down or would not store, while the previous owner still collects the
+/// producer.
 pub(super) fn revert_if_owner_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let should_revert = |key: &&HandoverKey| {
-        state.owners().get(&key.producer).is_some_and(|owner| !context.views.is_up(owner))
+        let stores_less = |owner: &Name| context.lacks_policies(owner) && !context.lacks_policies(&key.from);
+        state.owners().get(&key.producer).is_some_and(|owner| !context.views.is_up(owner) || stores_less(owner))
             && context.views.running(&key.from, &key.producer).is_some_and(|view| !view.is_idle)
     };
     let reverted: Vec<HandoverKey> = state.handovers().keys().filter(should_revert).cloned().collect();

@@ -8,11 +8,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 
-use crate::config::model::{AdvertisedDaemons, Daemon};
+use crate::config::model::{AdvertisedDaemons, Cluster, Daemon};
 use crate::controller::facts::sampler_report::SamplerReport;
 use crate::controller::group::plan::PlanContext;
-use crate::util::Name;
 use crate::util::sorted_lookup::SortedLookup;
+use crate::util::{Name, NameSet};
+
+/// No daemon has these words in its name, so earlier releases take a former host for a daemon that has been removed.
+const MOVED_TO: &str = " moved to ";
 
 /// The combined reports of all running aggregators on one advertised producer.
 #[derive(Debug, Default)]
@@ -31,15 +34,18 @@ struct Evidence {
     is_connected: bool,
     has_its_sets: bool,
     has_its_host_name: bool,
+    /// The daemon has not got another address since the producer was identified.
+    is_undoubted: bool,
     was_identified: bool,
 }
 
 /// Returns the daemon of each producer that can be identified. No two producers get the same daemon. `known` holds the
-/// previous results.
+/// previous results, of which the `doubted` producers give way to any other with the same evidence.
 pub(super) fn identify<'a>(
     context: PlanContext<'a>,
     sightings: &BTreeMap<&'a Name, Sighting<'a>>,
     known: &AdvertisedDaemons,
+    doubted: &NameSet,
 ) -> BTreeMap<&'a Name, &'a Name> {
     let expected: BTreeSet<&Name> = context.site.relations.daemons_advertising_to(context.name).collect();
     let aliases =
@@ -47,21 +53,28 @@ pub(super) fn identify<'a>(
     let publishers = LazyCell::new(|| publishers_by_set(context, expected.iter().copied()));
 
     let mut claims = Vec::with_capacity(sightings.len());
+    // Without a rival, a known producer needs no other evidence.
+    let has_rivals = sightings.len() > known.len() || known.values().any(|daemon| !expected.contains(daemon));
     let mut known = SortedLookup::new(known);
     for (producer, sighting) in sightings {
-        let previous = known.get(producer).and_then(|daemon| expected.get(daemon)).copied();
+        let recorded = known.get(producer);
+        if recorded.is_some_and(|name| is_former_host(&context.site.cluster, name)) {
+            continue;
+        }
+        let previous = recorded.and_then(|daemon| expected.get(daemon)).copied();
         // maestro names the sets of a plugin after the daemon, unless the plugin has an `instance`.
         let mut by_set = sighting.set.and_then(|set| expected.get(&Name::from(set.split('/').next()?))).copied();
-        let mut by_host = None;
         if previous.is_none() {
             by_set = by_set.or_else(|| *publishers.get(sighting.set?)?);
-            by_host = aliases.daemon_at(producer);
         }
+        let by_host = if has_rivals { aliases.daemon_at(producer) } else { None };
+        let by_host = by_host.filter(|daemon| previous.is_none_or(|previous| previous == *daemon));
         for daemon in [by_set, by_host, previous].into_iter().flatten().collect::<BTreeSet<_>>() {
             let evidence = Evidence {
                 is_connected: sighting.connections > 0,
                 has_its_sets: by_set == Some(daemon),
                 has_its_host_name: by_host == Some(daemon),
+                is_undoubted: !doubted.contains(*producer),
                 was_identified: previous == Some(daemon),
             };
             claims.push((Reverse(evidence), *producer, daemon));
@@ -76,6 +89,22 @@ pub(super) fn identify<'a>(
         }
     }
     identified
+}
+
+/// Returns what is recorded in place of a daemon, for the producer of the host that the daemon has left.
+pub(super) fn former_host_of(daemon: &Daemon) -> Name {
+    let port = daemon.endpoints.first().map_or(0, |endpoint| endpoint.port);
+    format!("{}{MOVED_TO}{}:{port}", daemon.name, daemon.host).into()
+}
+
+/// Returns whether `recorded` is the [former host](former_host_of) of a daemon that has moved again, possibly back.
+pub(super) fn has_moved_again(cluster: &Cluster, recorded: &Name) -> bool {
+    let daemon = recorded.split_once(MOVED_TO).and_then(|(daemon, _)| cluster.daemons.get(&Name::from(daemon)));
+    daemon.is_some_and(|daemon| former_host_of(daemon) != *recorded)
+}
+
+fn is_former_host(cluster: &Cluster, recorded: &Name) -> bool {
+    recorded.contains(MOVED_TO) && !has_moved_again(cluster, recorded)
 }
 
 /// Maps each metric set of some daemons to its daemon, or to `None` if several daemons have a set of that name.

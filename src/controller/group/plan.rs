@@ -56,6 +56,15 @@ impl<'a> PlanContext<'a> {
         self.group.aggregators.iter().filter_map(move |name| Some((name, self.views.up(name)?)))
     }
 
+    /// Returns whether another member runs all storage policies that an aggregator runs, and more.
+    pub(in crate::controller) fn lacks_policies(self, aggregator: &Name) -> bool {
+        let Some(own) = self.views.up(aggregator).map(|view| &view.idle_policies) else { return false };
+        let runs_more = |other: &DaemonView| {
+            other.idle_policies.len() < own.len() && other.idle_policies.keys().all(|policy| own.contains_key(policy))
+        };
+        !own.is_empty() && self.up().any(|(_, other)| other.source.is_configured && runs_more(other))
+    }
+
     /// Returns the subset of `daemons` that is paused.
     pub(in crate::controller) fn paused_among<'n>(self, daemons: impl IntoIterator<Item = &'n Name>) -> NameSet {
         daemons.into_iter().filter(|daemon| self.drains.is_paused(daemon)).cloned().collect()

@@ -11,6 +11,7 @@ use crate::controller::facts::drains::DrainCause;
 use crate::controller::facts::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::PluginProperty;
+use crate::placement::Candidate;
 use crate::report::Moving;
 use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::catalog::severity::GRACE_PERIOD;
@@ -37,7 +38,10 @@ impl GroupPlanner {
         let can_verify_stores = libraries().all(|library| library.has(PluginProperty::CallProvesRow))
             && !context.up().any(|(name, _)| hides_stored_sets(name));
         let aggregators = context.group.aggregators.iter();
-        let candidates = self.eligibility.candidates(&self.state, context, self.placed_at).into_iter();
+        let candidates = self.eligibility.candidates(&self.state, context, self.placed_at);
+        let names = |predicate: fn(&Candidate) -> bool| {
+            candidates.iter().filter(|each| predicate(each)).map(|each| each.name.clone()).collect()
+        };
         Group {
             name: context.name.clone(),
             level: context.site.relations.level_of(context.name),
@@ -47,7 +51,8 @@ impl GroupPlanner {
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
             pinned: pinned.cloned().collect(),
-            disconnected: candidates.filter(|each| each.is_disconnected).map(|each| each.name).collect(),
+            disconnected: names(|each| each.is_disconnected),
+            lacking_policies: names(|each| each.lacks_policies),
             awaited_pauses: self.state.holds.awaited_pauses().clone(),
             collected_twice: self.collected_twice(context),
             ages: self.producers_by_age(context),

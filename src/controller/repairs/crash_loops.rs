@@ -1,33 +1,47 @@
-//! Backs off from a daemon that its configuration keeps crashing.
+//! Notices that its configuration keeps crashing a daemon, and withholds as little of it as possible.
 //!
 //! Some settings kill an ldmsd. With a CSV store whose path is not writable, for example, the daemon dies on the first
-//! sample that it stores. Configuring it at every start would only crash it again. So after a few such crashes, the
-//! daemon counts as down for increasing periods even though it responds, and other aggregators collect its producers.
+//! sample that it stores. Configuring it at every start would only crash it again.
 //!
-//! A daemon that worked for a while before it went down is not in a crash loop, however often it restarts, and whatever
-//! it has taken over since.
+//! An exit counts as a crash if it comes soon after the first command, or with the first samples of a storage policy.
+//! Any other exit ends all suspicion. Consecutive crashes have these effects:
+//!
+//! | Crashes | Effect |
+//! |---|---|
+//! | Three, each at the moment of a fetch | A search for the storage policy that causes them |
+//! | Four or more | The daemon counts as down for increasing periods, and others collect its producers |
+//! | Five, with storage policies | The search, because a series of restarts rarely outlasts such a period |
+
+mod exit;
+mod policy_search;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use self::exit::{Exit, PolicyStarts, Timing, schema_of, trial_end};
+use self::policy_search::PolicySearch;
 use crate::controller::state::ClusterState;
-use crate::desired::Change;
-use crate::ldmsd::Command;
+use crate::desired::{Change, Subject};
+use crate::ldmsd::{Command, Verb};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::CrashLoop;
-use crate::util::{ExponentialBackoff, MonoTime, Name};
+use crate::report::catalog::storage::WithheldPolicies;
+use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
 
-/// A crash within this time of the first command counts as caused by the configuration. Most updaters tick within it.
+/// A crash within this time of the first command counts as caused by the configuration.
 const CRASH_WINDOW: Duration = Duration::from_secs(10);
 /// A few consecutive crashes cause no backoff, because they may be restarts by an operator.
 const BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 3, initial: Duration::from_secs(10), max: Duration::from_secs(300) };
 /// The maximum backoff while no other member of the group is up, because the producers are not collected meanwhile.
 const MAX_BACKOFF_OF_LAST_MEMBER: Duration = Duration::from_secs(10);
+/// This many restarts by an operator do not all come at the moment of a fetch.
+const CRASHES_AT_FETCH: u32 = 3;
 
 #[derive(Debug, Default)]
-pub(in crate::controller) struct CrashLoopBackoff {
+pub(in crate::controller) struct CrashLoops {
     histories: BTreeMap<Name, CrashHistory>,
+    searches: BTreeMap<Name, PolicySearch>,
     /// The daemons that are in backoff, and when each backoff ends.
     backoff_until: BTreeMap<Name, MonoTime>,
 }
@@ -38,11 +52,21 @@ struct CrashHistory {
     first_command_at: Option<MonoTime>,
     /// The last command within [`CRASH_WINDOW`]. To save memory, it is kept only for a daemon that has crashed before.
     last_command: Option<Box<Command>>,
-    down_at: Option<MonoTime>,
+    policy_starts: PolicyStarts,
+    /// `None` while the daemon is up.
+    exit: Option<Exit>,
     consecutive_crashes: u32,
+    /// How many of the latest crashes came at the moment of a fetch.
+    crashes_at_fetch: u32,
 }
 
-impl CrashLoopBackoff {
+impl CrashHistory {
+    fn reset_counts(&mut self) {
+        (self.consecutive_crashes, self.crashes_at_fetch) = (0, 0);
+    }
+}
+
+impl CrashLoops {
     pub(in crate::controller) fn on_changes_sent(&mut self, daemon: &Name, changes: &[Change], now: MonoTime) {
         let Some(last_step) = changes.last().and_then(|change| change.steps.last()) else { return };
         let history = self.histories.entry(daemon.clone()).or_default();
@@ -50,12 +74,21 @@ impl CrashLoopBackoff {
         if history.consecutive_crashes > 0 && now < first_command_at + CRASH_WINDOW {
             history.last_command = Some(Box::new(last_step.command.clone()));
         }
+        for change in changes {
+            let Subject::StoragePolicy(policy) = &change.subject else { continue };
+            if change.sends(Verb::StrgpStart) {
+                history.policy_starts.insert(policy.clone(), now);
+            } else {
+                history.policy_starts.remove(policy);
+            }
+        }
     }
 
-    pub(in crate::controller) fn on_down(&mut self, daemon: &Name, now: MonoTime) {
+    /// Records that a daemon has been down since `since`. Must precede the same news for its reconciler.
+    pub(in crate::controller) fn on_down(&mut self, state: &ClusterState, daemon: &Name, since: MonoTime, now: Now) {
         self.backoff_until.remove(daemon);
-        if let Some(history) = self.histories.get_mut(daemon) {
-            history.down_at.get_or_insert(now);
+        if let Some(CrashHistory { exit, policy_starts, .. }) = self.histories.get_mut(daemon) {
+            exit.get_or_insert_with(|| Exit::of(state, daemon, policy_starts, since, now));
         }
     }
 
@@ -69,13 +102,30 @@ impl CrashLoopBackoff {
         now: MonoTime,
     ) -> Option<ClusterEvent> {
         let history = self.histories.get_mut(daemon)?;
-        let down_at = history.down_at.take()?;
+        let exit = history.exit.take();
         if !has_restarted {
             return None;
         }
-        let first_command_at = history.first_command_at.take().unwrap_or(MonoTime::ORIGIN);
-        let crashes = if down_at <= first_command_at + CRASH_WINDOW { history.consecutive_crashes + 1 } else { 0 };
-        history.consecutive_crashes = crashes;
+        history.policy_starts.clear();
+        let exit = exit?;
+        let is_early = history.first_command_at.take().is_some_and(|sent_at| exit.at <= sent_at + CRASH_WINDOW);
+        if self.searches.get_mut(daemon).is_some_and(|search| search.on_crash(&exit.untried, now)) {
+            return None;
+        }
+        if !is_early && exit.timing == Timing::Unrelated {
+            history.reset_counts();
+            self.searches.remove(daemon);
+            return None;
+        }
+        history.consecutive_crashes += 1;
+        history.crashes_at_fetch = if exit.timing == Timing::AtFetch { history.crashes_at_fetch + 1 } else { 0 };
+        let crashes = history.consecutive_crashes;
+        let follows_backoff = crashes > BACKOFF.free_retries + 1;
+        if !exit.untried.is_empty() && (history.crashes_at_fetch >= CRASHES_AT_FETCH || follows_backoff) {
+            history.reset_counts();
+            self.begin_search(state, daemon, exit.untried, now);
+            return None;
+        }
         if crashes <= BACKOFF.free_retries {
             return None;
         }
@@ -88,6 +138,37 @@ impl CrashLoopBackoff {
         let command = history.last_command.as_ref()?.without_secrets();
         let group = state.site.relations.group_of(daemon).cloned();
         Some(CrashLoop { daemon: daemon.clone(), group, crashes, command, backoff: delay }.into())
+    }
+
+    fn begin_search(&mut self, state: &ClusterState, daemon: &Name, mut suspects: Vec<Name>, now: MonoTime) {
+        // An aggregator that withholds policies gets no producers, and so no samples for a search of its own.
+        let members = state.site.group_of(daemon).into_iter().flat_map(|group| &group.aggregators);
+        let searches: Vec<&PolicySearch> = members.filter_map(|member| self.searches.get(member)).collect();
+        if let Some(known) = suspects.iter().find(|policy| searches.iter().any(|search| search.is_culprit(policy))) {
+            suspects = vec![known.clone()];
+        }
+        // An empty list crashes every ldmsd that stores it without a decomposition.
+        let has_lists =
+            |policy: &Name| schema_of(state, daemon, policy).is_some_and(|schema| state.plugin_stats.has_lists(schema));
+        self.searches.entry(daemon.clone()).or_default().begin(suspects, has_lists, now);
+    }
+
+    /// Returns the storage policies that a daemon must not run now, and when to ask again.
+    pub(in crate::controller) fn withheld_policies(
+        &mut self,
+        state: &ClusterState,
+        daemon: &Name,
+        now: MonoTime,
+    ) -> (WithheldPolicies, Option<MonoTime>) {
+        let Some((search, history)) = self.searches.get_mut(daemon).zip(self.histories.get(daemon)) else {
+            return (WithheldPolicies::new(), None);
+        };
+        let deadline = search.advance(|policy| trial_end(state, daemon, &history.policy_starts, policy), now);
+        let withheld = search.withheld(now);
+        if search.is_over() {
+            self.searches.remove(daemon);
+        }
+        (withheld, deadline)
     }
 
     /// Shortens the backoffs in the group of an aggregator that has gone down, if no other member is up.
@@ -103,23 +184,26 @@ impl CrashLoopBackoff {
         }
     }
 
-    /// Ends all backoffs at the next poll, because the new configuration may have fixed the cause.
-    pub(in crate::controller) fn on_configured(&mut self) {
-        for history in self.histories.values_mut() {
-            history.consecutive_crashes = 0;
-        }
+    /// Ends all searches, and all backoffs at the next poll, because the new configuration may have fixed the cause.
+    /// Returns the daemons that may get policies back.
+    #[must_use]
+    pub(in crate::controller) fn on_configured(&mut self) -> Vec<Name> {
+        self.histories.values_mut().for_each(CrashHistory::reset_counts);
         for until in self.backoff_until.values_mut() {
             *until = MonoTime::ORIGIN;
         }
+        std::mem::take(&mut self.searches).into_keys().collect()
     }
 
     pub(in crate::controller) fn forget(&mut self, daemon: &Name) {
         self.histories.remove(daemon);
+        self.searches.remove(daemon);
         self.backoff_until.remove(daemon);
     }
 
     pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
         self.histories.retain(|daemon, _| state.daemons.manages(daemon));
+        self.searches.retain(|daemon, _| state.daemons.manages(daemon));
         self.backoff_until.retain(|daemon, _| state.daemons.manages(daemon));
     }
 
@@ -138,17 +222,15 @@ impl CrashLoopBackoff {
 mod tests {
     use super::*;
     use crate::controller::fakes::{at, collecting, name};
-    use crate::desired::Subject;
-    use crate::ldmsd::Verb;
 
     /// Configures `a-1` every 100 s and crashes it `uptime` seconds later, four times. Returns which restarts back off.
-    fn backoffs(backoff: &mut CrashLoopBackoff, uptime: u64) -> [bool; 4] {
+    fn backoffs(backoff: &mut CrashLoops, uptime: u64) -> [bool; 4] {
         let state = collecting();
         let daemon = name("a-1");
         let changes = [Change::visible(Subject::Plugin(name("csv")), vec![Command::new(Verb::Load).into()])];
         [100, 200, 300, 400].map(|start| {
             backoff.on_changes_sent(&daemon, &changes, at(start).mono);
-            backoff.on_down(&daemon, at(start + uptime).mono);
+            backoff.on_down(&state, &daemon, at(start + uptime).mono, at(start + uptime));
             let event = backoff.on_up(&state, &daemon, true, at(start + uptime).mono);
             event.is_some_and(|event| event.code == CrashLoop::CODE)
         })
@@ -156,7 +238,7 @@ mod tests {
 
     #[test]
     fn fourth_crash_soon_after_configuring_starts_a_backoff() {
-        let mut backoff = CrashLoopBackoff::default();
+        let mut backoff = CrashLoops::default();
         assert_eq!(backoffs(&mut backoff, 2), [false, false, false, true]);
         assert!(backoff.poll(at(411).mono).is_empty());
         assert_eq!(backoff.poll(at(412).mono), [name("a-1")]);
@@ -164,6 +246,6 @@ mod tests {
 
     #[test]
     fn restarts_after_a_long_uptime_are_no_crash_loop() {
-        assert_eq!(backoffs(&mut CrashLoopBackoff::default(), 60), [false; 4]);
+        assert_eq!(backoffs(&mut CrashLoops::default(), 60), [false; 4]);
     }
 }

@@ -6,7 +6,7 @@
 //! | [`advertisements`] | Finds the advertisers that an aggregator has rejected |
 //! | [`subscriptions`] | Finds the connections that were made before a stream or message service was enabled |
 //! | [`deletion_guard`] | Disconnects aggregators before a deletion of metric sets that would harm them |
-//! | [`crash_loops`] | Backs off from a daemon that its configuration keeps crashing |
+//! | [`crash_loops`] | Withholds the configuration, or the storage policy, that keeps crashing a daemon |
 
 pub(super) mod advertisements;
 pub(super) mod connection_repair;

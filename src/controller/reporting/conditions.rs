@@ -5,7 +5,6 @@
 //! on one of its daemons describes the whole problem.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::controller::data_health::{Cause, MissingSets, sampling_fault};
 use crate::controller::facts::finding::{Finding, FindingTotals};
@@ -14,19 +13,18 @@ use crate::controller::state::ClusterState;
 use crate::report::catalog::daemon_settings::ConflictingWriter;
 use crate::report::catalog::daemons::{LocalFailure, while_paused};
 use crate::report::catalog::plugins::PluginIdle;
+use crate::report::catalog::storage::StoragePolicyCrashes;
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
 use crate::util::time::earlier;
 use crate::util::{MonoTime, Name, Now};
-
-/// How long a [`Finding`] must last before it is reported. By then all similar daemons have been checked, so one
-/// condition covers them all.
-const REPORT_DELAY: Duration = Duration::from_secs(10);
 
 /// The daemon or group in which a problem ([`Finding`]) was found.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Location {
     Daemon(Name),
     Group(Name),
+    /// All groups together.
+    Cluster,
 }
 
 #[derive(Debug, Default)]
@@ -58,9 +56,9 @@ impl Conditions {
         let is_cured = |id: &ConditionId| findings.iter().all(|finding| finding.id != *id);
         let ids = self.findings.get(&location).into_iter().flatten().map(|entry| &entry.finding.id);
         for condition in ids.filter(|id| is_cured(id)).filter_map(|id| self.log.get(id)) {
-            self.endings
-                .entry(condition.id())
-                .or_insert_with(|| condition.resolved().with_unknown_loss(condition.lost > Some(0)));
+            // `SAMPLES_NOT_STORED` counts what a withheld policy loses.
+            let is_uncounted = condition.lost > Some(0) && condition.code != StoragePolicyCrashes::CODE;
+            self.endings.entry(condition.id()).or_insert_with(|| condition.resolved().with_unknown_loss(is_uncounted));
         }
         self.remove_if(&location, is_cured);
         self.add(location, findings, since);
@@ -75,12 +73,12 @@ impl Conditions {
         for finding in findings {
             if let Some(entry) = entries.iter_mut().find(|entry| entry.finding.id == finding.id) {
                 if (&entry.finding.objects, entry.finding.unstored_sets) != (&finding.objects, finding.unstored_sets) {
-                    self.deadline = earlier(self.deadline, Some(entry.since + REPORT_DELAY));
+                    self.deadline = earlier(self.deadline, Some(entry.since + finding.delay));
                 }
                 entry.finding = finding;
             } else {
+                self.deadline = earlier(self.deadline, Some(since + finding.delay));
                 entries.push(Entry { finding, since });
-                self.deadline = earlier(self.deadline, Some(since + REPORT_DELAY));
             }
         }
     }
@@ -116,6 +114,7 @@ impl Conditions {
         self.findings.retain(|location, _| match location {
             Location::Daemon(daemon) => state.daemons.manages(daemon),
             Location::Group(group) => state.planners.contains_key(group),
+            Location::Cluster => !state.planners.is_empty(),
         });
         if self.findings.len() < count {
             self.invalidate();
@@ -205,11 +204,12 @@ impl Conditions {
         let mut conditions = Vec::new();
         for (id, entries) in by_id {
             let since = entries.iter().map(|(_, entry)| entry.since).min().unwrap_or(now.mono);
-            if now.mono < since + REPORT_DELAY {
-                self.deadline = earlier(self.deadline, Some(since + REPORT_DELAY));
+            let Some((_, first)) = entries.first() else { continue };
+            let due = since + first.finding.delay;
+            if now.mono < due {
+                self.deadline = earlier(self.deadline, Some(due));
                 continue;
             }
-            let Some((_, first)) = entries.first() else { continue };
             let totals = totals_of(&entries);
             let condition = first.finding.condition(with_remote(&self.remote, id, &totals));
             self.own.push((id.clone(), totals));
@@ -244,8 +244,10 @@ fn affects_only(condition: &Condition, predicate: impl Fn(&Name) -> bool) -> boo
 /// Sums the findings with one ID, at all their locations.
 fn totals_of(entries: &[(&Location, &Entry)]) -> FindingTotals {
     let mut totals = FindingTotals::default();
-    for (Location::Daemon(place) | Location::Group(place), Entry { finding, .. }) in entries {
-        totals.places.insert(place.clone());
+    for (location, Entry { finding, .. }) in entries {
+        if let Location::Daemon(place) | Location::Group(place) = location {
+            totals.places.insert(place.clone());
+        }
         totals.objects.extend(finding.objects.iter().cloned());
         totals.unstored_sets += finding.unstored_sets;
     }

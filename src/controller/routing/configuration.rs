@@ -29,7 +29,9 @@ impl Controller {
     }
 
     pub(in crate::controller) fn on_configured(&mut self, cluster: Arc<Cluster>, now: Now) {
-        self.crash_loops.on_configured();
+        for daemon in self.crash_loops.on_configured() {
+            self.scheduler.reconcile_by(&daemon, now.mono, "its storage policies get another chance");
+        }
         // Only offsets that the operator has chosen can collide, so this comes before the defaults are filled in.
         let collisions = cluster.collisions(&Relations::of(&cluster));
         match self.configuration.replace(&self.state, cluster, now.mono) {
@@ -95,7 +97,7 @@ impl Controller {
             }
             let inherited = predecessors.get(name).and_then(|predecessor| unused.remove(*predecessor));
             let mut planner = inherited.unwrap_or_else(|| GroupPlanner::new(self.checkpoint.advertised(name), now));
-            planner.follow_renames(previous, &cluster);
+            planner.follow_daemons(previous, &cluster);
             self.state.planners.insert(name.clone(), planner);
             self.scheduler.plan_now(&self.state, name, RECONFIGURED, now.mono);
         }

@@ -8,6 +8,7 @@ use crate::controller::facts::update_schedule::{tick_duration, until_next_tick};
 use crate::controller::planning::plan_context;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
+use crate::ldmsd::decomposition::Decompositions;
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -70,6 +71,8 @@ impl Controller {
                 self.conditions.replace(Location::Group(group), findings, now.mono);
             }
         }
+        let unlisted = self.group_audit.unlisted_samplers(&self.state);
+        self.conditions.replace(Location::Cluster, Vec::from_iter(unlisted), now.mono);
         for (aggregator, columns) in evaluation.changed_columns {
             if let Some(reconciler) = self.state.daemons.get_mut(&aggregator) {
                 reconciler.set_columns(columns);
@@ -81,6 +84,17 @@ impl Controller {
         for group in &evaluation.groups_to_replan {
             self.scheduler.plan_soon(&self.state, group, "the memory of an aggregator has changed", now.mono);
         }
+    }
+
+    pub(in crate::controller) fn on_decompositions_read(&mut self, files: Decompositions, now: Now) {
+        let storing = self.state.site.cluster.groups.values().filter(|group| !group.stores.is_empty());
+        for aggregator in storing.flat_map(|group| &group.aggregators) {
+            if self.state.daemons.get_mut(aggregator).is_some_and(|daemon| daemon.on_decompositions_read(&files)) {
+                self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, aggregator, Activity::Busy);
+                self.scheduler.reconcile_by(aggregator, now.mono, "a decomposition file has been read");
+            }
+        }
+        self.state.decompositions = files;
     }
 
     fn inquire(&mut self, aggregator: Name, inquiry: Inquiry, now: Now) {

@@ -160,6 +160,7 @@ impl Controller {
     pub(super) fn mark_down(&mut self, failure: Failure, now: Now) {
         let daemon = &failure.daemon;
         let AgentError { reason, kind, is_connected } = failure.error;
+        self.crash_loops.on_down(&self.state, daemon, failure.since, now);
         let served_until = served_ticks::at_failure(&self.state, daemon, failure.since, now);
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         if reconciler.is_up() {
@@ -174,7 +175,6 @@ impl Controller {
         if let Some(before) = LastDelivery::at_failure(&self.state, daemon, copies, failure.since, now) {
             self.failovers.begin(daemon, before);
         }
-        self.crash_loops.on_down(daemon, now.mono);
         self.conditions.on_daemon_down(daemon);
         if !outcome.explanations.is_empty() {
             self.crash_loops.forget(daemon);

@@ -1,11 +1,11 @@
 //! Passes what one daemon's report has changed on to everything that depends on that daemon.
 
-use crate::controller::Controller;
 use crate::controller::daemon::{Activity, ObserveOutcome};
 use crate::controller::planning::set_weights;
 use crate::controller::repairs::subscriptions;
 use crate::controller::reporting::health_events;
 use crate::controller::sampling::NewSample;
+use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
 
 impl Controller {
@@ -30,6 +30,9 @@ impl Controller {
         }
         if outcome.has_ended_boosts {
             self.on_boost_ended(daemon, now);
+        }
+        if outcome.has_loaded_decomposition {
+            self.actions.push(Action::ReadDecompositions);
         }
         if outcome.order_interrupted {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, Activity::AtRest);

@@ -25,12 +25,15 @@ impl Controller {
 
     /// Compares a daemon with its desired state, and sends the commands that are safe now.
     fn reconcile_daemon(&mut self, daemon: &Name, reason: &Reason, now: Now) {
+        let (withheld_policies, trial_deadline) = self.crash_loops.withheld_policies(&self.state, daemon, now.mono);
         let context = ReconcileContext {
             boost_sources: boosting::sources_of(&self.state, daemon, now.mono),
             other_levels: self.state.other_levels_rescheduled(daemon, now),
             site: &self.state.site,
             schedule: &self.state.schedule,
             plugin_stats: &self.state.plugin_stats,
+            decompositions: &self.state.decompositions,
+            withheld_policies: &withheld_policies,
             open_listeners: &mut self.open_listeners,
             is_weighed: set_weights::is_weighed(&self.state, daemon),
             is_paused: self.state.drains.is_paused(daemon),
@@ -43,6 +46,7 @@ impl Controller {
         };
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         let mut outcome = reconciler.reconcile(context);
+        outcome.requeue_by(trial_deadline);
         for transition in self.deletion_guard.filter(&self.state, daemon, &mut outcome, now) {
             self.apply_disconnection(transition, now);
         }

@@ -132,6 +132,7 @@ impl SamplingTracker {
                     offset_us: ticks.offset_us,
                     has_exclusive_thread,
                     expectation: library.expectation(),
+                    skips_samples: library.has(PluginProperty::SkipsSamples),
                     has_sets_per_job: library.has(PluginProperty::HasSetsPerJob),
                     ..plugin
                 },
@@ -323,7 +324,7 @@ impl SamplingTracker {
         // A plugin deletes its own sets when the device that they describe goes away.
         let has_deleted_its_sets = !plugin.has_samples && !is_refused && plugin.start_attempts == 0;
         match plugin_stats.expectation(name, plugin.expectation) {
-            Expectation::OnEvent => None,
+            Expectation::OnEvent => (plugin.skips_samples && is_overdue).then_some(SamplingFault::Absent),
             Expectation::WhilePresent if !plugin.has_sets() => is_refused.then_some(SamplingFault::Absent),
             // ldmsd has confirmed that the plugin runs, and nothing shows that it should sample regularly.
             Expectation::Unknown if plugin.run_state == RunState::Running => None,

@@ -44,6 +44,7 @@ pub(super) struct PluginState {
     pub(super) expectation: Expectation,
     /// A reload would make the plugin forget the running jobs.
     pub(super) has_sets_per_job: bool,
+    pub(super) skips_samples: bool,
     /// As in [`NewestSample`], at the last poll.
     pub(super) set_id: Option<u64>,
     /// Whether the newest sample began on a tick of the configured schedule.

@@ -156,7 +156,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("linux_proc_sampler_files_store", Consumer, &[Requires(&["path"]), Rename, ReadsStreams])
         .on(V4_4, &[Reload, UnloadNeedsUse]),
     plugin("list_sampler", Periodic, &[Reload, Rename]),
-    plugin("lnet_stats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
+    plugin("lnet_stats", Periodic, &[Reload, Rename, NamedLikeItsSchema, SkipsSamples]),
     plugin("loadavg", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
     plugin("lustre2_client", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("lustre2_mds", Periodic, &[Reload, Rename]),

@@ -35,6 +35,10 @@ pub enum CollectionObstacle {
     NotReady,
     NoSets,
     Stale,
+    /// The updaters wait for the sampler to send its sets.
+    NeverPushed,
+    /// The samplers are in the `names` of a listener, and the configuration gives them no `advertise`.
+    NoAdvertiser,
     /// The daemon is paused, so maestro does not configure its plugins.
     DaemonPaused,
     /// All daemons are paused, and the aggregator is down.
@@ -136,6 +140,14 @@ impl CollectionObstacle {
             CollectionObstacle::Stale => {
                 "The aggregator is connected, but receives no new samples. Check for hung sampler plugins or an \
                  overloaded aggregator."
+            }
+            CollectionObstacle::NeverPushed => {
+                "The updater has `mode: push`, and the sampler plugins of LDMS never push their metric sets. Write \
+                 `mode: onchange`, or remove `mode`."
+            }
+            CollectionObstacle::NoAdvertiser => {
+                "`prdcr_listen.names` expects an advertisement from these daemons, and they have no `advertise`. Add \
+                 one, or remove their endpoints from `names` and list them under `peers`."
             }
             CollectionObstacle::DaemonPaused => {
                 "The sampler is paused, so maestro cannot start its plugins and it takes no samples. To end all \

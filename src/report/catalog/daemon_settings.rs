@@ -189,6 +189,38 @@ conditions! {
             .affecting(aggregators)
     }
 
+    /// Storage policies that maestro did not create store the same metric sets in the same container as its own.
+    DUPLICATE_STORAGE_POLICIES = DuplicateStoragePolicies { aggregators: NameSet, policies: NameSet } => {
+        let places = list(aggregators);
+        let names = list(policies);
+        let subject = plural(policies.len(), "storage policy", "storage policies");
+        let verb = plural(policies.len(), "duplicates", "duplicate");
+        Condition::warning(format!("unmanaged {subject} {names} on {places} {verb} maestro's storage policies"))
+            .advice(
+                "The same samples are stored twice. maestro leaves storage policies that it did not create \
+                 unchanged. Remove each duplicate with `strgp_stop name=NAME` and `strgp_del name=NAME`.",
+            )
+            .resolution("the duplicate storage policies have been removed")
+            .affecting(aggregators)
+    }
+
+    /// A plugin that maestro did not load samples the same data as one of its own.
+    DUPLICATE_PLUGINS = DuplicatePlugins { samplers: NameSet, plugin: Name, can_unload: bool } => {
+        let cure = if *can_unload {
+            format!("Remove it with `stop name={plugin}` and `term name={plugin}`.")
+        } else {
+            format!("End that with `stop name={plugin}`. Unloading this plugin is unsafe, so restart the ldmsd without it.")
+        };
+        Condition::warning(format!("unmanaged plugin {plugin} on {} duplicates one of maestro's plugins", list(samplers)))
+            .advice(format!(
+                "The same data is sampled, collected and stored twice. maestro leaves plugins that it did not load \
+                 unchanged. {cure}"
+            ))
+            .resolution(format!("the duplicate plugin {plugin} has been removed"))
+            .affecting(samplers)
+            .object(plugin)
+    }
+
     /// The updaters of an LDMS 4.4 aggregator also fetch from producers that do not belong to this cluster.
     CLUSTERS_MIXED = ClustersMixed { aggregators: NameSet, producers: NameSet } => {
         let places = list(aggregators);

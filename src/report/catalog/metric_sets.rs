@@ -85,6 +85,9 @@ pub enum BlindSpot {
     NoSetsYet,
     MetricNames,
     UnsharedSets,
+    Decomposition,
+    LoadedDecomposition,
+    MetricList,
 }
 
 conditions! {
@@ -95,6 +98,18 @@ conditions! {
             BlindSpot::Expression => "Only ldmsd can evaluate what it selects. Check the stored data.",
             BlindSpot::NoSetsYet => "It matches no metric set now, but samplers that are idle or down may create one.",
             BlindSpot::MetricNames => "maestro cannot read the names of the metrics. Check the stored data.",
+            BlindSpot::Decomposition => {
+                "Only ldmsd can evaluate some parts of its decomposition, such as `matches` and the members of \
+                 records. Check the stored data."
+            }
+            BlindSpot::LoadedDecomposition => {
+                "maestro does not know what the decomposition file contained when ldmsd loaded it. Check the stored \
+                 data, or restart the ldmsd."
+            }
+            BlindSpot::MetricList => {
+                "maestro has not created the policy, and its metrics differ from those of the sets. It stores these \
+                 sets only if it was given that list. Check the stored data, and add any list as `metrics`."
+            }
             BlindSpot::UnsharedSets => {
                 "Another maestro instance manages these samplers, and cannot pass on that many metric sets. Upgrade it \
                  if it runs 0.5.0 or earlier. Until then, check the stored data."

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::declare::conditions;
 use super::wording::list;
 use crate::report::{Condition, Impact};
+use crate::util::words::plural;
 use crate::util::{Name, NameSet};
 
 /// Adds what all plugin conditions share.
@@ -16,6 +17,26 @@ fn with_plugin_details(condition: Condition, plugin: &Name, samplers: &NameSet) 
 }
 
 conditions! {
+    /// Samplers are collected, but neither the configuration nor a file of their own gives them a plugin.
+    NO_PLUGINS = NoPlugins { samplers: NameSet } => {
+        let places = list(samplers);
+        Condition::new(Impact::None, format!("{places} {} no plugin", plural(samplers.len(), "has", "have")))
+            .advice("A daemon without plugins can only forward messages. To sample there, add it under `samplers`.")
+            .resolution("every collected sampler has a plugin")
+            .affecting(samplers)
+    }
+
+    /// Samplers have metric sets, and the configuration has no aggregator collect them.
+    SAMPLERS_NOT_LISTED = SamplersNotListed { samplers: NameSet, lost_sets: usize } => {
+        Condition::critical(*lost_sets, format!("no aggregator is configured to collect {}", list(samplers)))
+            .advice(
+                "Add these daemons to the `peers` of an aggregators entry, or give them `advertise`. If they are not \
+                 to be collected, drain them or remove them from `samplers`.",
+            )
+            .resolution("every sampler has a group that collects it")
+            .affecting(samplers)
+    }
+
     /// A plugin was sampling, and ldmsd has stopped it.
     PLUGIN_STOPPED = PluginStopped { plugin: Name, samplers: NameSet, lost_sets: usize } => {
         let condition = Condition::critical(*lost_sets, format!("plugin {plugin} has stopped on {}", list(samplers)))
@@ -96,7 +117,7 @@ conditions! {
     PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
         let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
         let condition = Condition::new(Impact::None, what).advice(
-            "The plugin creates metric sets on other nodes. If you expect this data here too, check the ldmsd log.",
+            "These nodes may lack the device or the service that it reads. If you expect this data, check the ldmsd log.",
         );
         with_plugin_details(condition, plugin, samplers)
     }

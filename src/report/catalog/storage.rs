@@ -1,9 +1,12 @@
 //! Conditions about metric sets that reach their aggregator, but are not stored.
 
+use std::collections::BTreeMap;
+
 use super::declare::conditions;
 use super::metric_sets::{AffectedSets, Mismatch, with_sole_group};
 use super::wording::{SEE_UNLOCK, list};
 use crate::report::Condition;
+use crate::util::words::plural;
 use crate::util::{Name, NameSet};
 
 /// Where metric sets are not stored.
@@ -44,6 +47,16 @@ pub enum MetricDifference {
     Count { of_policy: usize, of_sets: u32 },
     Lacks(String),
 }
+
+/// Why maestro keeps a storage policy off a daemon that has been crashing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Withholding {
+    /// The policy is one of several suspects, and others are being tried.
+    AwaitsTrial,
+    Disabled,
+}
+
+pub(crate) type WithheldPolicies = BTreeMap<Name, Withholding>;
 
 /// Returns a sentence with a space after it, or nothing.
 fn explain(difference: Option<&MetricDifference>) -> String {
@@ -215,10 +228,27 @@ conditions! {
     } => {
         site.not_storing(sets).advice(format!(
             "The decomposition of storage policy {} produces no rows for these metric sets. {}Check the metrics, \
-             schemas and digests in the decomposition file. A column that some sets lack needs a `fill`.",
+             schemas and digests in the decomposition file. A column that some sets lack needs a `fill`. Then restart \
+             the ldmsd of {}, which reads the file only once.",
             site.store,
-            explain(difference.as_ref())
+            explain(difference.as_ref()),
+            site.aggregator
         ))
+    }
+
+    /// A decomposition file has changed since ldmsds loaded it.
+    DECOMPOSITION_CHANGED = DecompositionChanged { aggregators: NameSet, path: String, policies: NameSet } => {
+        let places = list(aggregators);
+        let subject = plural(policies.len(), "storage policy", "storage policies");
+        Condition::advisory(format!("the change of {path} is not in effect on {places}"))
+            .advice(format!(
+                "ldmsd keeps the decomposition that it read when it created {subject} {}. Restart the ldmsd to apply \
+                 the file.",
+                list(policies)
+            ))
+            .resolution(format!("{path} is in effect on {places}"))
+            .affecting(aggregators)
+            .object(path)
     }
 
     /// Metric sets have several lists, and their storage policy has no decomposition.
@@ -230,18 +260,45 @@ conditions! {
         ))
     }
 
-    /// A storage policy has crashed ldmsds, so maestro runs them without it.
-    STORAGE_POLICY_CRASHES = StoragePolicyCrashes { aggregators: NameSet, policy: Name } => {
+    /// A storage policy has crashed ldmsds, or may have, so maestro runs them without it.
+    STORAGE_POLICY_CRASHES = StoragePolicyCrashes {
+        aggregators: NameSet,
+        policy: Name,
+        withholding: Withholding,
+        has_decomposition: bool,
+        unstored_sets: usize,
+    } => {
         let places = list(aggregators);
-        let what = format!("storage policy {policy} crashed ldmsd on {places} and is disabled there");
-        Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(aggregators.len(), what) }
-            .advice(
-                "Its data is not being stored; other storage policies are unaffected. If its metric sets contain \
-                 lists, add a `decomposition` of type `as_is`. maestro retries after the next configuration change.",
-            )
-            .resolution(format!("storage policy {policy} is no longer disabled"))
-            .affecting(aggregators)
-            .object(policy)
+        let likely_cause = if *has_decomposition {
+            "Check the path of its store, and the lists and record members in its decomposition."
+        } else {
+            "Check the path of its store. If its metric sets contain lists, add a `decomposition` of type `as_is`."
+        };
+        let (what, advice, resolution, object) = match withholding {
+            Withholding::Disabled => (
+                format!("storage policy {policy} crashed ldmsd on {places} and is disabled there"),
+                format!(
+                    "Its data is not being stored there. {likely_cause} maestro retries after a delay that doubles \
+                     from one minute to one hour, and at once if you restart the ldmsd or change the configuration."
+                ),
+                format!("storage policy {policy} is no longer disabled"),
+                policy.to_string(),
+            ),
+            Withholding::AwaitsTrial => (
+                format!("storage policy {policy} may have crashed ldmsd on {places} and awaits its trial"),
+                "Its data is not being stored there. maestro is trying the suspected policies in turn, each for a few \
+                 samples. Check the ldmsd log for the cause of the crashes."
+                    .to_owned(),
+                format!("storage policy {policy} no longer awaits its trial"),
+                format!("{policy}, trial"),
+            ),
+        };
+        let condition = if *unstored_sets > 0 {
+            Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(*unstored_sets, what) }
+        } else {
+            Condition::warning(what)
+        };
+        condition.advice(advice).resolution(resolution).affecting(aggregators).object(object)
     }
 
     /// A storage policy matches no metric set.
@@ -259,7 +316,7 @@ conditions! {
         let condition = if *unstored_sets > 0 {
             Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(*unstored_sets, what) }
         } else {
-            Condition::warning(what).losing_samples()
+            Condition::warning(what)
         };
         with_sole_group(condition, groups)
             .affecting(samplers)

@@ -8,7 +8,7 @@ use std::path::Path;
 use crate::report::Condition;
 use crate::report::catalog::collection::{self, CollectionObstacle};
 use crate::report::catalog::metric_sets::{self, AffectedSets};
-use crate::report::catalog::storage::{self, StoreSite};
+use crate::report::catalog::storage::{self, StoreSite, Withholding};
 use crate::report::catalog::{configuration, daemon_settings, daemons, etcd, host, instances, notifier, plugins};
 use crate::util::words::{are, pluralize, truncated_hostlist};
 use crate::util::{Name, NameSet};
@@ -189,8 +189,11 @@ fn of_storage(condition: &Condition) -> Option<String> {
         storage::StoreNeedsRestart { aggregators, plugin } =>
             format!("found the config of store {plugin} is not in force on {}", list(aggregators)),
         storage::RowsUnidentified { groups } => format!("found the rows of {} name no node", list(groups)),
-        storage::StoragePolicyCrashes { aggregators, policy } =>
-            format!("found storage policy {policy} kills the ldmsd of {}, and is left out there", list(aggregators)),
+        storage::StoragePolicyCrashes { aggregators, policy, withholding } => match withholding {
+            Withholding::Disabled =>
+                format!("found storage policy {policy} kills the ldmsd of {}, and is left out there", list(aggregators)),
+            Withholding::AwaitsTrial => format!("found storage policy {policy} awaits its trial"),
+        },
         storage::StoragePolicyMatchesNothing { groups, policy } =>
             format!("found storage policy {policy} of {} stores nothing", list(groups)),
     }
@@ -316,6 +319,8 @@ impl CollectionObstacle {
                 "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded."
             }
             CollectionObstacle::DaemonPaused => "paused",
+            CollectionObstacle::NeverPushed => "never pushed",
+            CollectionObstacle::NoAdvertiser => "no advertiser",
             CollectionObstacle::HostNameNotResolved => "host name not resolved",
             CollectionObstacle::ProducerUndeletable => "producer undeletable",
             CollectionObstacle::MaestroOverloaded => "maestro overloaded",

@@ -6,7 +6,7 @@ use super::conditions::{conditions, is_lost, lost_stores};
 use super::{CodeSummary, Group, Status, Uncollected, UncollectedReason};
 use crate::report::{Condition, Severity};
 use crate::util::NameSet;
-use crate::util::words::{NAMES_WIDTH, are, pluralize, truncated_hostlist};
+use crate::util::words::{NAMES_WIDTH, are, plural, pluralize, truncated_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Assessment {
@@ -33,13 +33,13 @@ impl Assessment {
             None | Some(Severity::Drained) => Severity::Well,
             Some(worst) => worst,
         };
-        Assessment { tone, sentence: sentence(status, "out of service"), matters, ..Assessment::default() }
+        Assessment { tone, sentence: sentence(status, &matters, "out of service"), matters, ..Assessment::default() }
     }
 }
 
 /// Summarizes the collection. `drained` is the word for drained samplers: the first line of the status keeps an older
 /// one for scripts.
-pub(super) fn sentence(status: &Status, drained: &str) -> String {
+pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str) -> String {
     if status.is_spare {
         return "This instance is a spare, and another instance manages the cluster".to_owned();
     }
@@ -52,15 +52,21 @@ pub(super) fn sentence(status: &Status, drained: &str) -> String {
     let (first, downstream): (Vec<&Group>, Vec<&Group>) = status.groups.iter().partition(|group| group.level == 1);
     let missing = status.findings.iter().filter_map(|condition| condition.lost).reduce(|one, other| one + other);
     let collected = || describe_collection(&first, status);
+    let alarm = conditions.iter().find(|condition| condition.tone == Severity::Alarm);
     let stores = lost_stores(status);
     if !stores.is_empty() {
+        let is_planned = alarm.is_none()
+            && stores.iter().all(|name| status.aggregator(name).is_some_and(|one| one.drained.is_some()));
         return format!(
-            "nothing is stored: {} {} down",
+            "nothing is stored: {} {} down{}",
             truncated_hostlist(&stores, Some(NAMES_WIDTH)),
-            are(stores.len())
+            are(stores.len()),
+            if is_planned { ", as planned (drained)" } else { "" }
         );
     }
-    let collection = match (describe_losses(&downstream, &first, status.at_ms), missing) {
+    let losses = describe_losses(&downstream, &first, status.at_ms);
+    let sounds_well = losses.is_none() && missing.is_none() && status.leader().is_some();
+    let collection = match (losses, missing) {
         (lost, None) => lost.unwrap_or_else(collected),
         (lost, Some(0)) => format!("{}, but samples are lost", lost.unwrap_or_else(collected)),
         (lost, Some(sets)) => {
@@ -95,7 +101,17 @@ pub(super) fn sentence(status: &Status, drained: &str) -> String {
     };
     let are_misdated = status.findings.iter().any(|condition| condition.is_misdated);
     let clocks = if are_misdated { ", with a wrong clock" } else { "" };
-    format!("{collection}{clocks}{down}{out_of_service}{refused}{leader}")
+    let but = alarm.filter(|_| sounds_well).map(|alarm| format!(", but {}", describe_alarm(alarm))).unwrap_or_default();
+    format!("{collection}{clocks}{down}{out_of_service}{refused}{leader}{but}")
+}
+
+/// Says what is lost, for a first line that has no other bad news.
+fn describe_alarm(alarm: &Condition) -> String {
+    if alarm.policies.is_empty() {
+        return alarm.what.clone();
+    }
+    let subject = plural(alarm.policies.len(), "storage policy", "storage policies");
+    format!("data for {subject} {} is lost", truncated_hostlist(&alarm.policies, Some(NAMES_WIDTH)))
 }
 
 /// Describes how many aggregators and producers are known not to be collected; `None` if there are none. The two are

@@ -35,6 +35,9 @@ pub struct Group {
     /// The aggregators that are up, and to which a downstream aggregator is not connected.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub disconnected: NameSet,
+    /// The aggregators that get no producers, because they do not run a storage policy that another member runs.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub lacking_policies: NameSet,
     /// The paused downstream aggregators for which handovers in the group are waiting.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub awaited_pauses: NameSet,
@@ -96,6 +99,7 @@ impl Status {
             // The status lists an unresponsive aggregator as down.
             is_unresponsive: false,
             cannot_store: aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable),
+            lacks_policies: group.lacking_policies.contains(&aggregator.name),
             is_disconnected: group.disconnected.contains(&aggregator.name),
             is_returning: matches!(aggregator.state, DaemonState::Returning { .. }),
             is_drained: aggregator.drained.is_some(),

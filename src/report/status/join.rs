@@ -60,7 +60,7 @@ impl Status {
         self.explain_reasons();
         self.words = StatusText {
             verdict: self.verdict(0).to_string(),
-            sentence: sentence(&self.with_exemptions_applied(), "drained"),
+            sentence: sentence(&self.with_exemptions_applied(), &self.assessment.matters, "drained"),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
             service: text::service(&self),

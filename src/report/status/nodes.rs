@@ -9,6 +9,7 @@ use super::affecting::on_the_way_from;
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
 use crate::config::model::{Cluster, Daemon, Exemption, Relations, UnknownNames, find_daemons, parse_share_name};
+use crate::report::catalog::plugins::NoPlugins;
 use crate::report::{Condition, Severity};
 use crate::util::words::format_elapsed;
 use crate::util::{Name, NameSet, serde_hostlist};
@@ -40,6 +41,9 @@ pub struct Node {
     /// The schemas and storage policies for which nothing is stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_stored: Vec<String>,
+    /// The daemon is collected, but has no plugin.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_plugin: bool,
 }
 
 /// Selects the nodes that match any flag that is set, or all nodes if none is. A drained node is neither down nor late.
@@ -165,6 +169,7 @@ pub fn nodes(
     let states = producer_states(status);
     let mut unstored: HashMap<&Name, Vec<&str>> = HashMap::new();
     let mut on_the_way: HashMap<&Name, Vec<&Condition>> = HashMap::new();
+    let without_plugins = status.findings.iter().find(|condition| condition.code == NoPlugins::CODE);
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
         let (state, since_ms) = status.state_of(name);
@@ -218,6 +223,7 @@ pub fn nodes(
             aggregator: missing.and_then(|missing| missing.aggregator.as_ref()).or(aggregator).cloned(),
             newest_age_s: age_s.or_else(|| Some(status.at_ms.saturating_sub(sampled_until_ms?) / 1_000)),
             not_stored,
+            has_no_plugin: without_plugins.is_some_and(|condition| condition.concerns(name)),
         };
         Node { tone: node.assess(), ..node }
     };

@@ -83,6 +83,11 @@ impl Refusal {
         self.answer.denies_user()
     }
 
+    /// Returns whether a plugin may only have found that its host lacks what it samples. It looks at `config`.
+    pub(crate) fn may_mean_missing_device(&self) -> bool {
+        self.command.starts_with("config ") && !self.is_withheld && !self.denies_user() && !self.lacks_set_memory()
+    }
+
     /// Returns whether a plugin could not allocate its metric set, which is what ENOMEM means for `config`.
     pub(crate) fn lacks_set_memory(&self) -> bool {
         self.command.starts_with("config ") && self.answer.code() == Some(libc::ENOMEM)

@@ -249,6 +249,8 @@ impl Examples {
             &key("samples nothing"),
         );
         self.add(PluginIdle { plugin: plugin(), samplers: nodes() }, &key("finds nothing to sample"));
+        self.add(NoPlugins { samplers: nodes() }, "found NO_PLUGINS");
+        self.add(SamplersNotListed { samplers: nodes(), lost_sets: 2 }, "found SAMPLERS_NOT_LISTED");
         let (duration, fetch_delay) = (Duration::from_millis(600), Duration::from_millis(150));
         self.add(
             PluginTooSlow {
@@ -362,10 +364,7 @@ impl Examples {
             SchemaMismatch { site: site(), sets: sets(), difference: None, is_confirmed: false },
             "found not all of meminfo is stored on top: n[1-2] and the others differ in its metrics",
         );
-        self.add(
-            StoragePolicyCrashes { aggregators: only("top"), policy: "mem".into() },
-            "found storage policy mem kills the ldmsd of top, and is left out there",
-        );
+        self.crashes_and_duplicates();
         self.add(
             StoragePolicyMatchesNothing {
                 samplers: nodes(),
@@ -375,6 +374,31 @@ impl Examples {
                 unstored_sets: 0,
             },
             "found storage policy mem of top stores nothing",
+        );
+    }
+
+    fn crashes_and_duplicates(&mut self) {
+        for (withholding, key) in [
+            (Withholding::Disabled, "found storage policy mem kills the ldmsd of top, and is left out there"),
+            (Withholding::AwaitsTrial, "found storage policy mem awaits its trial"),
+        ] {
+            let (aggregators, policy) = (only("top"), "mem".into());
+            self.add(
+                StoragePolicyCrashes { aggregators, policy, withholding, has_decomposition: false, unstored_sets: 2 },
+                key,
+            );
+        }
+        self.add(
+            DecompositionChanged { aggregators: only("top"), path: "/rows.json".into(), policies: only("mem") },
+            "found DECOMPOSITION_CHANGED /rows.json",
+        );
+        self.add(
+            DuplicateStoragePolicies { aggregators: only("top"), policies: only("old") },
+            "found DUPLICATE_STORAGE_POLICIES",
+        );
+        self.add(
+            DuplicatePlugins { samplers: nodes(), plugin: "old".into(), can_unload: true },
+            "found DUPLICATE_PLUGINS old",
         );
     }
 

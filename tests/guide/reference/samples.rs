@@ -139,6 +139,7 @@ fn group() -> Group {
         moving: vec![moving()],
         pinned: names(),
         disconnected: names(),
+        lacking_policies: names(),
         awaited_pauses: names(),
         collected_twice: names(),
         ages: vec![AgeBucket { age_s: 1, producers: names() }],
@@ -201,6 +202,7 @@ fn node() -> Node {
         why: text(),
         newest_age_s: Some(1),
         not_stored: vec![text()],
+        has_no_plugin: true,
     }
 }
 
@@ -267,6 +269,7 @@ pub(crate) fn placement_input() -> PlacementInput {
         is_paused: true,
         is_unresponsive: true,
         cannot_store: true,
+        lacks_policies: true,
         is_disconnected: true,
         most_producers: Some(9),
         unstored: names(),

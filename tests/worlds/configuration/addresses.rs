@@ -1,16 +1,40 @@
 //! Tests daemons that keep their name but move to another host or IP address.
 
+use std::collections::BTreeSet;
+
 use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::catalog::collection::CollectionObstacle;
 use maestro::report::catalog::events::reconfiguration::DaemonsRemoved;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::scenarios::{converged_world, name, sent};
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::{Variant, in_each, not_in};
 use crate::harness::world::{SECOND_US, World};
 use crate::regressions::open;
+
+#[test]
+fn advertiser_is_followed_to_a_new_host_and_back() {
+    in_each(&Variant::ADVERTISING, || {
+        let (mut world, node) = (converged_world(1, read(TREE)), name("node-1"));
+        for host in ["spare", "h-1"] {
+            world.network.host_names.insert(host.to_owned(), world.variant.host_name(host));
+            world.configure_at(&node, host);
+            world.run_for(40 * SECOND_US);
+            let begin_us = world.now_us();
+            world.run_for(10 * SECOND_US);
+            let fetched = world.history.collected_us.iter().filter(|(_, at_us)| **at_us > begin_us);
+            let mut producers: BTreeSet<&str> =
+                fetched.filter_map(|((_, producer), _)| producer.split(':').next()).collect();
+            producers.retain(|producer| producer.contains("spare") || producer.contains("h-1"));
+            assert_eq!(Vec::from_iter(producers), [world.variant.host_name(host)]);
+            assert_eq!(world.verdict(), (Verdict::Ok, "All 6 producers are collected".to_owned()));
+        }
+        world.skip_convergence_check();
+    });
+}
 
 #[test]
 fn daemon_at_a_new_address_is_fully_configured() {
@@ -25,19 +49,6 @@ fn daemon_at_a_new_address_is_fully_configured() {
             let moved_us = world.now_us();
             world.configure_at(&name(daemon), "spare");
             world.run_for(20 * SECOND_US);
-            if is_old_daemon_alive && daemon == "sampler-1" && Variant::ADVERTISING.contains(&world.variant) {
-                // See known_issues.md: the old ldmsd keeps advertising the same sets until it is stopped.
-                assert_ne!(world.faults_of_state(), [""; 0]);
-                world.network.kill(host);
-                world.excuse_loss(daemon, 0);
-                // Its producer stays until the aggregators have restarted.
-                for aggregator in ["l1-agg-1", "l1-agg-2"].map(name) {
-                    world.run_for(30 * SECOND_US);
-                    world.kill(&aggregator);
-                    world.restart(&aggregator);
-                }
-                world.run_for(90 * SECOND_US);
-            }
             let case = format!("{daemon} of {aggregators}, old daemon alive: {is_old_daemon_alive}");
             assert_eq!(world.faults_of_state(), [""; 0], "{case}");
             let removals = world.history.events_of::<DaemonsRemoved>().filter(|(at_us, ..)| *at_us >= moved_us);

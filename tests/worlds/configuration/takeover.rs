@@ -1,16 +1,18 @@
 //! maestro starts beside daemons that run from hand-written files.
 
-use maestro::ldmsd::{LdmsVersion, Verb};
+use maestro::ldmsd::{Command, LdmsVersion, Verb};
 use maestro::report::catalog::collection::CollectionObstacle;
-use maestro::report::catalog::daemon_settings::DuplicateUpdaters;
+use maestro::report::catalog::daemon_settings::{DuplicateProducers, DuplicateUpdaters};
 use maestro::report::catalog::metric_sets::SetsNotPulled;
 use maestro::report::status::Verdict;
 
 use crate::harness::clusters::{TREE, read};
+use crate::harness::problems::codes;
 use crate::harness::scenarios::name;
 use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
-use crate::harness::variants::as_written;
+use crate::harness::variants::{Variant, as_written};
 use crate::harness::world::{SECOND_US, World};
+use crate::stores::rows_in;
 
 /// Starts the daemons from the files for `running`, and then maestro with `yaml`. Also returns when maestro started.
 fn taken_over(version: LdmsVersion, running: &str, yaml: &str) -> (World, u64) {
@@ -30,10 +32,6 @@ fn taken_over(version: LdmsVersion, running: &str, yaml: &str) -> (World, u64) {
 /// At 1 s, the takeover of advertising samplers costs a sample (`known_issues.md`).
 fn lossless_tree() -> String {
     TREE.replace("interval: 1s", "interval: 5s")
-}
-
-fn codes(world: &World) -> Vec<String> {
-    world.status().findings.iter().map(|found| found.code.to_string()).collect()
 }
 
 #[test]
@@ -154,4 +152,69 @@ fn producer_that_cannot_get_its_new_address_asks_for_a_restart_of_its_aggregator
     world.run_for(30 * SECOND_US);
 
     world.assert_spread("agg-[1-3]", &[4; 3]);
+}
+
+#[test]
+fn running_list_of_metrics_that_the_file_lacks_raises_no_alarm() {
+    let running = TREE.replace("container: all", "container: all, metrics: [ component_id, metric_4 ]");
+    let (mut world, _) = taken_over(LdmsVersion::V45, &running, TREE);
+    assert_eq!(rows_in(&mut world, 10, "memory"), 60);
+    assert_eq!(codes(&world), ["NOT_VERIFIED", "PLUGIN_OPTIONS_UNKNOWN"]);
+}
+
+/// Sends a daemon the commands that the advice of a condition quotes, for the object of this name.
+fn follow_advice(world: &mut World, code: &str, daemon: &str, object: &str) {
+    let condition = world.status().findings.into_iter().find(|found| found.code.as_str() == code).expect(code);
+    world.history.excuse_findings(&condition.code);
+    assert!(condition.what.contains(object), "{}", condition.what);
+    for quoted in condition.doing.split('`').filter(|text| text.contains("name=")) {
+        let line = quoted.replace("NAME", object);
+        world.meddle(&name(daemon), &Command::from_words(line.split(' ')).unwrap());
+    }
+}
+
+#[test]
+fn policy_of_another_name_that_stores_the_same_rows_is_reported_with_its_cure() {
+    for version in LdmsVersion::ALL {
+        let (mut world, _) = taken_over(version, &TREE.replace("  memory:", "  old:"), TREE);
+        assert_eq!((rows_in(&mut world, 10, "old"), world.verdict().0), (60, Verdict::Warning));
+
+        follow_advice(&mut world, "DUPLICATE_STORAGE_POLICIES", "top", "old");
+        assert_eq!((rows_in(&mut world, 30, "old"), world.verdict().0), (0, Verdict::Ok));
+    }
+}
+
+#[test]
+fn policy_of_another_name_and_container_is_no_duplicate() {
+    let running = TREE.replace("  memory:", "  old:").replace("container: all", "container: old");
+    assert_eq!(taken_over(LdmsVersion::V45, &running, TREE).0.verdict().0, Verdict::Ok);
+}
+
+#[test]
+fn plugin_of_another_name_that_samples_the_same_data_is_reported_with_its_cure() {
+    let running = TREE.replace("[ meminfo,", "[ old,").replace("meminfo: { name:", "old: { plugin:");
+    let (mut world, _) = taken_over(LdmsVersion::V45, &running, TREE);
+    assert_eq!((rows_in(&mut world, 10, "memory"), world.verdict().0), (120, Verdict::Warning));
+
+    for node in 1..=6 {
+        follow_advice(&mut world, "DUPLICATE_PLUGINS", &format!("node-{node}"), "old");
+    }
+    world.run_for(60 * SECOND_US);
+    assert_eq!((rows_in(&mut world, 10, "memory"), world.verdict().0), (60, Verdict::Ok));
+}
+
+#[test]
+fn producers_of_daemons_that_now_advertise_are_reported_as_duplicates() {
+    as_written("the running daemons use `peers`");
+    let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+    let files = commands_of_files(&world, LdmsVersion::V45);
+    assert_eq!(run_files(&mut world, &files), [""; 0]);
+    world.configure(Variant::Advertise.rewrite(read(TREE)));
+    world.run_for(10 * SECOND_US);
+    world.start_maestro();
+    world.run_for(90 * SECOND_US);
+    assert!(codes(&world).contains(&DuplicateProducers::CODE.to_string()), "{:?}", codes(&world));
+    world.history.excuse_findings(&DuplicateProducers::CODE);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+    world.skip_convergence_check();
 }

@@ -84,6 +84,7 @@ impl Digest {
             }
             Action::WriteCheckpoint(write) => self.checkpoint(write),
             Action::EndDrain { daemon, .. } => self.json(&("end drain", daemon)),
+            Action::ReadDecompositions => self.json(&"read decompositions"),
             Action::Emit(event) => self.event(event),
             Action::SetConditions(conditions) => {
                 self.text("conditions");

@@ -7,7 +7,7 @@ use maestro::config::model::{AggregatorGroup, ProducerKind, parse_share_name};
 use maestro::ldmsd::Numbering;
 use maestro::report::catalog::events::balancing::HandoverStarted;
 use maestro::report::catalog::events::daemons::CommandAccepted;
-use maestro::report::catalog::{daemon_settings, daemons, metric_sets, plugins, storage};
+use maestro::report::catalog::{daemon_settings, daemons, events, metric_sets, plugins, storage};
 use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
 
@@ -30,11 +30,13 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 20] = [
+pub(crate) const FINDINGS: [Code; 23] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
+    daemon_settings::DuplicatePlugins::CODE,
     daemon_settings::DuplicateProducers::CODE,
+    daemon_settings::DuplicateStoragePolicies::CODE,
     daemon_settings::DuplicateUpdaters::CODE,
     daemon_settings::OptionNeedsRestart::CODE,
     daemon_settings::PluginChangeDeferred::CODE,
@@ -45,6 +47,7 @@ pub(crate) const FINDINGS: [Code; 20] = [
     metric_sets::UpdaterMatchesNothing::CODE,
     metric_sets::UpdaterOffsetConflict::CODE,
     plugins::PluginTooSlow::CODE,
+    storage::DecompositionChanged::CODE,
     storage::StoreChangeBlocked::CODE,
     storage::StoreColumnsChanged::CODE,
     storage::StoreNeedsRestart::CODE,
@@ -61,16 +64,23 @@ pub(crate) const MISTAKES: [Code; 3] = [
 ];
 
 /// Those of the [`FINDINGS`] that daemons deserve for what an earlier configuration has left on them.
-pub(crate) const LEFTOVERS: [Code; 2] =
-    [daemon_settings::ClustersMixed::CODE, daemon_settings::SetNamesWillChange::CODE];
+pub(crate) const LEFTOVERS: [Code; 5] = [
+    daemon_settings::ClustersMixed::CODE,
+    daemon_settings::DuplicatePlugins::CODE,
+    daemon_settings::DuplicateProducers::CODE,
+    daemon_settings::DuplicateStoragePolicies::CODE,
+    daemon_settings::SetNamesWillChange::CODE,
+];
 
 /// The conditions that report data loss in a store. They can be valid even while all samples arrive.
-const STORAGE_LOSSES: [Code; 11] = [
+const STORAGE_LOSSES: [Code; 13] = [
+    events::daemons::SamplesNotStored::CODE,
     metric_sets::SetsNotDelivered::CODE,
     metric_sets::SetsNotPulled::CODE,
     storage::DecompositionNoRows::CODE,
     storage::DecompositionRequired::CODE,
     storage::SchemaMismatch::CODE,
+    storage::StoragePolicyCrashes::CODE,
     storage::StoragePolicyMatchesNothing::CODE,
     storage::StoreColumnsChanged::CODE,
     storage::StoreMetricMissing::CODE,
@@ -254,6 +264,13 @@ impl World {
     /// names none of them, all routes count.
     fn is_arriving(&self, condition: &Condition) -> bool {
         let names = condition.daemons();
+        // A sampler that no group is to collect has no route.
+        if condition.code == plugins::SamplersNotListed::CODE {
+            let mut series = self.history.series.iter();
+            let is_of_named = |set: &str| set.split_once('/').is_some_and(|(daemon, _)| names.contains(&daemon.into()));
+            let lately_us = self.now_us() - 5 * SECOND_US;
+            return series.any(|((_, set), times)| is_of_named(set) && times.last() > Some(&lately_us));
+        }
         let is_named = |route: &&Route| {
             names
                 .iter()
@@ -269,7 +286,10 @@ impl World {
             // Right after a change, no sample is overdue yet, but none has arrived either.
             let is_new = route.since_us.min(self.history.configured_us) >= since_us;
             let is_too_early = is_new && self.arrivals(route).all(|at_us| at_us < route.since_us);
-            !is_too_early && self.gaps_of(route, since_us).is_empty()
+            // At long intervals, a gap would show only after the period.
+            let is_blind = route.transit_us() + route.step_us > LOST_LATELY_US;
+            let has_stopped = is_blind && self.arrivals(route).all(|at_us| at_us + 2 * route.step_us < self.now_us());
+            !is_too_early && !has_stopped && self.gaps_of(route, since_us).is_empty()
         })
     }
 

@@ -13,6 +13,9 @@ use super::world::World;
 /// The simulator's reason for [`LdmsdDefect::CrashOnWaking`].
 pub(super) const CRASH_ON_WAKING: &str = "a producer was stopped as soon as it went on";
 
+/// The simulator's reason for an exit that a scenario has asked for with `fatal_policies`.
+const FATAL_POLICY: &str = "a fatal storage policy got its second sample";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LdmsdDefect {
     /// A storing daemon of the development branch wakes from a hang to a `prdcr_stop`, and crashes. No earlier request
@@ -35,6 +38,7 @@ impl World {
         for (host, reason) in std::mem::take(&mut self.network.ended) {
             let daemon = self.hosts.iter().find(|(_, other)| **other == host).map(|(daemon, _)| daemon.clone());
             match (&daemon, accepted) {
+                _ if reason == FATAL_POLICY => {}
                 (Some(daemon), Some(defect)) => self.accept_defect(daemon, defect),
                 _ => self.violation(Rule::DaemonCrashed, format!("the daemon on {host} has died: {reason}")),
             }

@@ -34,3 +34,8 @@ pub(crate) fn recoveries(world: &World) -> Vec<&ClusterEvent> {
         })
         .collect()
 }
+
+/// Returns the codes of the current conditions that the controller has raised.
+pub(crate) fn codes(world: &World) -> Vec<String> {
+    world.status().findings.iter().map(|found| found.code.to_string()).collect()
+}

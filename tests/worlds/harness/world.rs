@@ -6,6 +6,7 @@
 mod control;
 mod disturbances;
 mod exchanges;
+mod files;
 mod topology;
 mod wanted;
 
@@ -15,8 +16,9 @@ use std::sync::Arc;
 
 use maestro::agent::Batch;
 use maestro::config::model::{Cluster, Exemptions};
-use maestro::controller::{CheckpointEntries, Controller, Decompositions, Event, Now, Rebalance, Settings};
+use maestro::controller::{CheckpointEntries, Controller, Event, Now, Rebalance, Settings};
 use maestro::desired::Inventory;
+use maestro::ldmsd::decomposition::Decompositions;
 use maestro::ldmsd::{Command, Numbering, Verb};
 use maestro::report::status::Status;
 use maestro::report::{Condition, ConditionId};
@@ -64,7 +66,7 @@ pub(crate) struct World {
     /// How often each daemon has been started. The count serves as its process ID.
     processes: BTreeMap<Name, u32>,
     pub(crate) settings: Settings,
-    /// The decomposition files that maestro reads when it starts.
+    /// The decomposition files on maestro's host.
     pub(crate) decompositions: Decompositions,
     /// The current instance. `controller`, `conditions` and `agents` belong to it; the other instances are kept in `other_instances`.
     pub(crate) instance: usize,

@@ -4,6 +4,7 @@ mod alert_state;
 mod findings;
 mod golden;
 mod missing_sets;
+mod nodes_without_data;
 mod overload;
 pub(crate) mod status;
 pub(crate) mod truth;

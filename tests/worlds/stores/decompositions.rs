@@ -1,38 +1,65 @@
-//! A `flex` decomposition that lacks the digest of a metric set is reported, even if ldmsd does not show it.
+//! A storage policy is judged by the decomposition that its ldmsd has loaded, even if ldmsd does not show the result.
 
-use std::collections::BTreeSet;
-
-use maestro::controller::{Decomposition, Decompositions, Event};
-use maestro::report::catalog::storage::DecompositionNoRows;
+use maestro::report::catalog::metric_sets::NotVerified;
+use maestro::report::catalog::storage::{DecompositionChanged, DecompositionNoRows};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::harness::clusters::with_store;
-use crate::harness::problems::{problem, problems};
-use crate::harness::scenarios::running_world;
-use crate::harness::world::SECOND_US;
+use super::rows_in;
+use crate::harness::clusters::{read, with_store};
+use crate::harness::problems::codes;
+use crate::harness::scenarios::name;
+use crate::harness::world::{SECOND_US, World};
 
-/// The digest of a simulated set is its number of metrics.
-const MEMINFO_DIGEST: u64 = 57;
+const RIGHT: [(&str, &str); 1] = [("/rows.json", "metric_4")];
+const MISTYPED: [(&str, &str); 1] = [("/rows.json", "metric_444")];
 
-fn listing(digest: u64) -> Event {
-    Event::DecompositionsRead(Decompositions::from([(
-        "/rows.json".to_owned(),
-        Decomposition::ByDigest { needs: [(digest, BTreeSet::new())].into(), has_fallback: false },
-    )]))
+fn started_with(files: &[(&str, &str)]) -> World {
+    let yaml = with_store("name: store_csv, config: { path: /data }", ", decomposition: /rows.json");
+    let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
+    world.history.expected_findings = [DecompositionChanged::CODE].into();
+    world.write_decompositions(files);
+    world.start_maestro();
+    world.run_for(40 * SECOND_US);
+    world.skip_convergence_check();
+    world
 }
 
 #[test]
-fn set_whose_digest_is_not_listed_is_critical() {
-    let yaml = with_store("name: store_csv, config: { path: /data }", ", decomposition: /rows.json");
-    let mut world = running_world(LdmsVersion::V45, &yaml);
-    world.deliver_event(listing(MEMINFO_DIGEST + 1));
-    world.run_for(30 * SECOND_US);
-    assert_eq!(problems(&world), [problem(DecompositionNoRows::CODE, "memory on top", "node-[1-6]")]);
-    assert_eq!(world.verdict().0, Verdict::Critical);
+fn corrected_file_ends_the_alarm_only_when_ldmsd_has_loaded_it() {
+    let mut world = started_with(&MISTYPED);
+    assert_eq!(codes(&world), [DecompositionNoRows::CODE.as_str()]);
 
-    world.deliver_event(listing(MEMINFO_DIGEST));
-    world.run_for(30 * SECOND_US);
-    assert_eq!(problems(&world), []);
-    world.skip_convergence_check();
+    world.write_decompositions(&RIGHT);
+    for _ in ["edited", "maestro restarted"] {
+        assert_eq!(rows_in(&mut world, 40, "memory"), 0);
+        assert_eq!(codes(&world), ["DECOMPOSITION_CHANGED", "DECOMPOSITION_NO_ROWS"]);
+        assert_eq!(world.verdict().0, Verdict::Critical);
+        world.start_maestro();
+    }
+
+    world.kill(&name("top"));
+    world.restart(&name("top"));
+    assert!(rows_in(&mut world, 40, "memory") > 0);
+    assert!(codes(&world).is_empty());
+}
+
+#[test]
+fn file_that_is_edited_in_advance_raises_no_alarm() {
+    let mut world = started_with(&RIGHT);
+    world.write_decompositions(&MISTYPED);
+    assert_eq!(rows_in(&mut world, 40, "memory"), 6 * 40);
+    assert_eq!(codes(&world), ["DECOMPOSITION_CHANGED"]);
+    assert_eq!(world.verdict().0, Verdict::Ok);
+}
+
+#[test]
+fn policy_that_maestro_has_not_seen_created_is_not_verified() {
+    let mut world = started_with(&MISTYPED);
+    world.stop_maestro();
+    world.write_decompositions(&RIGHT);
+    world.entries = Default::default();
+    world.start_maestro();
+    assert_eq!(rows_in(&mut world, 40, "memory"), 0);
+    assert!(codes(&world).contains(&NotVerified::CODE.to_string()), "{:?}", codes(&world));
 }

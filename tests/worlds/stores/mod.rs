@@ -2,10 +2,12 @@
 //!
 //! A simulated daemon exits where a real one crashes, which fails the test.
 
+mod crashes;
 mod csv;
 mod decompositions;
 mod examples;
 mod kafka;
+mod rejections;
 mod sos;
 
 use maestro::ldmsd::Verb;
@@ -20,6 +22,13 @@ use crate::harness::world::{SECOND_US, World};
 /// Counts the commands of one kind that `top` has received.
 fn sent_to_top(world: &World, verb: Verb, since_us: u64) -> usize {
     world.history.commands_since(since_us).filter(|sent| sent.daemon == "top" && sent.command.verb == verb).count()
+}
+
+/// Runs the world, and counts the rows that a policy stores meanwhile.
+pub(crate) fn rows_in(world: &mut World, seconds: u64, policy: &str) -> usize {
+    let before = world.network.rows.len();
+    world.run_for(seconds * SECOND_US);
+    world.network.rows[before..].iter().filter(|row| row.policy == policy).count()
 }
 
 #[test]

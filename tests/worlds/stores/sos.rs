@@ -117,9 +117,7 @@ fn nodes_with_one_component_id_are_a_warning_that_leaves_the_result_ok() {
     world.assert_converges();
 }
 
-#[test]
-fn two_plugins_under_one_schema_are_reported_for_advertisers() {
-    let yaml = "
+const SHARED_SCHEMA: &str = "
 daemons:
   - { names: 'node-[1-2]', hosts: 'h-[1-2]', endpoints: [ { ports: 411, maestro_comm: true } ],
       environment: { LDMS_COMPONENT_ID: '[1-2]' } }
@@ -132,8 +130,30 @@ plugins:
   store_sos: { config: { path: /data } }
 stores: { all: { daemons: top, plugin: store_sos, container: c, schema: vmstat } }
 ";
-    let mut world = running_world(LdmsVersion::V45, yaml);
+
+#[test]
+fn two_plugins_under_one_schema_are_reported_for_advertisers() {
+    let mut world = running_world(LdmsVersion::V45, SHARED_SCHEMA);
     assert_eq!(problems(&world), [problem(SchemaMismatch::CODE, "all on top", "node-[1-2]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn container_keeps_the_columns_of_the_sets_that_were_stored_while_others_were_refused() {
+    let (mut world, top) = (running_world(LdmsVersion::V45, SHARED_SCHEMA), name("top"));
+    let stored = world.network.rows.last().unwrap().instance.clone();
+    let yaml = if stored.ends_with("procstat") {
+        SHARED_SCHEMA.replace("config: { schema: vmstat }", "config: { schema: other }")
+    } else {
+        SHARED_SCHEMA.replace("vmstat: { interval: 1s", "vmstat: { config: { schema: other }, interval: 1s")
+    };
+    world.configure(read(&yaml));
+    world.run_for(30 * SECOND_US);
+    world.kill(&top);
+    world.restart(&top);
+    world.run_for(40 * SECOND_US);
+    assert_eq!(problems(&world), [problem(StoreColumnsChanged::CODE, "all on top", "node-[1-2]")]);
+    world.history.excuse_findings(&StoreColumnsChanged::CODE);
     world.skip_convergence_check();
 }

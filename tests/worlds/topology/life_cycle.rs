@@ -10,6 +10,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use super::rows;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::without;
+use crate::harness::invariants::LEFTOVERS;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{converged_world, name};
 use crate::harness::variants::{Variant, in_each};
@@ -249,6 +250,7 @@ fn advertiser_that_an_adopted_updater_does_not_match_is_pulled_within_seconds() 
         let narrow = TREE.replace("200ms", "200ms, producers: [ { regex: '-[1-5]' } ]");
         let mut world = World::new(1, LdmsVersion::V45, read(&narrow));
         // Without a checkpoint, the producers of the earlier configuration stay.
+        world.history.expected_findings = LEFTOVERS.into();
         world.skip_convergence_check();
         world.start_maestro();
         world.run_for(15 * SECOND_US);

@@ -29,6 +29,8 @@ pub(super) enum Awaited {
     Aggregator(Name),
     /// A downstream aggregator is not connected to this undrained aggregator.
     Downstream(Name),
+    /// This aggregator lacks a storage policy that another member of its group runs.
+    Policies(Name),
     /// The handover waits for these paused downstream aggregators.
     Resume(NameSet),
     Producers {
@@ -46,6 +48,7 @@ impl fmt::Display for Awaited {
             Awaited::Change(names) => write!(f, "waiting for maestro to apply the change to {}", names.folded()),
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
+            Awaited::Policies(name) => write!(f, "waiting for {name} to run all its storage policies"),
             Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
             Awaited::Resume(paused) => write!(
                 f,
@@ -164,6 +167,9 @@ pub(super) fn pending_return(
         let Some(situation) = situation else { return Ok(Some(change_not_applied(names))) };
         if is_unavailable(aggregator) {
             return Ok(Some(Awaited::Aggregator(name.clone())));
+        }
+        if group.lacking_policies.contains(name) {
+            return Ok(Some(Awaited::Policies(name.clone())));
         }
         if aggregator.producers.is_empty() && group.disconnected.contains(name) {
             return Ok(Some(Awaited::Downstream(name.clone())));

@@ -77,6 +77,8 @@ fn warn_about_uncollected(cluster: &Cluster, relations: &Relations, report: &Rep
     if cluster.groups.is_empty() {
         return;
     }
+    let advertisers = cluster.samplers.values().flat_map(|group| &group.advertisers);
+    let advertising: BTreeSet<&Name> = advertisers.flat_map(|advertiser| &advertiser.daemons).collect();
     for (name, group) in cluster.samplers.iter().filter(|(_, group)| !group.plugins.is_empty()) {
         let is_collected =
             |daemon: &&Name| relations.groups_above(daemon).next().is_some() || relations.group_of(daemon).is_some();
@@ -87,6 +89,24 @@ fn warn_about_uncollected(cluster: &Cluster, relations: &Relations, report: &Rep
                 &ClusterPart::Samplers(name.clone()),
                 message,
                 "add the missing daemons or their endpoints to the `peers` of an aggregators entry",
+            );
+        }
+        let is_only_expected = |daemon: &&Name| {
+            is_collected(daemon)
+                && relations.group_of(daemon).is_none()
+                && relations.collected_by(daemon).is_empty()
+                && !advertising.contains(daemon)
+        };
+        let silent: Vec<&Name> = group.daemons.iter().filter(is_only_expected).collect();
+        if !silent.is_empty() {
+            report.warn_at(
+                &ClusterPart::Samplers(name.clone()),
+                format!(
+                    "no aggregator collects from `{}`, because `prdcr_listen.names` expects an advertisement",
+                    hostlist::fold(&silent)
+                ),
+                "give these daemons `advertise`, or remove their endpoints from `prdcr_listen.names` and list them \
+                 under `peers`",
             );
         }
     }

@@ -9,7 +9,7 @@ use crate::config::model::{Routes, SetCoverage, SetIdentity, StoragePolicy};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::{
-    Arrived, Cause, Demand, Intake, Level, Missing, MissingSets, Shape, current_columns, find_missing_sets,
+    Arrived, Cause, Demand, Intake, Level, ListOrigin, Missing, MissingSets, Shape, current_columns, find_missing_sets,
     group_by_cause, memory_warning,
 };
 use crate::controller::facts::copies::{Columns, SetCopies};
@@ -92,7 +92,7 @@ pub(super) fn compare_with_upstream(
         !(matches!(each.cause, Cause::NotStored { .. }) && is_too_slow())
     });
     let changed_columns = level.aggregators.iter().filter_map(|&(aggregator, copies)| {
-        let columns = current_columns(&level, aggregator, copies, &arrived);
+        let columns = current_columns(&level, aggregator, copies, &arrived, &intakes);
         (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
     });
     Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes }
@@ -111,14 +111,30 @@ fn foreign_updaters<'a>(
 fn demand<'a>(state: &'a ClusterState, aggregator: &Name, policy: &StoragePolicy) -> Option<Demand<'a>> {
     let daemon = state.daemons.get(aggregator)?;
     let observed = daemon.observed().policies.get(&policy.name).filter(|observed| observed.running)?;
-    match &observed.decomposition {
-        Some(path) => state.decompositions.get(path).map(Demand::Decomposed),
-        None => Some(Demand::FirstSet {
+    let Some(path) = &observed.decomposition else {
+        let origin = if !policy.metrics.is_empty() {
+            ListOrigin::Configuration
+        } else if daemon.has_created(&policy.name) {
+            ListOrigin::FirstSet
+        } else {
+            ListOrigin::Unknown
+        };
+        return Some(Demand::FirstSet {
             metrics: &observed.metrics,
-            is_listed: !policy.metrics.is_empty(),
+            origin,
             digest: daemon.first_digest(&policy.name),
-        }),
-    }
+        });
+    };
+    let file = state.decompositions.get(path);
+    let Some(loaded) = daemon.loaded_decomposition(&policy.name) else {
+        // A file on another host is never checked, and one like `as_is` leaves nothing to check.
+        return file.filter(|file| !file.takes_any_set()).map(|_| Demand::UnknownDecomposition);
+    };
+    let unchanged = file.filter(|file| file.fingerprint == loaded.fingerprint);
+    Some(match &unchanged.unwrap_or(loaded).rules {
+        Some(rules) => Demand::Decomposed { rules, is_v44: daemon.view().is_v44 },
+        None => Demand::UnknownDecomposition,
+    })
 }
 
 /// Returns the metric sets of each aggregator of a group that has responded to a survey.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::data_health::{Acceptance, Intake};
+use crate::controller::data_health::Intake;
 use crate::controller::state::ClusterState;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::daemons::FileColumnsChanged;
@@ -61,7 +61,7 @@ fn file_of(state: &ClusterState, intake: &Intake) -> Option<File> {
         .policies
         .get(&intake.policy)
         .filter(|observed| !observed.metrics.is_empty())?;
-    let mut stored = intake.kinds.iter().filter(|kind| !matches!(kind.acceptance, Acceptance::Refused(..)));
+    let mut stored = intake.kinds.iter().filter(|kind| !kind.acceptance.is_refused());
     let row_bytes = stored.next()?.shape.row_bytes.filter(|_| stored.next().is_none() && policy.metrics.is_empty());
     let path = [plugin.data_path()?, observed.container.as_deref()?, observed.schema.as_deref()?].join("/");
     Some(File {

@@ -90,7 +90,7 @@ impl PolicyFacts {
 fn about_first_set(state: &ClusterState, intake: &Intake, names: &BTreeMap<u64, Vec<String>>) -> Option<Inquiry> {
     let daemon = state.daemons.get(&intake.aggregator)?;
     let policy = daemon.observed().policies.get(&intake.policy).filter(|policy| policy.decomposition.is_none())?;
-    let mut candidates = intake.kinds.iter().filter(|kind| !matches!(kind.acceptance, Acceptance::Refused(..)));
+    let mut candidates = intake.kinds.iter().filter(|kind| !kind.acceptance.is_refused());
     let digest = candidates.next()?.shape.digest;
     if policy.metrics.is_empty() {
         return Some(Inquiry::PollPolicies);
@@ -103,23 +103,22 @@ fn about_first_set(state: &ClusterState, intake: &Intake, names: &BTreeMap<u64, 
     is_new.then(|| Inquiry::RecordFirstDigest { policy: intake.policy.clone(), digest })
 }
 
-/// Returns a finding for each policy of a group that only the names of some metrics could verify.
+/// Returns a finding for each policy of a group that maestro cannot check for some metric sets.
 pub(super) fn unverified(state: &ClusterState, intakes: &[Intake], arrived: &ArrivedSets) -> Vec<Finding> {
-    let mut samplers: BTreeMap<&Name, NameSet> = BTreeMap::new();
+    let mut policies: BTreeMap<&Name, (BlindSpot, NameSet)> = BTreeMap::new();
     for intake in intakes {
-        for kind in intake.kinds.iter().filter(|kind| kind.acceptance == Acceptance::Unverified) {
-            if !state.daemons.observed(&intake.aggregator).is_some_and(reports_rows_by_set) {
-                samplers
-                    .entry(&intake.policy)
-                    .or_default()
-                    .extend(kind.sets.iter().filter_map(|set| Some(arrived.get(set)?.sampler.clone())));
+        if state.daemons.observed(&intake.aggregator).is_some_and(reports_rows_by_set) {
+            continue;
+        }
+        for kind in &intake.kinds {
+            if let Acceptance::Unverified(reason) = kind.acceptance {
+                let (_, samplers) = policies.entry(&intake.policy).or_insert((reason, NameSet::default()));
+                samplers.extend(kind.sets.iter().filter_map(|set| Some(arrived.get(set)?.sampler.clone())));
             }
         }
     }
-    samplers
+    policies
         .into_iter()
-        .map(|(policy, samplers)| {
-            Finding::unverified(format!("storage policy {policy}"), BlindSpot::MetricNames, samplers)
-        })
+        .map(|(policy, (reason, samplers))| Finding::unverified(format!("storage policy {policy}"), reason, samplers))
         .collect()
 }

@@ -65,6 +65,7 @@ pub enum Refill {
     },
     Paused,
     Down,
+    LacksPolicies,
 }
 
 impl Refill {
@@ -74,6 +75,7 @@ impl Refill {
                 format!("{aggregator} will get its producers back.{}", describe_paused_owners(paused_owners))
             }
             Refill::Paused => format!("{aggregator} is still paused, so no producers move to it {UNTIL_RESUMED}."),
+            Refill::LacksPolicies => format!("{aggregator} gets no producers until it runs all its storage policies."),
             Refill::Down => format!("{aggregator} will get its producers back after it is up again."),
         }
     }

@@ -3,7 +3,8 @@
 use crate::report::ClusterEvent;
 use crate::report::DownReason;
 use crate::report::catalog::declare::events;
-use crate::util::Name;
+use crate::util::words::plural;
+use crate::util::{Name, NameSet};
 
 /// When maestro configures a daemon that has restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -230,5 +231,11 @@ events! {
     /// An aggregator fetches new samples again from samplers to which it had stayed connected.
     SAMPLES_NOT_FETCHED = SamplesNotFetched { aggregator: Name } => {
         ClusterEvent::info(format!("{aggregator} was not fetching new samples")).of([aggregator])
+    }
+
+    /// An aggregator has fetched samples while their storage policies were not running.
+    SAMPLES_NOT_STORED = SamplesNotStored { aggregator: Name, policies: NameSet } => {
+        let subject = plural(policies.len(), "storage policy", "storage policies");
+        ClusterEvent::info(format!("{aggregator} was collecting without {subject} {}", policies.excerpt())).of([aggregator])
     }
 }

@@ -135,6 +135,10 @@ impl World {
                 self.agents.insert(daemon.clone(), Agent::new(target, connection));
                 self.at(self.now_us(), SimEvent::AgentConnects { daemon, connection });
             }
+            Action::ReadDecompositions => {
+                let event = Event::DecompositionsRead(self.decompositions.clone());
+                self.at(self.now_us() + MS_US, SimEvent::LateReport(event));
+            }
             Action::Forget(daemon) => {
                 self.agents.remove(&daemon);
             }

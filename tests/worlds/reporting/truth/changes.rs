@@ -5,7 +5,6 @@ use maestro::simulation::daemon::{Conditions, NodeImage};
 use serde::{Deserialize, Serialize};
 
 use super::site::{Site, YAML, nodes};
-use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 
 #[derive(Serialize, Deserialize)]
@@ -29,7 +28,16 @@ pub(super) enum Change {
     /// All nodes reject the new configuration of a plugin.
     PluginRejected,
     StoreRejected,
-    /// These aggregators, separated by commas, are down for half a minute.
+    /// The storing aggregator restarts, and rejects its policies.
+    StoreRejectedAtStart,
+    /// Three nodes reboot without the libraries of their plugins.
+    LibrariesMissing,
+    /// A metric is misspelt in the decomposition file that is in use.
+    FileMistyped {
+        /// Whether the storing aggregator then restarts, and so loads the file.
+        is_loaded: bool,
+    },
+    /// These aggregators, separated by commas, are down for half a minute or more.
     Outage(&'static str),
 }
 
@@ -37,7 +45,7 @@ const MORE_METRICS: NodeImage = NodeImage { added_metrics: 1, revision: 0 };
 const RENAMED_METRIC: NodeImage = NodeImage { added_metrics: 0, revision: 1 };
 
 /// Their number has no factor in common with the numbers of versions and variants, which the seed also selects.
-pub(super) const CHANGES: [Change; 23] = [
+pub(super) const CHANGES: [Change; 29] = [
     Change::Nothing,
     Change::AllJobsEnd,
     Change::IdleNodeReboots,
@@ -61,6 +69,12 @@ pub(super) const CHANGES: [Change; 23] = [
     Change::Outage("agg-2"),
     Change::Outage("agg-1,agg-2,agg-3"),
     Change::Outage("top"),
+    Change::Outage("agg-1,top"),
+    Change::StoreRejectedAtStart,
+    Change::LibrariesMissing,
+    Change::FileMistyped { is_loaded: true },
+    Change::FileMistyped { is_loaded: false },
+    Change::Edit("endpoints: \"node-[1-6]-ep\"", "endpoints: \"node-[1-2,4-6]-ep\""),
 ];
 
 impl Site {
@@ -76,7 +90,7 @@ impl Site {
                 self.is_scheduling = false;
                 self.reboot(&node);
             }
-            Change::Edit(old, new) => self.world.configure(read(&YAML.replace(old, new))),
+            Change::Edit(old, new) => self.configure(YAML.replace(old, new)),
             Change::Image(count, image) => {
                 for node in nodes().take(count) {
                     if self.world.is_up(&node) {
@@ -88,7 +102,7 @@ impl Site {
             Change::PluginFails(plugin) => {
                 self.is_scheduling = false;
                 self.start_job(&node, 2);
-                self.run(5);
+                self.run(1 + 2 * self.interval_s);
                 self.world.set_conditions(
                     &node,
                     Conditions { failing_plugins: [plugin.to_owned()].into(), ..Conditions::default() },
@@ -107,12 +121,28 @@ impl Site {
                 self.world.refuse(&name("top"), Verb::StrgpAdd);
                 self.apply(Change::Edit("container: all", "container: other"));
             }
+            Change::StoreRejectedAtStart => {
+                self.world.refuse(&name("top"), Verb::StrgpAdd);
+                self.reboot(&name("top"));
+            }
+            Change::LibrariesMissing => {
+                for node in nodes().take(3) {
+                    self.world.refuse(&node, Verb::Load);
+                    self.reboot(&node);
+                }
+            }
+            Change::FileMistyped { is_loaded } => {
+                self.world.write_decompositions(&[("/paging.json", "metric_444")]);
+                if is_loaded {
+                    self.reboot(&name("top"));
+                }
+            }
             Change::Outage(aggregators) => {
                 // maestro cannot see a job that ends while nobody collects it.
                 self.is_scheduling = false;
-                self.run(15);
+                self.run(9 + 3 * self.interval_s);
                 aggregators.split(',').for_each(|aggregator| self.world.kill(&name(aggregator)));
-                self.run(30);
+                self.run(26 + 2 * self.interval_s);
                 aggregators.split(',').for_each(|aggregator| self.world.restart(&name(aggregator)));
             }
         }

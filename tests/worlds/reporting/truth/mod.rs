@@ -1,31 +1,28 @@
 //! On a cluster that runs jobs, the status is not OK if and only if rows are missing. The worlds are judged while their
-//! faults last.
+//! faults last, and again after each remedy.
 
 mod changes;
 mod oracle;
+mod remedies;
 mod scenarios;
 mod site;
 
-use maestro::controller::Decomposition;
 use maestro::ldmsd::LdmsVersion;
-use maestro::simulation::daemon::Conditions;
 use serde::{Deserialize, Serialize};
 
 use self::changes::{CHANGES, Change};
-use self::site::{Job, Site, YAML, draw_jobs};
-use crate::harness::clusters::read;
+use self::remedies::Remedy;
+use self::site::{Job, Site, WRITTEN_INTERVAL_S, YAML, draw_jobs, with_interval};
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::replay::{Scenario, without_each};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::timeline::VersionText;
 use crate::harness::variants::Variant;
-use crate::harness::world::World;
+use crate::harness::world::{SECOND_US, World};
 
-/// The time within which maestro must have noticed a change, in seconds.
-const NOTICE_S: u64 = 50;
-/// No scenario runs for longer than this, in seconds.
-const LONGEST_S: u64 = 240;
+/// Jobs start during this number of intervals.
+const INTERVALS_WITH_JOBS: u64 = 120;
 /// The metric that each `static` decomposition needs.
 const DECOMPOSITIONS: [(&str, &str); 2] = [("/paging.json", "metric_4"), ("/mistyped.json", "metric_444")];
 
@@ -41,7 +38,18 @@ pub(crate) struct ChangedSite {
     change: Change,
     /// The change comes before maestro starts.
     from_start: bool,
+    #[serde(default = "written_interval_s")]
+    interval_s: u64,
+    /// maestro runs throughout, so it has seen the whole loss.
+    #[serde(default)]
+    keeps_maestro: bool,
+    #[serde(default)]
+    remedy: Remedy,
     jobs: Vec<Job>,
+}
+
+fn written_interval_s() -> u64 {
+    WRITTEN_INTERVAL_S
 }
 
 /// A state that lasts, and that must switch no check off.
@@ -70,6 +78,7 @@ impl Scenario for ChangedSite {
 
 fn draw(seed: u64) -> ChangedSite {
     let (change, mut dice) = (CHANGES[seed as usize % CHANGES.len()], Dice::new(seed));
+    let interval_s = dice.pick(&[2, 2, 10, 60]);
     ChangedSite {
         version: [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44][seed as usize % 3],
         variant: Variant::choose(seed),
@@ -78,7 +87,10 @@ fn draw(seed: u64) -> ChangedSite {
         background: dice.pick(&[None, Some(Background::NodesAreOff), Some(Background::AggregatorIsDrained)]),
         change,
         from_start: matches!(change, Change::Edit(..)) && dice.one_in(3),
-        jobs: draw_jobs(&mut dice, LONGEST_S),
+        interval_s,
+        keeps_maestro: dice.one_in(2),
+        remedy: dice.pick(&[Remedy::Undo, Remedy::Advice, Remedy::Advice, Remedy::RestartStore, Remedy::RestartNodes]),
+        jobs: draw_jobs(&mut dice, INTERVALS_WITH_JOBS * interval_s, interval_s),
     }
 }
 
@@ -90,13 +102,10 @@ fn status_agrees_with_the_stored_rows() {
 /// Creates the site, and runs it until the change is due.
 fn start(scenario: &ChangedSite) -> Site {
     let variant = Variant::forced().unwrap_or(scenario.variant);
-    let mut site =
-        Site::of(World::in_variant(scenario.latencies, scenario.version, variant, read(YAML)), scenario.jobs.clone());
-    let static_decompositions = DECOMPOSITIONS.map(|(path, metric)| (path.to_owned(), vec![metric.to_owned()])).into();
-    site.world.network.set_conditions("top", Conditions { static_decompositions, ..Conditions::default() });
-    site.world.decompositions = DECOMPOSITIONS
-        .map(|(path, metric)| (path.to_owned(), Decomposition::Static([metric.to_owned()].into())))
-        .into();
+    let cluster = with_interval(YAML, scenario.interval_s);
+    let world = World::in_variant(scenario.latencies, scenario.version, variant, cluster);
+    let mut site = Site::of(world, scenario.interval_s, scenario.jobs.clone());
+    site.world.write_decompositions(&DECOMPOSITIONS);
     if scenario.from_start {
         site.apply(scenario.change);
     }
@@ -105,7 +114,7 @@ fn start(scenario: &ChangedSite) -> Site {
     } else {
         site.world.start_maestro();
     }
-    site.run(15);
+    site.run(11 + 2 * site.interval_s);
     match scenario.background {
         Some(Background::NodesAreOff) => {
             for node in ["node-4", "node-5"].map(name) {
@@ -116,7 +125,7 @@ fn start(scenario: &ChangedSite) -> Site {
         Some(Background::AggregatorIsDrained) => site.world.drain(&name("agg-3")),
         None => {}
     }
-    site.run(20);
+    site.run(16 + 2 * site.interval_s);
     site
 }
 
@@ -126,7 +135,7 @@ pub(crate) fn judge_truth(scenario: &ChangedSite) -> Judgement {
     if !scenario.from_start {
         site.apply(change);
     }
-    site.run(NOTICE_S);
+    site.run(notice_s(&site));
     for _ in 0..10 {
         site.run(1);
         check_status(&mut site);
@@ -137,27 +146,48 @@ pub(crate) fn judge_truth(scenario: &ChangedSite) -> Judgement {
         site.world.violations(Rule::WrongEstimate, misreport);
     }
 
-    site.world.restart_maestro();
-    site.run(NOTICE_S);
-    check_status(&mut site);
-    let afresh = site.deciding_conditions();
-    if afresh != conditions {
-        site.world.violation(Rule::RestartChanges, format!("a restart turns {conditions:?} into {afresh:?}"));
+    if !scenario.keeps_maestro {
+        site.world.restart_maestro();
+        site.run(notice_s(&site));
+        check_status(&mut site);
+        let afresh = site.deciding_conditions();
+        if afresh != conditions {
+            site.world.violation(Rule::RestartChanges, format!("a restart turns {conditions:?} into {afresh:?}"));
+        }
     }
 
-    if matches!(change, Change::Edit(..)) && !conditions.is_empty() {
-        site.world.configure(read(YAML));
-        site.run(NOTICE_S);
-        check_status(&mut site);
+    if !conditions.is_empty() {
+        for remedy in [scenario.remedy, Remedy::Undo, Remedy::RestartStore] {
+            if !site.deciding_conditions().is_empty() {
+                site.remedy(remedy, change);
+                check_status_at_rest(&mut site);
+            }
+        }
         let unended = site.without_end(conditions.into_iter().map(|(code, _)| code));
         site.world.violations(Rule::StatusStaysWrong, unended);
+        if scenario.keeps_maestro && !scenario.from_start {
+            site.world.violations(Rule::WrongEstimate, site.understated_loss(changed_us));
+        }
     }
     // The first samples of a job are never collected.
     site.is_scheduling = false;
-    site.run(10);
+    site.run(6 + 2 * site.interval_s);
     site.world.check_flow();
     site.world.fail_over_in_each_group();
     site.world.judge_without_routes()
+}
+
+/// Returns the time within which maestro must have noticed a change, in seconds.
+fn notice_s(site: &Site) -> u64 {
+    36 + 7 * site.interval_s
+}
+
+/// Checks the status and the rows after a remedy. That may take effect only at maestro's next attempt, within a minute.
+fn check_status_at_rest(site: &mut Site) {
+    site.run(60 + notice_s(site));
+    check_status(site);
+    let doubled = site.doubled_rows(site.world.now_us() - 3 * site.interval_s * SECOND_US);
+    site.world.violations(Rule::MissedAlarm, doubled);
 }
 
 fn check_status(site: &mut Site) {

@@ -9,22 +9,25 @@ use maestro::report::Severity;
 use maestro::report::status::{self, Verdict};
 use maestro::util::Name;
 
-use super::site::{INTERVAL_US, Site, nodes};
+use super::site::{Site, nodes};
 use crate::harness::judgement::{Failure, Rule};
 use crate::harness::world::SECOND_US;
 
-/// A metric set that should be sampled is missing if it has had no row for this long.
-const WINDOW_US: u64 = 16 * SECOND_US;
 const PERIODIC_PLUGINS: [&str; 3] = ["meminfo", "loadavg", "vmstat"];
 
 impl Site {
-    fn live_nodes(&self) -> Vec<Name> {
+    /// A metric set that should be sampled is missing if it has had no row for this long.
+    fn window_us(&self) -> u64 {
+        (10 + 3 * self.interval_s) * SECOND_US
+    }
+
+    pub(super) fn live_nodes(&self) -> Vec<Name> {
         nodes().filter(|node| self.world.is_up(node)).collect()
     }
 
     /// Returns the sets of a node that lack rows: those of its periodic plugins, and of its long-running tasks.
     fn missing_sets(&self, node: &Name) -> Vec<String> {
-        let (world, since_us) = (&self.world, self.world.now_us() - WINDOW_US);
+        let (world, since_us) = (&self.world, self.world.now_us() - self.window_us());
         let present = world.network.daemon(world.host(node)).unwrap().directory_sets(world.now_us()).into_iter();
         let tasks = present.filter(|set| set.schema == "tasks").map(|set| set.instance);
         let tasks = tasks.filter(|set| self.taken.get(set).is_some_and(|times| times.first() < Some(&since_us)));
@@ -80,29 +83,60 @@ impl Site {
 
     /// Compares the reported loss with the timer's samples that have no row. It may be off by one for each set and gap.
     pub(super) fn misreported_loss(&self, since_us: u64, outages: usize) -> Option<String> {
-        let stored: BTreeSet<(&String, u64)> =
-            self.world.network.rows.iter().map(|row| (&row.instance, row.sampled_us)).collect();
-        let (mut lost, mut sets) = (0, 0);
-        for (set, times) in &self.taken {
-            // LDMS needs a tick on each level to look a new set up.
-            let due = times.iter().filter(|time_us| time_us.is_multiple_of(INTERVAL_US)).skip(2);
-            let due: Vec<_> =
-                due.filter(|time_us| (since_us..self.world.now_us() - INTERVAL_US).contains(time_us)).collect();
-            lost += due.iter().filter(|time_us| !stored.contains(&(set, ***time_us))).count();
-            sets += usize::from(!due.is_empty());
-        }
-        let events = self.world.history.events.iter().filter(|(at_us, _)| *at_us >= since_us);
-        let reported: usize = events.filter_map(|(_, event)| Some(event.gap.as_ref()?.samples as usize)).sum();
+        let by_set = self.lost_by_set(since_us);
+        let (lost, sets, reported) = (by_set.iter().sum::<usize>(), by_set.len(), self.reported_loss(since_us));
         let is_right = if outages == 0 { reported <= lost } else { reported.abs_diff(lost) <= outages * sets };
         (!is_right).then(|| format!("the loss is misreported: {reported} instead of {lost} samples of {sets} sets"))
     }
 
-    /// Returns those of `codes` whose last event is not an end.
+    /// Checks that the loss of an alarm that has ended is reported, or is called unknown. maestro sees the start and
+    /// the end only at its surveys, and the remedy may cost a sample or two.
+    pub(super) fn understated_loss(&self, since_us: u64) -> Option<String> {
+        let margin = 2 + 6 / self.interval_s as usize;
+        let least: usize = self.lost_by_set(since_us).iter().map(|lost| lost.saturating_sub(margin)).sum();
+        let mut events = self.world.history.events.iter().filter(|(at_us, _)| *at_us >= since_us);
+        let reported = self.reported_loss(since_us);
+        (reported < least && !events.any(|(_, event)| event.is_loss_unknown))
+            .then(|| format!("the loss is understated: {reported} instead of at least {least} samples"))
+    }
+
+    /// Returns the samples since `since_us` that have several rows.
+    pub(super) fn doubled_rows(&self, since_us: u64) -> Option<String> {
+        let mut seen = BTreeSet::new();
+        let rows = self.world.network.rows.iter().filter(|row| row.sampled_us >= since_us);
+        let doubled: Vec<_> = rows.filter(|row| !seen.insert((&row.instance, row.sampled_us))).collect();
+        (!doubled.is_empty()).then(|| format!("rows are stored twice: {doubled:?}"))
+    }
+
+    /// Counts the timer's samples without a row, for each set that has had such samples since `since_us`.
+    fn lost_by_set(&self, since_us: u64) -> Vec<usize> {
+        let interval_us = self.interval_s * SECOND_US;
+        let stored: BTreeSet<(&String, u64)> =
+            self.world.network.rows.iter().map(|row| (&row.instance, row.sampled_us)).collect();
+        let mut lost = Vec::new();
+        for (set, times) in &self.taken {
+            // LDMS needs a tick on each level to look a new set up.
+            let due = times.iter().filter(|time_us| time_us.is_multiple_of(interval_us)).skip(2);
+            let due: Vec<_> =
+                due.filter(|time_us| (since_us..self.world.now_us() - interval_us).contains(time_us)).collect();
+            if !due.is_empty() {
+                lost.push(due.iter().filter(|time_us| !stored.contains(&(set, ***time_us))).count());
+            }
+        }
+        lost
+    }
+
+    fn reported_loss(&self, since_us: u64) -> usize {
+        let events = self.world.history.events.iter().filter(|(at_us, _)| *at_us >= since_us);
+        events.filter_map(|(_, event)| Some(event.gap.as_ref()?.samples as usize)).sum()
+    }
+
+    /// Returns those of `codes` whose start was logged, and whose last event is not an end.
     pub(super) fn without_end(&self, codes: impl Iterator<Item = String>) -> Vec<String> {
         let events = self.world.history.events.iter();
         let last: BTreeMap<&str, bool> = events.map(|(_, event)| (event.code.as_str(), event.is_resolved)).collect();
         codes
-            .filter(|code| last.get(code.as_str()) != Some(&true))
+            .filter(|code| last.get(code.as_str()) == Some(&false))
             .map(|code| format!("no end is logged for {code}"))
             .collect()
     }

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use maestro::config::model::Cluster;
 use maestro::ldmsd::LdmsVersion;
+use maestro::report::catalog::storage::DecompositionChanged;
 use maestro::simulation::daemon::JobEvent;
 use maestro::util::Name;
 use serde::{Deserialize, Serialize};
@@ -42,7 +44,12 @@ stores:
   jobs: { regex: "tasks|jobs|progress", daemons: top, plugin: csv, container: all, decomposition: /as_is.json }
 "#;
 
-pub(super) const INTERVAL_US: u64 = 2 * SECOND_US;
+/// The interval in [`YAML`], in seconds.
+pub(super) const WRITTEN_INTERVAL_S: u64 = 2;
+
+pub(super) fn with_interval(yaml: &str, interval_s: u64) -> Cluster {
+    read(&yaml.replace(&format!("interval: {WRITTEN_INTERVAL_S}s"), &format!("interval: {interval_s}s")))
+}
 
 pub(super) fn nodes() -> impl Iterator<Item = Name> {
     (1..=6).map(|number| name(&format!("node-{number}")))
@@ -57,9 +64,9 @@ pub(super) struct Job {
     tasks: u64,
 }
 
-/// Draws the jobs that start within `seconds`. A job and the pause after it each last 15 s on average.
-pub(super) fn draw_jobs(dice: &mut Dice, seconds: u64) -> Vec<Job> {
-    let next_after = |dice: &mut Dice, second: u64| (second + 1..).find(|_| dice.one_in(15)).unwrap();
+/// Draws the jobs that start within `seconds`. A job and the pause after it each last 7.5 intervals on average.
+pub(super) fn draw_jobs(dice: &mut Dice, seconds: u64, interval_s: u64) -> Vec<Job> {
+    let next_after = |dice: &mut Dice, second: u64| (second + 1..).find(|_| dice.one_in(15 * interval_s / 2)).unwrap();
     let mut jobs = Vec::new();
     for node in nodes() {
         let mut from = next_after(dice, 0);
@@ -74,6 +81,10 @@ pub(super) fn draw_jobs(dice: &mut Dice, seconds: u64) -> Vec<Job> {
 
 pub(super) struct Site {
     pub(super) world: World,
+    /// The interval of all plugins and updaters.
+    pub(super) interval_s: u64,
+    /// The current configuration, with the written interval.
+    pub(super) yaml: String,
     jobs: Vec<Job>,
     /// The times of the samples that the nodes have taken, by metric set.
     pub(super) taken: BTreeMap<String, BTreeSet<u64>>,
@@ -87,14 +98,24 @@ pub(super) struct Site {
 impl Site {
     /// Creates a site with ten minutes of jobs.
     pub(super) fn new(seed: u64, version: LdmsVersion, yaml: &str) -> Site {
-        Site::of(World::new(seed, version, read(yaml)), draw_jobs(&mut Dice::new(seed), 600))
+        Site::of(
+            World::new(seed, version, read(yaml)),
+            WRITTEN_INTERVAL_S,
+            draw_jobs(&mut Dice::new(seed), 600, WRITTEN_INTERVAL_S),
+        )
     }
 
-    pub(super) fn of(mut world: World, jobs: Vec<Job>) -> Site {
+    pub(super) fn of(mut world: World, interval_s: u64, jobs: Vec<Job>) -> Site {
         // The oracle of these worlds judges these conditions, and its faults last to the end.
-        world.history.expected_findings = MISTAKES.into();
+        world.history.expected_findings = MISTAKES.into_iter().chain([DecompositionChanged::CODE]).collect();
         world.skip_convergence_check();
-        Site { world, jobs, taken: BTreeMap::new(), is_scheduling: true, tasks: BTreeMap::new(), seconds: 0 }
+        let (yaml, taken, tasks) = (YAML.to_owned(), BTreeMap::new(), BTreeMap::new());
+        Site { world, interval_s, yaml, jobs, taken, is_scheduling: true, tasks, seconds: 0 }
+    }
+
+    pub(super) fn configure(&mut self, yaml: String) {
+        self.world.configure(with_interval(&yaml, self.interval_s));
+        self.yaml = yaml;
     }
 
     pub(super) fn run(&mut self, seconds: u64) {
@@ -108,7 +129,7 @@ impl Site {
                     if job.to == self.seconds { self.end_job(&node) } else { self.start_job(&node, job.tasks) }
                 }
                 // The application has a timer of its own, which happens to match the plugin's interval.
-                if self.tasks.contains_key(&node) && self.seconds.is_multiple_of(2) {
+                if self.tasks.contains_key(&node) && self.seconds.is_multiple_of(self.interval_s) {
                     self.tell(&node, JobEvent::Publishes);
                 }
             }
