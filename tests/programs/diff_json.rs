@@ -113,6 +113,19 @@ async fn live_diff_only_queries_and_needs_neither_etcd_nor_maestro() {
     assert_eq!([&remark["kind"], &remark["daemons"]["names"]], ["unreachable", "sampler-3"]);
 }
 
+#[tokio::test]
+async fn live_diff_says_that_it_does_not_apply_beside_a_running_maestro() {
+    let (site, mut maestro) = Site::with_maestro().await;
+    maestro.until_healthy().await;
+    let diff = format!("--address {} diff --live --json cluster.yaml", maestro.address);
+    let is_exempted =
+        |report: Value| report["remarks"].as_array().unwrap().iter().any(|each| each["kind"] == "not_applicable");
+    assert!(is_exempted(json_of(&site, &diff, 0)));
+
+    maestro.end("KILL").await;
+    assert!(!is_exempted(json_of(&site, &diff, 0)));
+}
+
 #[test]
 fn live_diff_fails_if_no_daemon_responds() {
     Site::without_daemons().ctrl("--ldms_config cluster.yaml --diff --live").assert(1, &["sampler-[1-8]", "no daemon"]);

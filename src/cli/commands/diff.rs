@@ -33,8 +33,8 @@ const MAX_EXAMPLE_KEYS: usize = 4;
 /// The options of `maestro_ctrl diff`.
 #[derive(Debug, Clone, Args)]
 pub struct DiffArguments {
-    /// Query the running daemons, and show what a maestro that starts now would change on them. Needs neither etcd nor
-    /// a running maestro
+    /// Query the running daemons, and show what a maestro that starts now without saved state would change on them.
+    /// Needs neither etcd nor a running maestro
     #[arg(long, conflicts_with_all = ["verbose", "max_removed"])]
     pub live: bool,
 
@@ -259,7 +259,7 @@ impl Report {
 pub(super) fn style_for_loss(loss: Loss) -> Style {
     match loss {
         Loss::Data => AnsiColor::Red.on_default(),
-        Loss::Samples(_) | Loss::SamplesAbove(_) | Loss::QueuedRows => AnsiColor::Yellow.on_default(),
+        Loss::Unknown | Loss::Samples(_) | Loss::SamplesAbove(_) | Loss::QueuedRows => AnsiColor::Yellow.on_default(),
         Loss::Nothing => Style::new(),
     }
 }

@@ -161,8 +161,9 @@ record! {
         /// The name `updtr_N`, where N counts the updaters of the whole YAML.
         name: Name as External;
         /// `pull` fetches at every `interval`. `auto` fetches each metric set at the interval that its sampler hints.
-        /// With `push` or `onchange`, the producer sends the updates. On the LDMS development branch, maestro replaces
-        /// these two modes with `pull`.
+        /// With `onchange`, the producer sends each new sample. With `push`, it sends only what its owner pushes:
+        /// aggregators do that, and the sampler plugins of LDMS do not. On the LDMS development branch, maestro
+        /// replaces these two modes with `pull`.
         /// Type: `pull`, `auto`, `push`, `onchange`. Default: `pull`.
         mode: UpdaterMode = "mode", "updtr_add auto_interval=", "updtr_add push=";
         /// Time between two fetches, at least 1 ms.
@@ -263,7 +264,7 @@ record! {
         /// Type: string. Default: `listen_0`, `listen_1`, …
         name: Name as External = "name", "prdcr_listen_add name=";
         /// Endpoints that are expected to advertise themselves. The group does not connect to these endpoints, even if
-        /// `peers` lists them.
+        /// `peers` lists them, and reports a daemon that does not advertise as not collected.
         /// Type: hostlist. Default: None.
         endpoints: Vec<Name> as External = "names";
         /// Time that an aggregator waits before it retries a lost connection to an advertised daemon.

@@ -17,6 +17,7 @@ mod offsets;
 mod pace;
 mod plugin;
 mod policy_filter;
+mod pushing;
 mod relations;
 mod routes;
 mod row_identity;
@@ -57,6 +58,7 @@ pub use aggregator::{
 pub(crate) use aggregator::{Subscription, share_name};
 pub(crate) use differences::DEFAULT_MAX_REMOVED_PERCENT;
 pub use differences::{Removal, changes};
+pub(crate) use pushing::Pushing;
 pub use relations::{Relations, levels};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -27,6 +27,7 @@ fn read(node: &Node, name: Name, report: &Report) -> Option<Updater> {
     let updater = Updater::of(&fields);
     let mode = read_mode_in_ldmsd_notation(&fields);
     report.record_position(ClusterPart::Offset(name.clone()), fields.value_position("offset"));
+    report.record_position(ClusterPart::Mode(name.clone()), fields.value_position("mode"));
     report.record_position(ClusterPart::Producers(name.clone()), fields.value_position("producers"));
     report.record_position(ClusterPart::Sets(name.clone()), fields.value_position("sets"));
     fields.report_unknown_keys();

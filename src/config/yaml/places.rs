@@ -14,6 +14,8 @@ pub(crate) enum ClusterPart {
     Peers(Name),
     /// The offset of an updater.
     Offset(Name),
+    /// The mode of an updater.
+    Mode(Name),
     /// The producers that an updater fetches from.
     Producers(Name),
     /// The sets that an updater fetches.

@@ -121,6 +121,12 @@ pub enum Consequence {
     WithheldOnLdms44,
     #[serde(rename = "withheld_on_4_5")]
     WithheldOnLdms45,
+    NeverPushed,
+    PushNotVerified,
+    DecompositionNotVerified,
+    MetricsNotVerified,
+    OptionsNotVerified,
+    SelectionNotVerified,
 }
 
 /// An object in the configuration of a daemon, such as a plugin.
@@ -231,6 +237,14 @@ impl Consequence {
             Self::StorageEnds => "Storing stops for the previous schemas, unless another storage policy covers them.",
             Self::SamplingEnds => "Its metric sets are no longer sampled.",
             Self::SamplesSkipped => "Samples that are taken between two updates are not collected.",
+            Self::NeverPushed => {
+                "Collection from the samplers stops, because the plugins of LDMS never push. Use `mode: onchange`."
+            }
+            Self::PushNotVerified => "The updater gets only the metric sets that a plugin pushes itself.",
+            Self::DecompositionNotVerified => "Rows stop unless the aggregator has the file, and it fits the metrics.",
+            Self::MetricsNotVerified => "Rows stop for the metric sets that lack one of the metrics.",
+            Self::OptionsNotVerified => "Rows stop if the store plugin rejects the change.",
+            Self::SelectionNotVerified => "Only ldmsd can tell which metric sets are still selected.",
             Self::NoTakeover => "No other aggregator takes over the producers.",
             Self::MessagesDuplicated => "Streams and messages are delivered twice for a few seconds during a handover.",
             Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",

@@ -9,7 +9,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::config::model::{AggregatorGroup, Pace, Plugin, Updater, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Coverage, Pace, Plugin, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
 use crate::dry_run::MoveLosses;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
@@ -28,6 +28,8 @@ const CONNECT_DELAY_US: u64 = micros(CONNECT_TIME) / 2;
 pub enum Loss {
     #[serde(rename = "none")]
     Nothing,
+    /// The result depends on something that a preview cannot check.
+    Unknown,
     /// The approximate number of lost samples per metric set, on downstream aggregators only.
     #[serde(rename = "downstream_samples")]
     SamplesAbove(usize),
@@ -44,6 +46,7 @@ impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (count, place) = match *self {
             Loss::Nothing => return f.write_str("No samples are lost."),
+            Loss::Unknown => return f.write_str("Whether samples are lost is not verified."),
             Loss::SamplesAbove(count) => (count, " on downstream aggregators"),
             Loss::Samples(0) => return f.write_str("At most 1 sample of each metric set is lost."),
             Loss::Samples(count) => (count, ""),
@@ -59,6 +62,26 @@ pub(super) fn buffered_us(site: &IndexedCluster) -> u64 {
     shortest_us(site, |plugin| {
         let cards = plugin.config.iter().flat_map(|config| config.values_of("set_array_card"));
         cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
+    })
+}
+
+/// Returns the first updater on the way of a daemon's metric set that fetches less often than every `buffered_us`, and
+/// its group.
+pub(super) fn slower_updater<'s>(
+    site: &'s IndexedCluster,
+    daemon: &'s Name,
+    (set, schema): (&str, &str),
+    buffered_us: u64,
+) -> Option<(&'s Name, &'s Updater)> {
+    let mut groups = Vec::from_iter(site.groups_downstream_of([daemon]));
+    groups.sort_by_key(|group| site.relations.level_of(group));
+    groups.into_iter().find_map(|group| {
+        let updaters = site.cluster.groups[group].updaters.iter();
+        let selecting = updaters.filter(|updater| Coverage::of(updater).is_none_or(|sets| sets.may_fetch(set, schema)));
+        // The other modes follow the sampler.
+        let tick_us = |updater: &Updater| positive_us(&updater.interval).filter(|_| updater.mode == UpdaterMode::Pull);
+        let fastest = selecting.min_by_key(|updater| tick_us(updater))?;
+        (tick_us(fastest)? > buffered_us).then_some((group, fastest))
     })
 }
 

@@ -16,6 +16,7 @@ mod stores;
 mod takeover;
 #[cfg(test)]
 mod tests;
+mod unchecked;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -8,8 +8,9 @@ use std::time::Duration;
 use super::plugins::Configs;
 use super::{
     Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
+    unchecked,
 };
-use crate::config::model::Routes;
+use crate::config::model::{Pushing, Routes, Updater};
 use crate::desired::{
     self, Advertising, DaemonConfig, IndexedCluster, LastApplied, Roles, Step, Subject, Withheld, changes,
 };
@@ -85,7 +86,8 @@ impl Comparison<'_> {
                 };
                 let is_edited = was.zip(now.as_ref()).is_some_and(|(was, (_, is))| was != is);
                 let drops_sets = matches!(object, Subject::Updater(_)) && is_edited && self.drops_sets(daemons[0]);
-                let edit = Edit { object, was, now: now.as_ref(), withheld, drops_sets };
+                let knows_sets = matches!(object, Subject::Updater(_)) && is_edited && unchecked::knows_all_sets(after);
+                let edit = Edit { object, was, now: now.as_ref(), withheld, drops_sets, knows_sets };
                 if edit.follows_policies(configs) || self.follows_aggregator(edit) {
                     continue;
                 }
@@ -128,6 +130,8 @@ struct Edit<'a> {
     withheld: Option<Consequence>,
     /// Whether the change of the object keeps some metric sets from being fetched or stored.
     drops_sets: bool,
+    /// Whether `drops_sets` covers all metric sets.
+    knows_sets: bool,
 }
 
 impl<'a> Edit<'a> {
@@ -164,7 +168,7 @@ pub(super) fn found_object_change(
 ) -> Option<Change> {
     // The daemon's version has already decided what is withheld or cannot be reloaded.
     let unrestricted = &DaemonConfig::default();
-    let edit = Edit { object, was, now: Some(&(object.clone(), is)), withheld: None, drops_sets };
+    let edit = Edit { object, was, now: Some(&(object.clone(), is)), withheld: None, drops_sets, knows_sets: true };
     object_change(site, daemon, Configs { was: unrestricted, is: unrestricted }, edit)
 }
 
@@ -203,7 +207,8 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         }
     };
     let for_store = was.zip(now).and_then(|(was, (_, is))| stores::assess(site, daemon, object, was, is));
-    let (loss, mut consequences) = match edit.unloaded_plugin() {
+    let slower = was.zip(now).and_then(|(was, (_, is))| outpaced_updater(site, daemon, object, was, is));
+    let (mut loss, mut consequences) = match edit.unloaded_plugin() {
         // The daemon starts from a generated file, and nothing changes it while it runs.
         _ if !site.cluster.is_managed(daemon) => (Loss::Nothing, vec![Consequence::NewStartupFileRequired]),
         _ if edit.withheld == Some(Consequence::Withheld) => (Loss::Nothing, Vec::new()),
@@ -217,6 +222,19 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         }
         None => for_store.or_else(|| assess(site, daemon, object, was, now))?,
     };
+    let is_applied = site.cluster.is_managed(daemon)
+        && edit.withheld != Some(Consequence::Withheld)
+        && !consequences.contains(&Consequence::RestartRequired);
+    let slower = slower.filter(|_| is_applied);
+    if slower.is_some() {
+        loss = Loss::Data;
+        consequences.push(Consequence::SamplesSkipped);
+    } else if let Some((was, (_, is))) = was.zip(now).filter(|_| is_applied && loss != Loss::Data)
+        && let Some(doubt) = unchecked::doubt(site, daemon, object, (was, is), edit.knows_sets)
+    {
+        loss = loss.max(Loss::Unknown);
+        consequences.push(doubt);
+    }
     consequences
         .extend(was.zip(now).and_then(|(was, (_, is))| stores::effect_on_columns(site, daemon, object, was, is)));
     consequences.extend(edit.withheld);
@@ -227,10 +245,34 @@ fn object_change(site: &IndexedCluster, daemon: &Name, configs: Configs<'_>, edi
         ..Change::new(kind, loss, &format!("{object} {predicate}"))
     };
     let is_harmless_edit = kind != ChangeKind::ObjectAdded && consequences.is_empty();
-    if is_harmless_edit || matches!(loss, Loss::Samples(_) | Loss::QueuedRows) {
+    if is_harmless_edit || matches!(loss, Loss::Unknown | Loss::Samples(_) | Loss::QueuedRows) {
         change = change.stating_loss();
     }
+    if let Some((group, updater)) = slower {
+        let interval = updater.interval.in_units();
+        change.text = format!("{} Updater {} of {group} fetches only every {interval}.", change.text, updater.name);
+    }
     Some(change.causing(consequences))
+}
+
+/// Returns an updater that cannot keep up with a plugin whose interval gets shorter, and its group.
+fn outpaced_updater<'s>(
+    site: &'s IndexedCluster,
+    daemon: &'s Name,
+    object: &Subject,
+    was: &Options,
+    is: &Options,
+) -> Option<(&'s Name, &'s Updater)> {
+    let sampled_us =
+        interval_us(is).filter(|us| matches!(object, Subject::Plugin(_)) && Some(*us) < interval_us(was))?;
+    let text = |option: &str| is.get(option).map(String::as_str);
+    let buffered = text("set_array_card").and_then(|card| card.parse().ok()).unwrap_or(1);
+    let set = (text("instance").unwrap_or_default(), text("schema").or(text("plugin")).unwrap_or_default());
+    losses::slower_updater(site, daemon, set, sampled_us.saturating_mul(buffered))
+}
+
+fn interval_us(options: &Options) -> Option<u64> {
+    u64::try_from(Interval::parse(options.get("interval")?).ok()?.us()?).ok()
 }
 
 /// Returns the loss and the consequences when the options of an object go from `was` to `now`; `None` if the change has
@@ -249,8 +291,6 @@ fn assess(
     let is_renamed = now.is_some_and(|(other, _)| other != object);
     let is = now.map(|(_, is)| is);
     let changed = was.zip(is).map(|(was, is)| differing(was, is)).unwrap_or_default();
-    let interval_us =
-        |options: Option<&Options>| u64::try_from(Interval::parse(options?.get("interval")?).ok()?.us()?).ok();
     let samples = was.or(is)?.contains_key("interval");
     let groups = site.relations.groups_above(daemon).chain(site.relations.group_of(daemon));
     let is_subscribed_to = groups.map(|group| &site.cluster.groups[group]).any(|group| !group.subscriptions.is_empty());
@@ -280,12 +320,17 @@ fn assess(
         (StoragePolicy(_), ..) if changed.contains(&"schema") || changed.contains(&"regex") => {
             (Loss::Data, Some(Consequence::StorageEnds))
         }
-        (Updater(_), ..) if interval_us(is) > interval_us(was).max(Some(losses::buffered_us(site))) => {
+        (Updater(_), Some(old), Some(new)) if unchecked::pushing(site, daemon, old, new) == Pushing::Never => {
+            (Loss::Data, Some(Consequence::NeverPushed))
+        }
+        (Updater(_), ..)
+            if is.and_then(interval_us) > was.and_then(interval_us).max(Some(losses::buffered_us(site))) =>
+        {
             (Loss::Data, Some(Consequence::SamplesSkipped))
         }
         // A reload re-creates the sets.
         (Plugin(_), Some(old), Some(new)) if samples && (is_renamed || !applies_at_runtime(old, new)) => {
-            let loss = losses::of_new_set(site, daemon, interval_us(is));
+            let loss = losses::of_new_set(site, daemon, interval_us(new));
             let effects = [
                 (changed.contains(&"instance"), Consequence::SetsRenamed),
                 (changed.contains(&"producer"), Consequence::ProducerNameChanges),
@@ -294,6 +339,8 @@ fn assess(
             ];
             return Some((loss, effects.into_iter().filter_map(|(holds, effect)| holds.then_some(effect)).collect()));
         }
+        // The plugin can be stopped just before a sample, and started just after the new time of that sample.
+        (Plugin(_), ..) if samples && changed.contains(&"offset") => (Loss::Samples(0), None),
         // The file system of the aggregator cannot be checked from here.
         (Plugin(_), ..) if !samples && changed.contains(&"path") => {
             (Loss::Nothing, Some(Consequence::PathMustBeCreatable))
@@ -369,9 +416,9 @@ fn options(steps: &[Step]) -> Options {
         }
         for (attribute, value) in &command.attributes {
             match (command.verb, attribute) {
-                // Every policy covers all producers.
-                (_, Attribute::Name) | (Verb::StrgpPrdcrAdd, _) => {}
-                (Verb::UpdtrPrdcrAdd, _) => add("producers", value),
+                (_, Attribute::Name) => {}
+                (Verb::StrgpPrdcrAdd, _) if value == ".*" => {}
+                (Verb::StrgpPrdcrAdd | Verb::UpdtrPrdcrAdd, _) => add("producers", value),
                 (Verb::UpdtrMatchAdd, _) => add("sets", value),
                 (Verb::Env, Attribute::String) => {
                     let (variable, value) = value.split_once('=').unwrap_or((value, ""));

@@ -53,6 +53,7 @@ fn options_with_a_value_for_each_daemon() {
 fn unused_daemons() {
     assert_each_reported_once("doubts/forgotten-daemons", &[
         ("endpoints: *eps", "endpoints: sampler-[1-3]-ep", "22:14: warning", &["`sampler-4`", "`peers`"]),
+        ("samplers:\n  - d", "    prdcr_listen: [ { names: sampler-4-ep } ]\nsamplers:\n  - d", "23:14: warning", &["`sampler-4`", "`prdcr_listen.names`"]),
         ("\n        updaters:\n          - interval: 1s", "", "17:7: warning", &["`agg-[1-2]`", "`updaters: [ { interval: 1s } ]`"]),
         ("hosts: node-[1-4]\n    endpoints:\n      - names: &eps sampler-[1-4]-ep\n        ports: 10002", "hosts: localhost\n    endpoints:\n      - names: &eps sampler-[1-4]-ep\n        ports: '[1-4]'", "17:7: warning", &["`agg-1`", "`sampler-[1-4]`", "node-9"]),
         ("ports: 10002\n        maestro_comm: true", "ports: 10002", "5:7: warning", &["`sampler-[1-4]`", "`maestro_comm: true`"]),
@@ -66,6 +67,7 @@ fn updaters_and_stores_that_match_nothing() {
         ("- interval: 1s", "- interval: 1s\n            producers: node-.*", "21:24: warning", &["`producers`", "`sampler-[1-4]-ep`"]),
         ("- interval: 1s", "- interval: 1s\n            sets: [ { regex: memifno, field: schema } ]", "21:19: warning", &["`sets`", "`meminfo`"]),
         ("- interval: 1s", "- interval: 1s\n            sets: [ { regex: /meminfo$, field: inst } ]", "21:19: warning", &["`sets`", "`sampler-1/meminfo1`"]),
+        ("- interval: 1s", "- interval: 1s\n            mode: push", "21:19: warning", &["`mode: push`", "`mode: onchange`"]),
         ("schema: meminfo", "schema: memifno", "28:45: warning", &["`memifno`", "`meminfo`"]),
     ]);
     let unknown = CLUSTER.replace("name: meminfo,", "name: site_special,").replace("schema: meminfo", "schema: power");

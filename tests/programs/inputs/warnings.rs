@@ -187,3 +187,23 @@ aggregators:
         assert_eq!(check_strictly(&exact).stderr, "");
     }
 }
+
+#[test]
+fn collected_daemon_without_plugins_gets_a_note() {
+    let yaml = r#"
+daemons: [ { names: "d-[1-3]", hosts: "h-[1-3]", endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+samplers: [ { daemons: d-1, plugins: [ { name: meminfo, interval: 2s } ] } ]
+aggregators: [ { daemons: d-3, peers: [ { daemons: "d-[1-2]", updaters: [ { interval: 2s } ] } ] } ]
+"#;
+    check_strictly(yaml).assert(0, &["c.yaml:4:", "note: ", "`d-2`", "`samplers`"]);
+}
+
+#[test]
+fn push_towards_a_plugin_of_the_site_gets_a_note() {
+    let yaml = r#"
+daemons: [ { names: "d-[1-2]", hosts: "h-[1-2]", endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+samplers: [ { daemons: d-1, plugins: [ { name: site_power, interval: 2s } ] } ]
+aggregators: [ { daemons: d-2, peers: [ { daemons: d-1, updaters: [ { interval: 2s, mode: push } ] } ] } ]
+"#;
+    check_strictly(yaml).assert(0, &["c.yaml:4:", "note: ", "`mode: onchange`"]);
+}

@@ -106,7 +106,7 @@ fn apply_edits_in(
 fn predicted_samples(predicted: &[Change]) -> usize {
     let samples = predicted.iter().map(|change| match change.loss {
         Loss::Samples(count) | Loss::SamplesAbove(count) => count,
-        Loss::Data | Loss::Nothing | Loss::QueuedRows => 0,
+        Loss::Data | Loss::Nothing | Loss::Unknown | Loss::QueuedRows => 0,
     });
     samples.max().unwrap_or(0)
 }

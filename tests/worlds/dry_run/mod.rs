@@ -3,3 +3,4 @@
 pub(crate) mod diff;
 pub(crate) mod plan;
 pub(crate) mod takeover;
+mod unchecked;

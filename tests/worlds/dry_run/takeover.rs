@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use maestro::agent::ConnectionInfo;
+use maestro::config::model::Cluster;
 use maestro::controller::{CheckpointEntries, Rebalance, Rehearsal};
-use maestro::dry_run::impact::{Change, ChangeKind, Consequence, Loss, ObjectKind, predict_takeover};
+use maestro::dry_run::impact::{self, Change, ChangeKind, Consequence, Loss, ObjectKind, RemarkKind, predict_takeover};
 use maestro::ldmsd::{Attribute, LdmsVersion, Verb};
 use maestro::report::catalog::daemon_settings::DuplicateUpdaters;
 use maestro::simulation::VirtualAgent;
@@ -99,6 +100,10 @@ const EDITS: [(&str, &str); 12] = [
 ];
 
 fn predict(world: &mut World) -> Vec<Change> {
+    preview(world).changes
+}
+
+fn preview(world: &mut World) -> impact::Takeover {
     let (now, now_us, numbering) = (world.now(), world.now_us(), world.numbering());
     let mut rehearsal = Rehearsal::new(Arc::clone(&world.cluster), now);
     for target in rehearsal.targets() {
@@ -114,7 +119,7 @@ fn predict(world: &mut World) -> Vec<Change> {
             }
         }
     }
-    predict_takeover(rehearsal).changes
+    predict_takeover(rehearsal)
 }
 
 /// Returns the aggregators on which each producer is started.
@@ -333,4 +338,47 @@ fn takeover_with_any_settings_is_predicted() {
     // The configurations are drawn with and without advertisers.
     let draw = |seed| draw(seed, Variant::Peers, &[LdmsVersion::V44, LdmsVersion::V45], config);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_takeover);
+}
+
+/// Previews a takeover with `later` of daemons that run from the files for `earlier`.
+fn preview_between(earlier: Cluster, later: Cluster) -> impact::Takeover {
+    as_written("the test chooses the kind of producer");
+    let mut world = World::new(1, LdmsVersion::V45, earlier);
+    let files = commands_of_files(&world, LdmsVersion::V45);
+    assert_eq!(run_files(&mut world, &files), [""; 0]);
+    world.configure(later);
+    world.run_for(20 * SECOND_US);
+    world.skip_convergence_check();
+    preview(&mut world)
+}
+
+#[test]
+fn objects_that_would_double_the_rows_are_named() {
+    let old_plugin = TREE.replace("[ meminfo,", "[ old,").replace("meminfo: { name:", "old: { plugin:");
+    for (earlier, code) in
+        [(TREE.replace("  memory:", "  old:"), "DUPLICATE_STORAGE_POLICIES"), (old_plugin, "DUPLICATE_PLUGINS")]
+    {
+        let remarks = preview_between(read(&earlier), read(TREE)).remarks;
+        let remark = remarks.iter().find(|remark| remark.code.as_ref().is_some_and(|found| found.as_str() == code));
+        assert!(remark.is_some_and(|remark| remark.text.contains("stop name=")), "{remarks:#?}");
+    }
+}
+
+#[test]
+fn running_list_of_metrics_that_the_file_lacks_is_a_change() {
+    let earlier = TREE.replace("container: all", "container: all, metrics: [ component_id, metric_4 ]");
+    let changes = preview_between(read(&earlier), read(TREE)).changes;
+    let change = changes.iter().find(|change| change.consequences.contains(&Consequence::ColumnsChange));
+    assert!(change.is_some_and(|change| change.text.contains("stores 2 metrics")), "{changes:#?}");
+}
+
+#[test]
+fn moves_of_a_group_that_switches_between_peers_and_advertise_are_not_predicted() {
+    let (peers, advertisers) = (read(TREE), Variant::Advertise.rewrite(read(TREE)));
+    for (earlier, later) in [(peers.clone(), advertisers.clone()), (advertisers, peers)] {
+        let impact::Takeover { changes, remarks } = preview_between(earlier, later);
+        let exempted = remarks.iter().filter(|remark| remark.kind == RemarkKind::NotApplicable);
+        assert_eq!(exempted.map(|remark| remark.daemons.folded()).collect::<Vec<_>>(), ["agg-[1-3]"]);
+        assert!(changes.iter().all(|change| change.moved_producers == 0), "{changes:#?}");
+    }
 }

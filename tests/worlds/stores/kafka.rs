@@ -139,6 +139,12 @@ fn diff_states_what_a_change_of_a_kafka_store_costs() {
         cost(&plain, &kafka("/b")),
         [(Loss::Nothing, vec![Consequence::RestartRequired, Consequence::AppliedOnLdms44])]
     );
-    assert_eq!(cost(&plain, &plain.replace("/rows.json", "/other.json")), [(Loss::QueuedRows, vec![])]);
-    assert_eq!(cost(&avro, &avro_kafka("/b")), [(Loss::QueuedRows, vec![Consequence::StopBlocks])]);
+    assert_eq!(
+        cost(&plain, &plain.replace("/rows.json", "/other.json")),
+        [(Loss::QueuedRows, vec![Consequence::DecompositionNotVerified])]
+    );
+    assert_eq!(
+        cost(&avro, &avro_kafka("/b")),
+        [(Loss::QueuedRows, vec![Consequence::StopBlocks, Consequence::OptionsNotVerified])]
+    );
 }

@@ -39,6 +39,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     stores::check(cluster, &relations, &data, report);
     unstored::check(cluster, &relations, &data, report);
     let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
+    updaters::check_push(&resolved, &relations, report);
     placement::check(&resolved, &relations, report);
     if !has_useless_updater {
         unpulled::check(&resolved, &relations, report);

@@ -1,7 +1,7 @@
-//! Warns about updaters that match no producer or no metric set.
+//! Warns about updaters that match no producer or no metric set, or that wait for a push in vain.
 
 use super::data::{SampledData, default_set_names, has_only_default_set_names};
-use crate::config::model::{AggregatorGroup, Cluster, MatchField, Relations, Updater};
+use crate::config::model::{AggregatorGroup, Cluster, MatchField, Pushing, Relations, Updater};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::regex::matches_any;
@@ -48,6 +48,29 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, data: &SampledData
         }
     }
     has_warned
+}
+
+/// `cluster` must be resolved for the daemons.
+pub(super) fn check_push(cluster: &Cluster, relations: &Relations, report: &Report) {
+    const HELP: &str = "write `mode: onchange`, which sends each new sample, or remove `mode`";
+    for (name, group) in &cluster.groups {
+        for updater in &group.updaters {
+            let place = ClusterPart::Mode(updater.name.clone());
+            match cluster.pushing(relations, name, updater) {
+                Pushing::Harmless => {}
+                Pushing::Unknown => report.note_at(
+                    &place,
+                    "with `mode: push`, this updater gets only the sets that a sampler plugin pushes itself".to_owned(),
+                    format!("unless your plugins do that, {HELP}"),
+                ),
+                Pushing::Never => report.warn_at(
+                    &place,
+                    "with `mode: push`, this updater will collect nothing from the sampler plugins of LDMS",
+                    HELP,
+                ),
+            }
+        }
+    }
 }
 
 fn check_producers(group: &AggregatorGroup, updater: &Updater, report: &Report) -> bool {

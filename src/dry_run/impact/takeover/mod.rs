@@ -1,5 +1,6 @@
 //! Describes what a maestro that starts now would do to the running daemons. All decisions come from a [`Rehearsal`].
 
+mod columns;
 mod data;
 mod moves;
 mod objects;
@@ -7,6 +8,7 @@ mod remarks;
 
 use serde::Serialize;
 
+use self::columns::SetWidths;
 use self::data::DataFlow;
 use self::remarks::Remarks;
 pub use self::remarks::{Remark, RemarkKind};
@@ -14,6 +16,7 @@ use super::{Change, Changes};
 use crate::controller::Rehearsal;
 use crate::desired::untouched_objects;
 use crate::dry_run::configured;
+use crate::util::NameSet;
 
 /// The result of `diff --live`. Its JSON is a stable interface.
 #[derive(Debug, Serialize)]
@@ -28,23 +31,34 @@ pub fn predict_takeover(mut rehearsal: Rehearsal) -> Takeover {
     let mut changes = Changes::default();
     let mut remarks = Remarks::default();
     let placement = rehearsal.adopt();
+    let mut forecasts = Vec::new();
     for (group, scenario) in configured(&placement, &rehearsal.site().cluster) {
         // maestro plans a group only if it reaches one of its aggregators.
         if placement.get(&group).is_some_and(|now| now.candidates.iter().any(|candidate| candidate.is_up)) {
             let forecast = scenario.forecast();
-            moves::record(rehearsal.site(), &group, &forecast, &mut changes);
             rehearsal.settle(&group, moves::new_owners(&forecast));
+            forecasts.push((group, forecast));
         }
     }
-    let mut data = DataFlow::default();
+    let (mut data, mut widths) = (DataFlow::default(), SetWidths::default());
+    let mut switching = NameSet::default();
     let conditions = rehearsal.reconcile(|site, daemon, intent| {
         let untouched = untouched_objects(&intent.config, intent.observed, intent.last_applied, intent.numbering);
         let drops = data.follow(site, daemon, intent, &untouched);
         objects::record(site, daemon, intent, drops, &mut changes);
+        widths.follow(daemon, intent, &mut changes);
+        switching.extend(moves::switching_group(site, daemon, intent).cloned());
         moves::record_duplicates(site, daemon, intent, &placement, &mut changes);
         remarks.add_unreported(daemon, intent);
         remarks.add_untouched(daemon, intent.observed, untouched);
     });
+    for (group, forecast) in &forecasts {
+        if switching.contains(group) {
+            remarks.add_switch(rehearsal.site(), group);
+        } else {
+            moves::record(rehearsal.site(), group, forecast, &mut changes);
+        }
+    }
     data.record(&mut changes);
     remarks.add_uncompared(&rehearsal);
     Takeover { changes: changes.into_list(), remarks: remarks.into_list(&conditions) }

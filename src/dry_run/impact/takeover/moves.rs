@@ -1,6 +1,6 @@
 //! Describes where a takeover starts and stops producers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use crate::controller::Intent;
 use crate::desired::{IndexedCluster, Run};
@@ -31,6 +31,25 @@ pub(super) fn record(site: &IndexedCluster, name: &Name, forecast: &Forecast, ch
         changes.record_for_producers(producers, change.in_group(name));
     }
     changes.record_unserved(name, forecast);
+}
+
+/// Returns the group of an aggregator if it collects a daemon through `peers` that is to advertise itself, or the
+/// reverse. The new producers do not exist yet, so their places cannot be predicted.
+pub(super) fn switching_group<'s>(site: &'s IndexedCluster, daemon: &Name, intent: &Intent<'_>) -> Option<&'s Name> {
+    let group = site.relations.group_of(daemon)?;
+    let advertising = site.relations.daemons_advertising_to(group).filter_map(|name| site.cluster.daemons.get(name));
+    let advertised: HashSet<(&str, u16)> = advertising
+        .flat_map(|daemon| daemon.endpoints.iter().map(|endpoint| (daemon.host_of(endpoint), endpoint.port)))
+        .collect();
+    let mut started = intent.observed.producers.values().filter(|found| found.state.is_started());
+    let switches = started.any(|found| {
+        if found.is_advertised() {
+            found.sets.iter().any(|set| site.peer_named_by(group, &set.instance).is_some())
+        } else {
+            advertised.contains(&(found.host.as_str(), found.port))
+        }
+    });
+    switches.then_some(group)
 }
 
 /// Records the producers that an aggregator stops although it does not hand them over.

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::controller::{Intent, Rehearsal};
-use crate::desired::{LastApplied, Subject, changes};
+use crate::desired::{IndexedCluster, LastApplied, Subject, changes};
 use crate::dry_run::impact::objects::advertiser_to;
 use crate::ldmsd::{Observation, Verb};
 use crate::report::{Code, Condition};
@@ -36,6 +36,8 @@ pub enum RemarkKind {
     Unverified,
     /// The status would report this after the takeover.
     Condition,
+    /// The preview, or a part of it, does not hold for these daemons.
+    NotApplicable,
 }
 
 impl fmt::Display for Remark {
@@ -118,6 +120,14 @@ impl Remarks {
                 daemon,
                 format!("left running, but not restored after a restart of ldmsd: {objects}."),
             );
+        }
+    }
+
+    pub(super) fn add_switch(&mut self, site: &IndexedCluster, group: &Name) {
+        let text = "not verified: where the producers move, and what that loses, because the group switches between \
+                    `peers` and `advertise`.";
+        for aggregator in &site.cluster.groups[group].aggregators {
+            self.add(RemarkKind::NotApplicable, aggregator, text.to_owned());
         }
     }
 
