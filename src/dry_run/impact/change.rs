@@ -127,6 +127,7 @@ pub enum Consequence {
     MetricsNotVerified,
     OptionsNotVerified,
     SelectionNotVerified,
+    AccessNotVerified,
 }
 
 /// An object in the configuration of a daemon, such as a plugin.
@@ -245,6 +246,7 @@ impl Consequence {
             Self::MetricsNotVerified => "Rows stop for the metric sets that lack one of the metrics.",
             Self::OptionsNotVerified => "Rows stop if the store plugin rejects the change.",
             Self::SelectionNotVerified => "Only ldmsd can tell which metric sets are still selected.",
+            Self::AccessNotVerified => "Collection stops unless the aggregator's user may still read the metric sets.",
             Self::NoTakeover => "No other aggregator takes over the producers.",
             Self::MessagesDuplicated => "Streams and messages are delivered twice for a few seconds during a handover.",
             Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",

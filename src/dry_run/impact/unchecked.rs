@@ -32,6 +32,10 @@ pub(super) fn doubt(
         Subject::Plugin(_) if PluginLibrary::named(is.get("plugin")?).stores() => {
             changed.iter().any(|option| *option != "path").then_some(Consequence::OptionsNotVerified)
         }
+        Subject::Plugin(_) if ["perm", "uid", "gid"].iter().any(|option| changed.contains(option)) => {
+            let is_open = is.get("perm").is_some_and(|perm| perm.ends_with(['4', '5', '6', '7']));
+            (!is_open).then_some(Consequence::AccessNotVerified)
+        }
         _ => None,
     }
 }

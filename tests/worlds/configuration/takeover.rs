@@ -164,7 +164,7 @@ fn running_list_of_metrics_that_the_file_lacks_raises_no_alarm() {
 
 /// Sends a daemon the commands that the advice of a condition quotes, for the object of this name.
 fn follow_advice(world: &mut World, code: &str, daemon: &str, object: &str) {
-    let condition = world.status().findings.into_iter().find(|found| found.code.as_str() == code).expect(code);
+    let condition = world.status().findings.into_iter().find(|found| found.code.as_str() == code).unwrap();
     world.history.excuse_findings(&condition.code);
     assert!(condition.what.contains(object), "{}", condition.what);
     for quoted in condition.doing.split('`').filter(|text| text.contains("name=")) {

@@ -11,11 +11,15 @@ fn predict(yaml: &str, edit: (&str, &str)) -> Change {
 
 #[test]
 fn change_that_only_ldmsd_can_judge_is_not_verified() {
-    use Consequence::{DecompositionNotVerified, MetricsNotVerified, OptionsNotVerified, SelectionNotVerified};
+    use Consequence::{
+        AccessNotVerified, DecompositionNotVerified, MetricsNotVerified, OptionsNotVerified, SelectionNotVerified,
+    };
 
     let with_own_plugin =
         TREE.replace("name: loadavg, interval: 1s, config: [ { schema: loadavg } ]", "name: own, interval: 1s");
+    let readable = TREE.replace("{ schema: meminfo }", "{ schema: meminfo, perm: '0444' }");
     for (yaml, edit, doubt) in [
+        (&*readable, ("0444", "0400"), AccessNotVerified),
         (TREE, ("container: all", "container: all, decomposition: /rows.json"), DecompositionNotVerified),
         (TREE, ("container: all", "container: new, metrics: [ MemFre ]"), MetricsNotVerified),
         (TREE, ("container: all", "container: all, producers: [ { regex: agg-1 } ]"), SelectionNotVerified),

@@ -33,6 +33,8 @@ fn aggregator_that_returns_without_its_policy_gets_no_producers_until_it_stores(
             world.restart(&aggregator);
             world.undrain(&aggregator);
 
+            assert_eq!(rows_in(&mut world, 30, "memory"), 6 * 6);
+            world.start_maestro();
             assert_eq!(rows_in(&mut world, 100, "memory"), 6 * 20);
             assert_eq!(world.verdict().0, Verdict::Warning);
 
