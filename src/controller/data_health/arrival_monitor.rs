@@ -77,8 +77,9 @@ pub(in crate::controller) struct ArrivalMonitor {
     has_adopted: bool,
     /// A problem that is first seen by this time may have begun before this instance watched the daemons.
     unseen_until: MonoTime,
-    /// The sets that the last survey found missing for a cause that a second survey has to confirm.
-    suspects: BTreeSet<(Cause, Arc<str>)>,
+    /// The sets that the last survey found missing for a cause that a second survey has to confirm, each with its
+    /// [`Missing::since`].
+    suspects: Suspects,
     policy_facts: PolicyFacts,
     file_columns: FileColumns,
     hidden_sets: HiddenSets,
@@ -90,6 +91,8 @@ pub(in crate::controller) struct ArrivalMonitor {
     /// How many producers each aggregator has memory for, if that is fewer than its group has.
     producer_limits: BTreeMap<Name, u32>,
 }
+
+type Suspects = BTreeMap<(Cause, Arc<str>), MonoTime>;
 
 #[derive(Debug)]
 struct Alert {
@@ -315,7 +318,7 @@ impl ArrivalMonitor {
         let mut alerts = Vec::new();
         for (group, planner, mut missing) in missing_by_group {
             missing.extend(undelivered.extract_if(.., |(collecting, _)| *collecting == group).map(|(_, set)| set));
-            missing.retain(|set| self.confirm(set, &previous_suspects));
+            missing.retain_mut(|set| self.confirm(set, &previous_suspects));
             stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
 
             let copies = surveyed_copies(state, group);
@@ -354,14 +357,17 @@ impl ArrivalMonitor {
     ///
     /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must
     /// agree.
-    fn confirm(&mut self, missing: &Missing, previous_suspects: &BTreeSet<(Cause, Arc<str>)>) -> bool {
+    fn confirm(&mut self, missing: &mut Missing, previous_suspects: &Suspects) -> bool {
         if missing.cause == Cause::SameName {
             return true;
         }
         let suspect = (missing.cause.clone(), Arc::clone(&missing.set));
-        let is_confirmed = previous_suspects.contains(&suspect);
-        self.suspects.insert(suspect);
-        is_confirmed
+        let first_since = previous_suspects.get(&suspect).copied();
+        if matches!(missing.cause, Cause::NotStored { .. }) {
+            missing.since = first_since.unwrap_or(missing.since);
+        }
+        self.suspects.insert(suspect, missing.since);
+        first_since.is_some()
     }
 
     /// Replaces the active alerts. Returns how the others ended, and the losses of plugins that have not recovered.

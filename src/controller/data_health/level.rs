@@ -91,7 +91,7 @@ pub(crate) struct Missing {
     pub difference: Option<MetricDifference>,
     /// The set's sampling schedule, if it is known.
     pub sampled: Option<Ticks>,
-    /// Since when polls have shown no change in the set.
+    /// When the last sample that has arrived, or was stored, was first seen.
     pub since: MonoTime,
     /// The memory that a copy of the set needs; 0 unless a lack of memory is the cause and the size is known.
     pub size_bytes: u64,

@@ -190,6 +190,11 @@ impl PolicyCheck<'_> {
         let sampler = self.arrived.get(set)?.sampler.clone();
         let by = if fault.affects_whole_plugin() { &self.policy.plugin } else { &self.policy.name };
         let cause = Cause::NotStored { aggregator: self.aggregator.clone(), by: by.clone(), fault };
-        Some(Missing { policy: Some(self.policy.name.clone()), ..self.level.missing(cause, set, copy, sampler) })
+        let missing = self.level.missing(cause, set, copy, sampler);
+        // The copy keeps advancing, and its newest sample is among those that were not stored.
+        let progress = self.copies.store_progress.get(&self.policy.name).and_then(|by_set| by_set.get(set));
+        let unstored = progress.map_or(0, StoreProgress::unstored_samples).max(1);
+        let step = missing.sampled.map(|ticks| ticks.interval()).max(self.level.fetch_interval).unwrap_or_default();
+        Some(Missing { policy: Some(self.policy.name.clone()), since: missing.since - unstored * step, ..missing })
     }
 }

@@ -44,6 +44,11 @@ impl StoreProgress {
         self.stalled_polls > 0
     }
 
+    /// Returns how many samples are known to have arrived since the last stored one.
+    pub(in crate::controller) fn unstored_samples(&self) -> u32 {
+        self.stalled_polls
+    }
+
     pub(in crate::controller) fn stored_samples(&self) -> u64 {
         self.stored.map_or(0, |stored| stored.samples)
     }

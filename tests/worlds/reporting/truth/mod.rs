@@ -157,8 +157,10 @@ pub(crate) fn judge_truth(scenario: &ChangedSite) -> Judgement {
     }
 
     if !conditions.is_empty() {
+        let mut remedies = 0;
         for remedy in [scenario.remedy, Remedy::Undo, Remedy::RestartStore] {
             if !site.deciding_conditions().is_empty() {
+                remedies += 1;
                 site.remedy(remedy, change);
                 check_status_at_rest(&mut site);
             }
@@ -166,12 +168,12 @@ pub(crate) fn judge_truth(scenario: &ChangedSite) -> Judgement {
         let unended = site.without_end(conditions.into_iter().map(|(code, _)| code));
         site.world.violations(Rule::StatusStaysWrong, unended);
         if scenario.keeps_maestro && !scenario.from_start {
-            site.world.violations(Rule::WrongEstimate, site.understated_loss(changed_us));
+            site.world.violations(Rule::WrongEstimate, site.understated_loss(changed_us, remedies));
         }
     }
     // The first samples of a job are never collected.
     site.is_scheduling = false;
-    site.run(6 + 2 * site.interval_s);
+    site.run(2 + 4 * site.interval_s);
     site.world.check_flow();
     site.world.fail_over_in_each_group();
     site.world.judge_without_routes()

@@ -90,9 +90,9 @@ impl Site {
     }
 
     /// Checks that the loss of an alarm that has ended is reported, or is called unknown. maestro sees the start and
-    /// the end only at its surveys, and the remedy may cost a sample or two.
-    pub(super) fn understated_loss(&self, since_us: u64) -> Option<String> {
-        let margin = 2 + 6 / self.interval_s as usize;
+    /// the end only at its surveys, and each remedy may cost a sample or two.
+    pub(super) fn understated_loss(&self, since_us: u64, remedies: usize) -> Option<String> {
+        let margin = remedies * (2 + 6 / self.interval_s as usize);
         let least: usize = self.lost_by_set(since_us).iter().map(|lost| lost.saturating_sub(margin)).sum();
         let mut events = self.world.history.events.iter().filter(|(at_us, _)| *at_us >= since_us);
         let reported = self.reported_loss(since_us);
