@@ -97,7 +97,6 @@ fn report_status_usage_error(error: &clap::Error) -> ExitCode {
 async fn discover_and_run(mut invocation: Invocation, started: Instant) -> anyhow::Result<ExitCode> {
     let Invocation { command, selection, .. } = &mut invocation;
     let is_offline = match command {
-        Command::Diff(arguments) => arguments.options.live,
         Command::Check(_)
         | Command::Generate(_)
         | Command::Explain(_)
