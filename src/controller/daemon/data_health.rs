@@ -145,7 +145,7 @@ impl Reconciler {
         self.retries.refusals().any(|(refused, refusal)| *refused == subject && !refusal.may_mean_missing_device())
     }
 
-    fn refused_plugins(&self) -> BTreeSet<Name> {
+    pub(super) fn refused_plugins(&self) -> BTreeSet<Name> {
         let plugins = self.retries.refusals().filter_map(|(subject, _)| match subject {
             Subject::Plugin(plugin) => Some(plugin.clone()),
             _ => None,

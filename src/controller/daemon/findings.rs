@@ -80,13 +80,14 @@ impl Reconciler {
     /// Finds storage policies and plugins that maestro did not create, and that double the rows of its own.
     fn doubled_data(&self, config: &DaemonConfig) -> Vec<Finding> {
         let mut findings = Vec::new();
-        let policies = duplicate_policies(config, &self.observed);
+        let policies =
+            duplicate_policies(config, &self.observed, |policy| self.view.idle_policies.contains_key(policy));
         if !policies.is_empty() {
             let finding =
                 Finding::new(|all| DuplicateStoragePolicies { aggregators: all.places, policies: all.objects });
             findings.push(finding.with_objects(policies));
         }
-        for (plugin, can_unload) in duplicate_plugins(config, &self.observed, self.numbering) {
+        for (plugin, can_unload) in duplicate_plugins(config, &self.observed, self.numbering, &self.refused_plugins()) {
             findings.push(Finding::new(move |all| DuplicatePlugins {
                 samplers: all.places,
                 plugin: plugin.clone(),

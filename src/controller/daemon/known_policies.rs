@@ -10,6 +10,9 @@ use crate::ldmsd::decomposition::{Decomposition, Decompositions};
 use crate::report::catalog::storage::DecompositionChanged;
 use crate::util::{Name, NameSet};
 
+/// `strgp_stop`, `strgp_del`, `strgp_add` and `strgp_start`.
+pub(super) const COMMANDS_TO_RECREATE: u64 = 4;
+
 /// The storage policies of the current process whose creation maestro has seen.
 #[derive(Debug, Default)]
 pub(super) struct KnownPolicies {
@@ -17,11 +20,13 @@ pub(super) struct KnownPolicies {
     decompositions: BTreeMap<Name, Option<Decomposition>>,
     /// The policies that have just been created, and whose file is being read.
     unread: NameSet,
+    /// Another writer may have re-created a policy between two probes.
+    pub(super) are_doubted: bool,
 }
 
 impl KnownPolicies {
     pub(super) fn from_record(decompositions: &BTreeMap<Name, Option<Decomposition>>) -> KnownPolicies {
-        KnownPolicies { decompositions: decompositions.clone(), unread: NameSet::default() }
+        KnownPolicies { decompositions: decompositions.clone(), ..KnownPolicies::default() }
     }
 
     pub(super) fn to_record(&self) -> BTreeMap<Name, Option<Decomposition>> {
@@ -63,6 +68,14 @@ impl Reconciler {
         self.stores.known.decompositions.values().any(Option::is_some)
     }
 
+    /// Forgets the decompositions that another writer may have replaced by a newer version of their file.
+    pub(super) fn review_doubted_policies(&mut self, files: &Decompositions) {
+        if std::mem::take(&mut self.stores.known.are_doubted) {
+            let outdated: Vec<Name> = self.outdated_policies(files).map(|(policy, _)| policy.clone()).collect();
+            outdated.iter().for_each(|policy| self.stores.known.forget(policy));
+        }
+    }
+
     /// Returns whether a policy is known to have only the `metrics` of its configuration.
     pub(in crate::controller) fn has_created(&self, policy: &Name) -> bool {
         self.stores.known.decompositions.contains_key(policy)
@@ -75,12 +88,8 @@ impl Reconciler {
     /// Finds the decomposition files that have changed since the daemon loaded them.
     pub(super) fn changed_decompositions(&self, files: &Decompositions) -> Vec<Finding> {
         let mut changed: BTreeMap<&String, NameSet> = BTreeMap::new();
-        for policy in self.observed.policies.values() {
-            if let Some((path, loaded)) = policy.decomposition.as_ref().zip(self.loaded_decomposition(&policy.name))
-                && files.get(path).is_some_and(|file| file.fingerprint != loaded.fingerprint)
-            {
-                changed.entry(path).or_default().insert(policy.name.clone());
-            }
+        for (policy, path) in self.outdated_policies(files) {
+            changed.entry(path).or_default().insert(policy.clone());
         }
         let finding = |(path, policies): (&String, NameSet)| {
             let path = path.clone();
@@ -92,6 +101,14 @@ impl Reconciler {
             .with_objects(policies)
         };
         changed.into_iter().map(finding).collect()
+    }
+
+    /// Returns the policies whose file has changed since they loaded it, each with the path.
+    fn outdated_policies<'a>(&'a self, files: &'a Decompositions) -> impl Iterator<Item = (&'a Name, &'a String)> {
+        self.stores.known.decompositions.iter().filter_map(|(policy, loaded)| {
+            let path = self.decomposition_path(policy)?;
+            (files.get(path)?.fingerprint != loaded.as_ref()?.fingerprint).then_some((policy, path))
+        })
     }
 
     fn decomposition_path(&self, policy: &Name) -> Option<&String> {

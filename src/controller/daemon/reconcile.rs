@@ -53,6 +53,7 @@ impl Reconciler {
             self.resync_after_drift(site, &mut outcome, now);
         }
         self.expire_conflict(&mut outcome, now);
+        self.review_doubted_policies(context.decompositions);
         let to_restart = if is_paused { Vec::new() } else { take(&mut context.disconnected_and_up) };
         self.restart_disconnected(site, to_restart, now.mono);
         self.advance_reconnections(&assignment);
@@ -86,14 +87,13 @@ impl Reconciler {
             self.poll_boosts(&mut outcome, now);
         } else {
             self.mark_configured(site, is_weighed, &mut outcome);
-            outcome.needs_replan |= !is_paused && self.update_idle_policies(site, now.mono);
+            outcome.needs_replan |= self.update_idle_policies(site, &withheld, is_paused, now.mono);
             let has_pending_changes = due.is_postponed || is_paused || self.hung_plugins.awaits_observation();
             if !has_pending_changes {
                 self.mark_in_sync(&mut outcome);
             }
             if config.is_settled {
                 let mut findings = self.findings(site, &config, withheld, context.incompatible_aggregators);
-                findings.extend(self.withheld_policies(site, withheld_policies));
                 findings.extend(self.changed_decompositions(context.decompositions));
                 outcome.findings = Some(findings);
             }

@@ -9,7 +9,7 @@ use super::known_policies::KnownPolicies;
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
-use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, Withheld};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
 use crate::report::catalog::storage::{StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, WithheldPolicies};
@@ -84,9 +84,24 @@ impl Reconciler {
     }
 
     /// Records which of the configured policies are not running. Returns whether that has changed.
-    pub(super) fn update_idle_policies(&mut self, site: &IndexedCluster, now: MonoTime) -> bool {
+    ///
+    /// A policy does not count if its predecessor keeps storing, or if maestro may not start it because of a pause.
+    pub(super) fn update_idle_policies(
+        &mut self,
+        site: &IndexedCluster,
+        withheld: &[Withheld],
+        is_paused: bool,
+        now: MonoTime,
+    ) -> bool {
+        let has_predecessor = |policy: &Name| {
+            withheld.iter().any(|each| !each.loses_rows && each.subject == Subject::StoragePolicy(policy.clone()))
+        };
         let configured = site.group_of(self.name()).into_iter().flat_map(|group| group.stores.keys());
-        let idle = configured.filter(|policy| self.observed.policies.get(*policy).is_none_or(|found| !found.running));
+        let idle = configured.filter(|policy| {
+            self.observed.policies.get(*policy).is_none_or(|found| !found.running)
+                && !has_predecessor(policy)
+                && (!is_paused || self.view.idle_policies.contains_key(*policy))
+        });
         let idle = idle.map(|policy| (policy.clone(), self.view.idle_policies.get(policy).copied().unwrap_or(now)));
         let idle = idle.collect();
         let has_changed = self.view.idle_policies != idle;
@@ -95,7 +110,11 @@ impl Reconciler {
     }
 
     /// Returns a finding for each policy that is withheld because of crashes.
-    pub(super) fn withheld_policies(&self, site: &IndexedCluster, withheld: &WithheldPolicies) -> Vec<Finding> {
+    pub(in crate::controller) fn withheld_policies(
+        &self,
+        site: &IndexedCluster,
+        withheld: &WithheldPolicies,
+    ) -> Vec<Finding> {
         let finding = |(name, &withholding): (&Name, _)| {
             let configured = site.group_of(self.name())?.stores.get(name)?;
             let (policy, has_decomposition) = (name.clone(), configured.decomposition.is_some());

@@ -56,7 +56,8 @@ pub(super) fn find_misplaced(state: &mut GroupState, context: PlanContext<'_>) {
 /// producer.
 pub(super) fn revert_if_owner_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let should_revert = |key: &&HandoverKey| {
-        let stores_less = |owner: &Name| context.lacks_policies(owner) && !context.lacks_policies(&key.from);
+        let stores_all = || !context.lacks_policies(&key.from) && !context.drains.cannot_store(&key.from);
+        let stores_less = |owner: &Name| context.lacks_policies(owner) && stores_all();
         state.owners().get(&key.producer).is_some_and(|owner| !context.views.is_up(owner) || stores_less(owner))
             && context.views.running(&key.from, &key.producer).is_some_and(|view| !view.is_idle)
     };

@@ -58,14 +58,13 @@ pub(super) fn identify<'a>(
     let mut known = SortedLookup::new(known);
     for (producer, sighting) in sightings {
         let recorded = known.get(producer);
-        if recorded.is_some_and(|name| is_former_host(&context.site.cluster, name)) {
-            continue;
-        }
+        // A former host still has the set names of its daemon, so only its host name can identify it.
+        let set = sighting.set.filter(|_| !recorded.is_some_and(|name| is_former_host(&context.site.cluster, name)));
         let previous = recorded.and_then(|daemon| expected.get(daemon)).copied();
         // maestro names the sets of a plugin after the daemon, unless the plugin has an `instance`.
-        let mut by_set = sighting.set.and_then(|set| expected.get(&Name::from(set.split('/').next()?))).copied();
+        let mut by_set = set.and_then(|set| expected.get(&Name::from(set.split('/').next()?))).copied();
         if previous.is_none() {
-            by_set = by_set.or_else(|| *publishers.get(sighting.set?)?);
+            by_set = by_set.or_else(|| *publishers.get(set?)?);
         }
         let by_host = if has_rivals { aliases.daemon_at(producer) } else { None };
         let by_host = by_host.filter(|daemon| previous.is_none_or(|previous| previous == *daemon));

@@ -28,7 +28,7 @@ use crate::report::catalog::events::failover::CrashLoop;
 use crate::report::catalog::storage::WithheldPolicies;
 use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
 
-/// A crash within this time of the first command counts as caused by the configuration.
+/// An exit within this time of the first command, or of the start of a storage policy, counts as caused by the configuration.
 const CRASH_WINDOW: Duration = Duration::from_secs(10);
 /// A few consecutive crashes cause no backoff, because they may be restarts by an operator.
 const BACKOFF: ExponentialBackoff =
@@ -109,12 +109,12 @@ impl CrashLoops {
         history.policy_starts.clear();
         let exit = exit?;
         let is_early = history.first_command_at.take().is_some_and(|sent_at| exit.at <= sent_at + CRASH_WINDOW);
-        if self.searches.get_mut(daemon).is_some_and(|search| search.on_crash(&exit.untried, now)) {
-            return None;
-        }
         if !is_early && exit.timing == Timing::Unrelated {
             history.reset_counts();
             self.searches.remove(daemon);
+            return None;
+        }
+        if self.searches.get_mut(daemon).is_some_and(|search| search.on_crash(&exit.untried, now)) {
             return None;
         }
         history.consecutive_crashes += 1;

@@ -47,6 +47,10 @@ impl Controller {
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         let mut outcome = reconciler.reconcile(context);
         outcome.requeue_by(trial_deadline);
+        if reconciler.is_up() && self.state.site.relations.group_of(daemon).is_some() {
+            let findings = reconciler.withheld_policies(&self.state.site, &withheld_policies);
+            self.conditions.replace(Location::WithheldPolicies(daemon.clone()), findings, now.mono);
+        }
         for transition in self.deletion_guard.filter(&self.state, daemon, &mut outcome, now) {
             self.apply_disconnection(transition, now);
         }

@@ -234,3 +234,18 @@ fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
 }
+
+#[test]
+fn former_host_of_an_advertiser_can_become_another_daemon() {
+    in_each(&[Variant::Advertise], || {
+        let mut world = converged_world(1, read(TREE));
+        for (daemon, host) in [("node-1", "spare"), ("node-2", "h-1")] {
+            world.configure_at(&name(daemon), host);
+            world.run_for(40 * SECOND_US);
+        }
+        world.network.kill("h-2");
+        world.run_for(40 * SECOND_US);
+        assert_eq!(world.verdict(), (Verdict::Ok, "All 6 producers are collected".to_owned()));
+        world.skip_convergence_check();
+    });
+}

@@ -123,3 +123,29 @@ fn restarts_by_an_operator_withhold_nothing() {
         assert_eq!(world.history.count::<StoragePolicyCrashes>(), 0, "{case}");
     }
 }
+
+#[test]
+fn restarts_while_a_node_is_off_withhold_nothing() {
+    let mut world = site(60);
+    world.kill(&name("node-1"));
+    for _ in 0..4 {
+        world.kill(&name("top"));
+        world.restart(&name("top"));
+        world.run_for(5 * SECOND_US);
+    }
+    assert_eq!(world.history.count::<StoragePolicyCrashes>(), 0);
+}
+
+#[test]
+fn restart_by_an_operator_ends_the_search() {
+    let mut world = site(60);
+    make_fatal(&mut world, &["p4"]);
+    while withheld(&world).is_empty() {
+        supervise(&mut world, 1);
+    }
+    make_fatal(&mut world, &[]);
+    world.run_for(30 * SECOND_US);
+    world.kill(&name("top"));
+    supervise(&mut world, 10);
+    assert_eq!(withheld(&world), [""; 0]);
+}

@@ -1,5 +1,6 @@
 //! A storage policy is judged by the decomposition that its ldmsd has loaded, even if ldmsd does not show the result.
 
+use maestro::ldmsd::Command;
 use maestro::report::catalog::metric_sets::NotVerified;
 use maestro::report::catalog::storage::{DecompositionChanged, DecompositionNoRows};
 use maestro::report::status::Verdict;
@@ -62,4 +63,16 @@ fn policy_that_maestro_has_not_seen_created_is_not_verified() {
     world.start_maestro();
     assert_eq!(rows_in(&mut world, 40, "memory"), 0);
     assert!(codes(&world).contains(&NotVerified::CODE.to_string()), "{:?}", codes(&world));
+}
+
+#[test]
+fn policy_that_an_operator_has_re_created_is_not_verified() {
+    let mut world = started_with(&MISTYPED);
+    world.write_decompositions(&RIGHT);
+    let add = "strgp_add name=memory plugin=store container=all schema=meminfo decomposition=/rows.json";
+    for line in ["strgp_stop name=memory", "strgp_del name=memory", add, "strgp_start name=memory"] {
+        world.meddle(&name("top"), &Command::from_words(line.split(' ')).unwrap());
+    }
+    assert!(rows_in(&mut world, 40, "memory") > 0);
+    assert_eq!((codes(&world), world.verdict().0), (vec![NotVerified::CODE.to_string()], Verdict::Ok));
 }

@@ -1,7 +1,7 @@
 //! An aggregator that does not run its storage policy gets no producers, and the rows that it loses are counted.
 
 use maestro::ldmsd::Verb;
-use maestro::report::catalog::storage::StoragePolicyCrashes;
+use maestro::report::catalog::storage::{StoragePolicyCrashes, Withholding};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
@@ -12,8 +12,10 @@ use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a cluster whose three aggregators store what they collect.
-fn storing_group() -> World {
+fn storing_group(more_policies: &[&str]) -> World {
     let lines = TREE.lines().filter(|line| !line.contains("names: top") && !line.contains("daemons: top, peers"));
+    let policy = |name| format!("  {name}: {{ daemons: top, plugin: csv, container: {name}, schema: loadavg }}");
+    let lines = lines.map(str::to_owned).chain(more_policies.iter().map(policy));
     let yaml = lines.collect::<Vec<_>>().join("\n").replace("daemons: top", "daemons: \"agg-[1-3]\"");
     running_world(LdmsVersion::V45, &yaml.replace("interval: 1s", "interval: 5s"))
 }
@@ -22,7 +24,7 @@ fn storing_group() -> World {
 fn aggregator_that_returns_without_its_policy_gets_no_producers_until_it_stores() {
     in_each(&Variant::ALL, || {
         for is_drained in [true, false] {
-            let (mut world, aggregator) = (storing_group(), name("agg-1"));
+            let (mut world, aggregator) = (storing_group(&[]), name("agg-1"));
             if is_drained {
                 world.drain(&aggregator);
                 world.run_for(30 * SECOND_US);
@@ -49,7 +51,7 @@ fn aggregator_that_returns_without_its_policy_gets_no_producers_until_it_stores(
 
 #[test]
 fn aggregator_whose_policy_is_withheld_leaves_the_producers_to_the_others() {
-    let (mut world, aggregator) = (storing_group(), name("agg-1"));
+    let (mut world, aggregator) = (storing_group(&[]), name("agg-1"));
     world.history.expected_findings = [StoragePolicyCrashes::CODE].into();
     let fatal_policies = ["memory".to_owned()].into();
     world.set_conditions(&aggregator, Conditions { fatal_policies, ..Conditions::default() });
@@ -61,6 +63,25 @@ fn aggregator_whose_policy_is_withheld_leaves_the_producers_to_the_others() {
     }
     // Each new trial of the policy costs a failover.
     assert!(rows >= 6 * 120 - 12, "{rows}");
+    world.skip_convergence_check();
+}
+
+#[test]
+fn search_without_samples_disables_no_healthy_policy() {
+    let (mut world, aggregator) = (storing_group(&["p1", "p2", "p3"]), name("agg-1"));
+    world.history.expected_findings = [StoragePolicyCrashes::CODE].into();
+    world.set_conditions(
+        &aggregator,
+        Conditions { fatal_policies: ["memory".to_owned()].into(), ..Conditions::default() },
+    );
+    for _ in 0..2_400 {
+        world.run_for(SECOND_US);
+        world.restart(&aggregator);
+    }
+    let reported = world.history.reported::<StoragePolicyCrashes>();
+    assert!(!reported.is_empty());
+    let disabled = reported.iter().filter(|each| each.withholding == Withholding::Disabled);
+    assert_eq!(disabled.map(|each| &each.policy).find(|policy| **policy != "memory"), None);
     world.skip_convergence_check();
 }
 

@@ -5,9 +5,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::CRASH_WINDOW;
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::Reconciler;
 use crate::controller::facts::update_schedule::slowest_interval;
-use crate::controller::facts::workload::tick_work;
+use crate::controller::facts::workload::{move_work, tick_work};
 use crate::controller::state::ClusterState;
 use crate::util::time::fraction;
 use crate::util::{MonoTime, Name, Now};
@@ -37,7 +39,7 @@ pub(super) struct Exit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timing {
     AtFetch,
-    /// Within the first quarter of the interval.
+    /// Within the first quarter of the interval, or soon after the start of a policy.
     AfterFetch,
     Unrelated,
 }
@@ -52,18 +54,32 @@ impl Exit {
                 && state.refusals_of(daemon).all(|refusal| !refusal.policies.contains(*policy))
         };
         let untried: Vec<Name> = starts.keys().filter(is_untried).cloned().collect();
-        let timing = if untried.is_empty() { Timing::Unrelated } else { timing(state, daemon, at, now) };
+        let timing = match untried.iter().map(|policy| starts[policy]).max() {
+            None => Timing::Unrelated,
+            Some(started_at) if is_first_fetch(state, daemon, started_at, at) => Timing::AtFetch,
+            Some(started_at) if at <= started_at + CRASH_WINDOW => {
+                timing(state, daemon, at, now).min(Timing::AfterFetch)
+            }
+            Some(_) => timing(state, daemon, at, now),
+        };
         Exit { at, untried, timing }
     }
+}
+
+/// Returns whether a boost is fetching the first samples, of a new connection or for a policy from `started_at`.
+fn is_first_fetch(state: &ClusterState, daemon: &Name, started_at: MonoTime, at: MonoTime) -> bool {
+    let Some(view) = state.daemons.get(daemon).filter(|daemon| daemon.is_boosted()).map(Reconciler::view) else {
+        return false;
+    };
+    let connections = view.producers.values().filter(|producer| producer.is_connected);
+    let since = connections.filter_map(|producer| producer.connection_since).fold(started_at, MonoTime::max);
+    at <= since + TRIAL_MARGIN + move_work(view.offered_sets())
 }
 
 fn timing(state: &ClusterState, daemon: &Name, at: MonoTime, now: Now) -> Timing {
     let Some((reconciler, group)) = state.daemons.get(daemon).zip(state.site.relations.group_of(daemon)) else {
         return Timing::Unrelated;
     };
-    if reconciler.is_boosted() {
-        return Timing::AtFetch;
-    }
     // Pushed samples come at unknown times.
     let Some(tick) = state.schedule.last_tick(group, now.wall_at(at)) else { return Timing::AfterFetch };
     let delay = (now.wall_at(at) - tick).saturating_sub(tick_work(reconciler.view().offered_sets()));

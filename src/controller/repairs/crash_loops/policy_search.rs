@@ -10,7 +10,8 @@ use crate::util::{ExponentialBackoff, MonoTime, Name};
 /// Each new attempt of a fatal policy costs a crash.
 const RETRY_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
-/// A trial that gets no samples, for example because other aggregators have all producers, ends after this time.
+/// A trial that gets no samples, for example because other aggregators have all producers, proves nothing.
+/// After this time, it ends the search.
 const MAX_EMPTY_TRIAL: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Default)]
@@ -60,12 +61,12 @@ impl PolicySearch {
     /// this again.
     pub(super) fn advance(&mut self, trial_end: impl Fn(&Name) -> Option<MonoTime>, now: MonoTime) -> Option<MonoTime> {
         self.culprits.retain(|policy, _| trial_end(policy).is_none_or(|end| now < end));
+        let passes_at = |search: &PolicySearch| search.on_trial.iter().filter_map(&trial_end).max();
         let end_of_trial = |search: &PolicySearch| {
-            let ends = search.on_trial.iter().map(&trial_end);
-            ends.map(|end| end.unwrap_or(search.trial_since + MAX_EMPTY_TRIAL)).max()
+            passes_at(search).or((!search.on_trial.is_empty()).then_some(search.trial_since + MAX_EMPTY_TRIAL))
         };
         if end_of_trial(self).is_some_and(|end| end <= now) {
-            let remaining = std::mem::take(&mut self.waiting);
+            let remaining = if passes_at(self).is_some() { std::mem::take(&mut self.waiting) } else { Vec::new() };
             self.try_half(remaining, now);
         }
         let of_culprits = self.culprits.iter().filter_map(|(policy, culprit)| {
