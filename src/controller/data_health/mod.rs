@@ -19,6 +19,7 @@ mod collection;
 mod columns;
 mod conditions;
 pub(super) mod group_audit;
+mod intake;
 mod level;
 mod loss_estimate;
 mod memory;
@@ -35,11 +36,11 @@ pub(crate) use cause::Cause;
 pub(crate) use cause::StoreFault;
 pub(crate) use columns::current_columns;
 pub(crate) use conditions::{MissingSets, group_by_cause, sampling_fault};
+pub(crate) use intake::Intake;
 pub(crate) use level::Level;
 pub(crate) use level::{Arrived, Missing};
 pub(crate) use loss_estimate::{GapEstimate, newest_arrived};
 pub(crate) use memory::{memory_warning, producer_limits};
-pub(crate) use storage::Intake;
 
 /// Returns the metric sets that a group does not collect or does not store, the sets that have reached it by name,
 /// and what arrives for each storage policy.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::acceptance::{Acceptance, Shape};
 use super::columns::mismatched_sets;
+use super::intake::{Intake, SetKind};
 use super::{Arrived, Cause, Level, Missing, StoreFault};
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::{SetCopies, SetCopy};
@@ -12,22 +13,6 @@ use crate::controller::facts::sender_progress::SenderProgress;
 use crate::controller::facts::store_progress::StoreProgress;
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
-
-/// The metric sets that arrive for one storage policy on one aggregator.
-#[derive(Debug)]
-pub(crate) struct Intake {
-    pub aggregator: Name,
-    pub policy: Name,
-    pub kinds: Vec<SetKind>,
-}
-
-/// Metric sets with the same metrics.
-#[derive(Debug)]
-pub(crate) struct SetKind {
-    pub shape: Shape,
-    pub acceptance: Acceptance,
-    pub sets: Vec<Arc<str>>,
-}
 
 /// Returns the metric sets that a storage policy of the group matches but does not store, although new samples arrive.
 pub(super) fn find_unstored_sets(

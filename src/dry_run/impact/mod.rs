@@ -65,6 +65,9 @@ pub fn consequences(
     predict_changes(before, after, running).iter().map(|change| (change.loss, change.to_string())).collect()
 }
 
+/// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
+type Options = BTreeMap<String, String>;
+
 /// A comparison of two configurations, with the changes found so far.
 struct Comparison<'a> {
     before: &'a IndexedCluster,

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use super::plugins::Configs;
 use super::{
-    Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, differing, losses, stores,
-    unchecked,
+    Change, ChangeKind, Comparison, Consequence, Loss, Object, OptionChange, OptionValues, Options, differing, losses,
+    stores, unchecked,
 };
 use crate::config::model::{Pushing, Routes, Updater};
 use crate::desired::{
@@ -17,9 +17,6 @@ use crate::desired::{
 use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, Verb};
 use crate::util::secrets::{HIDDEN, hide, is_secret, values_in};
 use crate::util::{Interval, Name, excerpt};
-
-/// The options of an object, taken from its commands. The values of a repeated option are joined by commas.
-pub(super) type Options = BTreeMap<String, String>;
 
 /// The option that marks a service as disabled.
 const DISABLED: &str = "disabled";

@@ -1,7 +1,6 @@
 //! Names what a preview cannot check, so that it never calls such a change lossless.
 
-use super::objects::Options;
-use super::{Consequence, differing};
+use super::{Consequence, Options, differing};
 use crate::config::model::Pushing;
 use crate::desired::{IndexedCluster, Subject};
 use crate::ldmsd::PluginLibrary;

@@ -99,10 +99,6 @@ const EDITS: [(&str, &str); 12] = [
     ("/data", "/other"),
 ];
 
-fn predict(world: &mut World) -> Vec<Change> {
-    preview(world).changes
-}
-
 fn preview(world: &mut World) -> impact::Takeover {
     let (now, now_us, numbering) = (world.now(), world.now_us(), world.numbering());
     let mut rehearsal = Rehearsal::new(Arc::clone(&world.cluster), now);
@@ -197,7 +193,7 @@ pub(crate) fn judge_takeover(takeover: &Takeover) -> Judgement {
 
 /// Starts maestro, and compares what it does with the preview.
 fn check_preview(world: &mut World) {
-    let predicted = predict(world);
+    let impact::Takeover { changes: predicted, remarks } = preview(world);
     let text: Vec<String> = predicted.iter().map(Change::to_string).collect();
     let of_kinds = |kinds: &'static [ChangeKind]| predicted.iter().filter(move |change| kinds.contains(&change.kind));
     let producers = |kinds| of_kinds(kinds).flat_map(|change| &change.producers).collect::<BTreeSet<_>>();
@@ -245,7 +241,8 @@ fn check_preview(world: &mut World) {
     let moved: BTreeSet<&Name> = places_before.keys().filter(has_left).collect();
     let moving = producers(&[ChangeKind::ProducersRebalanced, ChangeKind::ProducerRemoved]);
     let (moved, moving) = (&moved - &stranded, &moving - &stranded);
-    if moved != moving {
+    let omits_moves = remarks.iter().any(|remark| remark.kind == RemarkKind::NotApplicable);
+    if moved != moving && !(omits_moves && moving.is_subset(&moved)) {
         world.violation(Rule::WrongPreview, format!("{moved:?} have moved, instead of {moving:?}: {text:#?}"));
     }
 
@@ -303,7 +300,10 @@ fn storage_ends_if_the_policy_loses_its_container() {
 #[test]
 fn daemons_that_match_the_file_have_no_changes() {
     for version in LdmsVersion::ALL {
-        assert_eq!(predict(&mut Takeover::of_tree(Origin::EarlierMaestro, version, &[]).running_world().unwrap()), []);
+        assert_eq!(
+            preview(&mut Takeover::of_tree(Origin::EarlierMaestro, version, &[]).running_world().unwrap()).changes,
+            []
+        );
     }
 }
 

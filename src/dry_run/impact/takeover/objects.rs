@@ -7,9 +7,9 @@ use super::data::Drops;
 use crate::config::model::ProducerKind;
 use crate::controller::Intent;
 use crate::desired::{DaemonConfig, Difference, Edit, IndexedCluster, ProducerWanted, Run, Subject, edits};
-use crate::dry_run::impact::objects::{Options, advertiser_to, found_object_change, objects};
+use crate::dry_run::impact::objects::{advertiser_to, found_object_change, objects};
 use crate::dry_run::impact::producers::settings_change;
-use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object};
+use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, Options};
 use crate::util::Name;
 
 pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, drops: Drops, changes: &mut Changes) {
