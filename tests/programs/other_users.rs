@@ -46,6 +46,8 @@ async fn service_works_whichever_maestro_has_started_first() {
     let mut service = site.maestro(&WITH_FILE);
     let warning = service.until_condition("FILE_USED_BY_OTHER_USER").await;
     assert!(warning.what.contains("nobody"), "{warning:?}");
+    let exists = |copy: &String| std::path::Path::new(copy).exists();
+    service.until("the configuration is copied", |status| status.configuration.copy.as_ref().is_some_and(exists)).await;
     site.ctrl_ok("drain agg-2");
     site.until_placed(WITHOUT_SECOND).await;
 
