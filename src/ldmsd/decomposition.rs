@@ -1,4 +1,4 @@
-//! What a decomposition file needs of a metric set in order to produce rows.
+//! Parses a decomposition file into the metrics that a set must have to get rows.
 //!
 //! ldmsd reads the file once, at `strgp_add`, and only the development branch shows that it produces no rows.
 

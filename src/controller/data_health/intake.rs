@@ -1,4 +1,4 @@
-//! What arrives for a storage policy, and whether the policy accepts it.
+//! Groups the metric sets of a storage policy by their metrics, and says which groups the policy accepts.
 
 use std::sync::Arc;
 

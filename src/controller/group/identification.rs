@@ -90,7 +90,7 @@ pub(super) fn identify<'a>(
     identified
 }
 
-/// Returns what is recorded in place of a daemon, for the producer of the host that the daemon has left.
+/// Returns the placeholder daemon name under which the producer of a daemon's former host is retired.
 pub(super) fn former_host_of(daemon: &Daemon) -> Name {
     let port = daemon.endpoints.first().map_or(0, |endpoint| endpoint.port);
     format!("{}{MOVED_TO}{}:{port}", daemon.name, daemon.host).into()

@@ -1,4 +1,4 @@
-//! What an operator does after an alarm. Whether that brings the rows back is measured, not stated here.
+//! Applies an operator's remedies after an alarm. The oracle measures whether the rows come back.
 
 use maestro::report::catalog::storage::{DecompositionNoRows, SchemaMismatch};
 use maestro::simulation::daemon::Conditions;
