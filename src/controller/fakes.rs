@@ -202,7 +202,17 @@ pub(super) fn reconcile(state: &mut ClusterState, daemon: &str, second: u64) -> 
         is_paused: state.drains.is_paused(&name(daemon)),
         ..reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, at(second))
     };
-    state.daemons.get_mut(&name(daemon)).unwrap().reconcile(context)
+    reconcile_with(state.daemons.get_mut(&name(daemon)).unwrap(), context)
+}
+
+/// Reconciles a daemon without the filters that need other daemons.
+pub(super) fn reconcile_with(reconciler: &mut Reconciler, context: ReconcileContext<'_>) -> ReconcileOutcome {
+    let ReconcileContext { site, decompositions, now, .. } = context;
+    let mut outcome = ReconcileOutcome::default();
+    if let Some(proposal) = reconciler.propose(context, &mut outcome) {
+        reconciler.conclude(proposal, site, decompositions, &mut outcome, now);
+    }
+    outcome
 }
 
 /// Returns the context of a daemon that nothing else in the cluster affects.

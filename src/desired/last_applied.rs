@@ -343,7 +343,7 @@ mod tests {
     /// Returns a change of `name` with these commands, which records the text `new`.
     fn change(subject: Subject, name: &str, verbs: &[Verb]) -> Change {
         let step = |verb: &Verb| Command::new(*verb).with(Attribute::Name, name).into();
-        Change { subject, steps: verbs.iter().map(step).collect(), remember: Some(entry(name, "new")) }
+        Change::recorded(subject, verbs.iter().map(step).collect(), entry(name, "new"))
     }
 
     fn of_plugin(name: &str, verbs: &[Verb]) -> Change {

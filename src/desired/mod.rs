@@ -67,13 +67,11 @@ pub(crate) use review::removed_items_needing_restart;
 pub use review::review;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry, ports_sent_open};
-pub(crate) use store_plugins::{
-    record_store_change, record_store_use, stores_needing_restart, withhold_premature_policies,
-};
+pub(crate) use store_plugins::{is_premature_policy, record_store_change, record_store_use, stores_needing_restart};
 pub use subject::Subject;
 pub(crate) use unmanaged::{UnmanagedObjects, untouched_objects};
 pub(crate) use updaters::ownership::{implemented_by, is_made_by_maestro};
-pub(crate) use updaters::sets_by_name;
+pub(crate) use updaters::{boosts_in, sets_by_name};
 pub use withholding::Withheld;
 
 use crate::ldmsd::{Numbering, Observation};

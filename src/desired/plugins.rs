@@ -94,11 +94,7 @@ impl Instance<'_> {
     }
 
     fn change(&self, steps: Vec<Step>, entry: AppliedEntry) -> Option<Change> {
-        (!steps.is_empty()).then(|| Change {
-            subject: Subject::Plugin(self.name.clone()),
-            steps,
-            remember: Some(entry),
-        })
+        (!steps.is_empty()).then(|| Change::recorded(Subject::Plugin(self.name.clone()), steps, entry))
     }
 }
 
@@ -301,7 +297,7 @@ impl<'a> DaemonPlugins<'a> {
             restart(name, schedule)
         };
         let remember = is_reloaded.then(|| entry_of(name, &wanted.configs));
-        Some(Change { subject: Subject::Plugin(name.clone()), steps, remember })
+        Some(Change { remember, ..Change::visible(Subject::Plugin(name.clone()), steps) })
     }
 }
 

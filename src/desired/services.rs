@@ -35,7 +35,7 @@ pub(super) fn changes(
         let entry = AppliedEntry::new(&subject, &step.command.to_string());
         if !last_applied.holds(&entry) {
             let undo = if last_applied.contradicts(&entry) { undo } else { None };
-            changes.push(Change { subject, steps: undo.into_iter().chain([step]).collect(), remember: Some(entry) });
+            changes.push(Change::recorded(subject, undo.into_iter().chain([step]).collect(), entry));
         }
     };
 
@@ -153,7 +153,7 @@ pub(super) fn sampler_policy(config: &DaemonConfig, last_applied: &LastApplied, 
         let entry = AppliedEntry::new(&subject, &command.to_string());
         if !last_applied.holds(&entry) {
             let steps = vec![Step::accepting(command.clone(), EXISTS_OR_RUNS)];
-            changes.push(Change { subject, steps, remember: Some(entry) });
+            changes.push(Change::recorded(subject, steps, entry));
         }
     }
 }
@@ -188,7 +188,7 @@ pub(super) fn logs(config: &DaemonConfig, last_applied: &LastApplied, numbering:
     let file = if last_applied.holds(&no_log_file_entry()) { None } else { log_file(config) };
     let file = file.map(|entry| (Subject::LogFile, Command::new(Verb::Logrotate), entry));
     for (subject, command, entry) in levels.chain(file).filter(|(_, _, entry)| !last_applied.holds(entry)) {
-        changes.push(Change { subject, steps: vec![command.into()], remember: Some(entry) });
+        changes.push(Change::recorded(subject, vec![command.into()], entry));
     }
 }
 

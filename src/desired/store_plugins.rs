@@ -165,23 +165,19 @@ pub(super) fn restriction(
     Some(if can_reload { Restriction::Reload } else { Restriction::Withhold(CONFIG_IS_FINAL) })
 }
 
-/// Removes the changes that would add a policy before its plugin has accepted a configuration that it needs. Such a
+/// Returns whether a change would add a policy before its plugin has accepted a configuration that it needs. Such a
 /// policy would crash ldmsd, or send rows with default settings, for example without TLS, until ldmsd restarts.
-pub(crate) fn withhold_premature_policies(
-    changes: &mut Vec<Change>,
+pub(crate) fn is_premature_policy(
+    change: &Change,
     config: &DaemonConfig,
     last_applied: &LastApplied,
     numbering: Numbering,
-) {
-    changes.retain(|change| {
-        let Subject::StoragePolicy(policy) = &change.subject else { return true };
-        let Some(wanted) = config.policies.get(policy) else { return true };
-        if !PluginLibrary::named(&wanted.library).has(PluginProperty::NeedsConfig) {
-            return true;
-        }
-        let plugin = Subject::Plugin(instance_name(&wanted.instance, &wanted.library, numbering));
-        has_permanent_config(&wanted.library, last_applied) || last_applied.is_active(&plugin)
-    });
+) -> bool {
+    let Subject::StoragePolicy(policy) = &change.subject else { return false };
+    let Some(wanted) = config.policies.get(policy) else { return false };
+    PluginLibrary::named(&wanted.library).has(PluginProperty::NeedsConfig)
+        && !has_permanent_config(&wanted.library, last_applied)
+        && !last_applied.is_active(&Subject::Plugin(instance_name(&wanted.instance, &wanted.library, numbering)))
 }
 
 /// Returns the store plugins that keep a configuration other than the desired one until ldmsd restarts.

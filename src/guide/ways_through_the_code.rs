@@ -42,7 +42,7 @@
 //!    aggregator for each producer, and [`assignments::build`] builds an [`Assignment`] for each aggregator.
 //! 10. [`Controller::plan_group`] receives the assignments, but sends no commands. **⇒** [`Reconciler::assign`] stores
 //!     each aggregator's assignment, and the aggregator is queued for reconciling.
-//! 11. [`Reconciler::reconcile`] compares the aggregator's desired state with its observed state.
+//! 11. [`Reconciler::propose`] compares the aggregator's desired state with its observed state.
 //!     [`producers::changes`] generates the missing commands: `prdcr_add` and `prdcr_start_regex`. maestro avoids
 //!     `prdcr_start`, because a producer started that way can never be deleted.
 //! 12. [`Controller::apply_reconciliation`] passes the commands to the aggregator's task. **⇒** [`Session::next_batch`]
@@ -79,7 +79,7 @@
 //!    producers, and [`change_owners`] records the move. [`boosting::for_move`] requests temporary fast updaters for
 //!    the moved metric sets, on `agg-1` and on every downstream level. All affected daemons are queued. At intervals of
 //!    2 s or more, the updater on a storing level waits for the first tick that the stale copies have missed.
-//! 7. [`Controller::reconcile_daemon`] calls [`Reconciler::reconcile`] for each queued daemon. [`desired::changes`]
+//! 7. [`Controller::reconcile_daemon`] calls [`Reconciler::propose`] for each queued daemon. [`desired::changes`]
 //!    generates `prdcr_start_regex` for `agg-1`, and the commands from `updtr_add` to `updtr_start` for `agg-1` and
 //!    `top`. **⇒** When `agg-1` has responded, the group is planned again. [`Takeovers::poll`] checks whether all
 //!    producers are being collected. `TakeoverArrivals` reports the failover when their samples reach `top`.
@@ -93,7 +93,7 @@
 //!    response that shows the same unfinished update, because stopping a healthy producer can crash `top`. **⇒**
 //!    `poll_failure_detector` therefore keeps querying for 1.5 s. When the response arrives, `on_sets_listed` queues
 //!    the group again.
-//! 10. `reconcile` generates a `prdcr_stop`. [`Reconciler::select_due`] releases this command immediately, whereas
+//! 10. `propose` generates a `prdcr_stop`. The gate releases this command immediately, whereas
 //!     other stop commands wait for a gap between updates. On the LDMS development branch only,
 //!     [`DeletionGuard::filter`] may delay it.
 //!
@@ -164,9 +164,8 @@
 //! [`AggregatorsReader::read_entry`]: ../../config/parse/aggregators/struct.AggregatorsReader.html#method.read_entry
 //! [`IncrementalReader::read`]: crate::config_store::layout::IncrementalReader::read
 //! [`Reconciler::assign`]: ../../controller/daemon/struct.Reconciler.html#method.assign
-//! [`Reconciler::reconcile`]: ../../controller/daemon/struct.Reconciler.html#method.reconcile
+//! [`Reconciler::propose`]: ../../controller/daemon/struct.Reconciler.html#method.propose
 //! [`Reconciler::record_observation`]: ../../controller/daemon/struct.Reconciler.html#method.record_observation
-//! [`Reconciler::select_due`]: ../../controller/daemon/struct.Reconciler.html#method.select_due
 //! [`ReplacedAggregators::on_planned`]: ../../controller/failover/replaced/struct.ReplacedAggregators.html#method.on_planned
 //! [`Report::Sets`]: crate::agent::Report::Sets
 //! [`Report::Up`]: crate::agent::Report::Up

@@ -112,7 +112,7 @@ impl Reconciler {
     ) -> impl Iterator<Item = (&Subject, &Refusal)> {
         let absent = self.faults(plugin_stats).into_iter().filter(|plugin| plugin.fault == SamplingFault::Absent);
         let absent: Vec<Subject> = absent.map(|fault| Subject::Plugin(fault.plugin)).collect();
-        self.retries.refusals().filter(move |(subject, _)| self.is_up() && !absent.contains(subject))
+        self.gate.retries.refusals().filter(move |(subject, _)| self.is_up() && !absent.contains(subject))
     }
 
     /// Returns the plugins that should be sampling and are not.
@@ -142,11 +142,11 @@ impl Reconciler {
 
     fn is_refused_on_any_host(&self, plugin: &Name) -> bool {
         let subject = Subject::Plugin(plugin.clone());
-        self.retries.refusals().any(|(refused, refusal)| *refused == subject && !refusal.may_mean_missing_device())
+        self.gate.retries.refusals().any(|(refused, refusal)| *refused == subject && !refusal.may_mean_missing_device())
     }
 
     pub(super) fn refused_plugins(&self) -> BTreeSet<Name> {
-        let plugins = self.retries.refusals().filter_map(|(subject, _)| match subject {
+        let plugins = self.gate.retries.refusals().filter_map(|(subject, _)| match subject {
             Subject::Plugin(plugin) => Some(plugin.clone()),
             _ => None,
         });

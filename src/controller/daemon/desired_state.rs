@@ -33,7 +33,8 @@ impl Reconciler {
         let to_delete =
             (!roles.boosts.is_empty()).then(|| producers_to_delete(&config, &self.observed, &self.last_applied));
         let to_stop = roles.assignment.stopped.iter().chain(to_delete.into_iter().flatten());
-        if let Some(until) = self.boosts_suspended_until(site, schedule, to_stop, now) {
+        let (gate, context) = self.gate(site, schedule, now);
+        if let Some(until) = gate.stop_priority.boosts_suspended_until(to_stop, context) {
             roles.boosts.clear();
             config = site.daemon_config(self.name(), &roles, &self.observed);
             outcome.requeue_by(until);

@@ -39,14 +39,14 @@ impl Reconciler {
             });
             findings.push(finding.with_objects(incompatible_aggregators));
         }
-        findings.extend(self.conflicts.finding());
+        findings.extend(self.gate.conflicts.finding());
         findings.extend(self.found.finding());
         findings.extend(self.unmanaged_objects(site, config));
         findings.extend(self.doubled_data(config));
         findings.extend(self.lack_of_plugins(site));
         findings.extend(self.sets_renamed_on_restart(site, config));
         findings.extend(self.ineffective_commands());
-        findings.extend(self.hung_plugins.findings());
+        findings.extend(self.gate.hung_plugins.findings());
         findings.extend(self.options_needing_restart(site));
         findings.extend(self.stores_needing_restart(config));
         findings.extend(self.plugins_needing_restart(config));
@@ -118,7 +118,7 @@ impl Reconciler {
     }
 
     fn ineffective_commands(&self) -> impl Iterator<Item = Finding> {
-        self.retries.ineffective().map(|(subject, command)| {
+        self.gate.retries.ineffective().map(|(subject, command)| {
             let subject = subject.to_string();
             let command = command.without_secrets();
             Finding::new(move |all| CommandIneffective {

@@ -42,7 +42,7 @@ impl Reconciler {
             let newest_us = samples.values().map(|sample| sample.time_us).max().unwrap_or_default();
             has_changed |= self.clock.record_newest_sample(WallTime::from_timestamp(newest_us), now);
             // A hung plugin may have recovered, which releases its changes.
-            has_changed |= self.hung_plugins.has_hung_plugins();
+            has_changed |= self.gate.hung_plugins.has_hung_plugins();
         }
         has_changed |= observed.update(&mut self.observed);
         outcome.is_unchanged = !has_changed;

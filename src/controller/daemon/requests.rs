@@ -16,13 +16,14 @@ impl Reconciler {
     pub(in crate::controller) fn assign(&mut self, assignment: Arc<Assignment>, now: MonoTime) {
         let has_same_producers =
             self.assignment.as_ref().is_some_and(|current| current.eq_ignoring_awaited(&assignment));
-        if !has_same_producers {
-            self.retries.on_desired_state_changed();
+        if has_same_producers {
+            self.gate.conflicts.arm_bypass();
+        } else {
+            self.gate.on_desired_state_changed();
         }
         self.assignment = Some(assignment);
         self.assigned_at = now;
         self.view.in_sync = false;
-        self.conflicts.arm_bypass();
     }
 
     /// Sets the assignment that the planner has already made, without resetting any backoff.
@@ -49,8 +50,7 @@ impl Reconciler {
 
     /// Records that the configured schedules or options of some plugins have changed.
     pub(in crate::controller) fn on_plugins_changed(&mut self) {
-        self.conflicts.arm_bypass();
-        self.retries.on_desired_state_changed();
+        self.gate.on_desired_state_changed();
     }
 
     /// Replaces the connection target by one that differs only in which parts of the daemon's state are queried.

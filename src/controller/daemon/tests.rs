@@ -5,7 +5,9 @@ use std::sync::Arc;
 use super::{ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::agent::{Observed, Outcome};
 use crate::controller::facts::view::Flow;
-use crate::controller::fakes::{at, bring_up, name, reconcile, reconcile_context, set_flow, two_levels};
+use crate::controller::fakes::{
+    at, bring_up, name, reconcile, reconcile_context, reconcile_with, set_flow, two_levels,
+};
 use crate::controller::state::ClusterState;
 use crate::desired::Assignment;
 use crate::ldmsd::Verb;
@@ -75,7 +77,7 @@ fn paused_daemon_gets_no_changes_and_is_not_in_sync() {
     let open_listeners = &mut Default::default();
     let usual = reconcile_context(&state.site, &state.schedule, &state.plugin_stats, open_listeners, at(2));
     let context = ReconcileContext { is_paused: true, ..usual };
-    let outcome = state.daemons.get_mut(&name(AGGREGATOR)).unwrap().reconcile(context);
+    let outcome = reconcile_with(state.daemons.get_mut(&name(AGGREGATOR)).unwrap(), context);
     assert!(verbs(&outcome).is_empty());
     assert!(!aggregator(&mut state).view().in_sync);
 }

@@ -40,7 +40,7 @@
 //! 3. The reconciler queries the sets until each has a sample, or none makes progress. The boost then leaves the desired
 //!    state, and its updater is deleted.
 //!
-//! A storing aggregator drops its boosts for a moment to stop a producer (`daemon::stops`).
+//! A storing aggregator drops its boosts for a moment to stop a producer (`daemon::gate`).
 //!
 //! [`BoostRequest`]: super::facts::boost_request::BoostRequest
 //! [`Boosts`]: super::daemon::Boosts

@@ -18,13 +18,13 @@ use std::time::Duration;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, collectors, hops_from};
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::daemon::deletes_sets;
-use crate::controller::daemon::{ObserveOutcome, ReconcileOutcome};
+use crate::controller::daemon::{GatedChanges, ObserveOutcome, Reason, ReconcileOutcome, Span, Wait};
 use crate::controller::facts::finding::Finding;
 use crate::controller::facts::view::{CollectionState, Health, ProducerView};
 use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{Deletion, Disconnection};
 use crate::controller::state::ClusterState;
+use crate::desired::Change;
 use crate::ldmsd::observation::ProducerState;
 use crate::report::catalog::daemon_settings::SetDeletionDeferred;
 use crate::util::{MonoTime, Name, Now};
@@ -103,50 +103,60 @@ impl DeletionGuard {
         &self.disconnections
     }
 
-    /// Removes from `outcome` the deletions that could deadlock `daemon` or a downstream aggregator, and starts
-    /// disconnecting the endangered daemons. The deletions are let through once the disconnection is complete.
+    /// Holds the deletions that could deadlock `daemon` or a downstream aggregator, and starts disconnecting the
+    /// endangered daemons. The deletions pass once the disconnection is complete.
     #[must_use]
     pub(in crate::controller) fn filter(
         &mut self,
         state: &ClusterState,
         daemon: &Name,
+        changes: &mut GatedChanges,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> Vec<Transition> {
-        let Some(reconciler) = state.daemons.get(daemon) else { return Vec::new() };
-        let Some(order) = outcome.order.as_ref().filter(|order| order.changes.iter().any(deletes_sets)) else {
+        let deleted = sets_deleted_by(state, daemon, changes.due(), now);
+        if deleted == 0 {
             return Vec::new();
-        };
-        // Also a stop whose sets have vanished meanwhile ends the wait of a disconnection.
-        let estimate = |producer: &Name| state.set_counts().of(daemon, [producer]).into_values().sum();
-        let deleted = reconciler.sets_deleted_by(&order.changes, estimate, now);
+        }
         let sets_at_stake = deleted + sets_of_down_producers(state, daemon);
-        let holders = if deleted == 0 { BTreeSet::new() } else { holders_of_sets(state, daemon) };
-        let endangered: Vec<&Name> =
-            holders.iter().filter(|holder| self.is_endangered(state, holder, sets_at_stake)).collect();
+        let mut endangered = holders_of_sets(state, daemon);
+        endangered.retain(|holder| self.is_endangered(state, holder, sets_at_stake));
         if endangered.is_empty() {
-            for holder in &holders {
-                self.record_deletion(state, holder, deleted, now.mono);
-            }
-            for Disconnection { waiting, is_complete, .. } in self.disconnections.values_mut() {
-                if let Some(deletion) = waiting.get_mut(daemon).filter(|it| *is_complete || **it == Deletion::Withheld)
-                {
-                    *deletion = Deletion::Sent;
-                }
-            }
             return Vec::new();
         }
-
-        outcome.remove_deletions();
+        let mut hold = |wait: Wait| changes.hold(|change| change.deletes_sets().then(|| wait.clone()));
         if endangered.iter().any(|holder| has_remote_collectors(state, holder)) {
+            hold(Wait::new(Reason::RemoteCollectors, Span::Brief, now.mono + RENEWAL_DELAY));
             outcome.findings = Some(vec![deletions_withheld()]);
-            outcome.requeue_by(now.mono + RENEWAL_DELAY);
             return Vec::new();
         }
-        endangered
-            .into_iter()
-            .map(|holder| self.disconnect(holder, Some((daemon, Deletion::Withheld)), now.mono))
-            .collect()
+        hold(Wait::new(Reason::Disconnection, Span::Brief, None));
+        endangered.iter().map(|holder| self.disconnect(holder, Some((daemon, Deletion::Withheld)), now.mono)).collect()
+    }
+
+    /// Counts the references that the changes of a daemon cost.
+    pub(in crate::controller) fn on_changes_sent(
+        &mut self,
+        state: &ClusterState,
+        daemon: &Name,
+        changes: &[Change],
+        now: Now,
+    ) {
+        if !changes.iter().any(Change::deletes_sets) {
+            return;
+        }
+        let deleted = sets_deleted_by(state, daemon, changes.iter(), now);
+        if deleted > 0 {
+            for holder in holders_of_sets(state, daemon) {
+                self.record_deletion(state, &holder, deleted, now.mono);
+            }
+        }
+        // Also a stop whose sets have vanished meanwhile ends the wait of a disconnection.
+        for Disconnection { waiting, is_complete, .. } in self.disconnections.values_mut() {
+            if let Some(deletion) = waiting.get_mut(daemon).filter(|it| *is_complete || **it == Deletion::Withheld) {
+                *deletion = Deletion::Sent;
+            }
+        }
     }
 
     /// Keeps all aggregators disconnected from `daemon` until the `waiting` daemon has applied its changes.
@@ -301,6 +311,16 @@ fn has_refcount_bug(version: &str) -> bool {
     number.is_some_and(|number| number >= FIRST_AFFECTED_BUILD)
 }
 
+fn sets_deleted_by<'c>(
+    state: &ClusterState,
+    daemon: &Name,
+    changes: impl Iterator<Item = &'c Change>,
+    now: Now,
+) -> usize {
+    let estimate = |producer: &Name| state.set_counts().of(daemon, [producer]).into_values().sum();
+    state.daemons.get(daemon).map_or(0, |reconciler| reconciler.sets_deleted_by(changes, estimate, now))
+}
+
 fn deletions_withheld() -> Finding {
     Finding::new(|all| SetDeletionDeferred { daemons: all.places })
 }
@@ -359,9 +379,9 @@ fn is_disconnected(state: &ClusterState, daemon: &Name) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::{ApplyRequest, Observed, Scope};
+    use crate::agent::Observed;
     use crate::controller::fakes::{at, bring_up, bring_up_with, collecting, name, producers};
-    use crate::desired::{Change, Subject};
+    use crate::desired::Subject;
     use crate::ldmsd::{Command, Verb};
 
     /// Returns a cluster in which both aggregators fetch from `s-1`, which runs this version and has one plugin.
@@ -374,11 +394,14 @@ mod tests {
         state
     }
 
-    /// Returns an outcome that deletes the nine sets of the producer `x`.
-    fn deletion() -> ReconcileOutcome {
+    /// Passes a stop that deletes nine sets on `s-1` through the guard. Returns whether it is sent, and the transitions.
+    fn delete(guard: &mut DeletionGuard, state: &ClusterState, second: u64) -> (bool, Vec<Transition>) {
         let change = Change::visible(Subject::ProducerStopped(name("x")), vec![Command::new(Verb::PrdcrStop).into()]);
-        let order = ApplyRequest { session: 1, changes: [change].into(), scope: Scope::default(), within: None };
-        ReconcileOutcome { order: Some(order), ..ReconcileOutcome::default() }
+        let mut changes: GatedChanges = [change].into_iter().collect();
+        let transitions = guard.filter(state, &name("s-1"), &mut changes, &mut ReconcileOutcome::default(), at(second));
+        let sent = changes.resolve().changes;
+        guard.on_changes_sent(state, &name("s-1"), &sent, at(second));
+        (!sent.is_empty(), transitions)
     }
 
     #[test]
@@ -386,18 +409,14 @@ mod tests {
         let mut state = fetched_twice("4.5.1.210-279bd");
         let daemon = name("s-1");
         let mut guard = DeletionGuard::default();
-        let mut outcome = deletion();
-        assert_eq!(guard.filter(&state, &daemon, &mut outcome, at(10)), [Transition::Started(daemon.clone())]);
-        assert!(outcome.order.is_none());
+        assert_eq!(delete(&mut guard, &state, 10), (false, vec![Transition::Started(daemon.clone())]));
         assert_eq!(guard.poll(&state, at(11).mono), []);
 
         bring_up(&mut state, "a-1", &[], 12);
         bring_up(&mut state, "a-2", &[], 12);
         let disconnected = Transition::Disconnected { daemon: daemon.clone(), waiting: vec![daemon.clone()] };
         assert_eq!(guard.poll(&state, at(12).mono), [disconnected]);
-        let mut outcome = deletion();
-        assert_eq!(guard.filter(&state, &daemon, &mut outcome, at(12)), []);
-        assert!(outcome.order.is_some());
+        assert_eq!(delete(&mut guard, &state, 12), (true, vec![]));
 
         let applied = ObserveOutcome { order_completed: true, ..ObserveOutcome::default() };
         guard.on_observed(&state, &daemon, &applied, at(13).mono);
@@ -408,9 +427,7 @@ mod tests {
 
     #[test]
     fn deletion_passes_on_a_version_without_the_defect() {
-        let mut outcome = deletion();
-        assert_eq!(DeletionGuard::default().filter(&fetched_twice("4.5.3"), &name("s-1"), &mut outcome, at(10)), []);
-        assert!(outcome.order.is_some());
+        assert_eq!(delete(&mut DeletionGuard::default(), &fetched_twice("4.5.3"), 10), (true, vec![]));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use tracing::debug;
 
 use crate::agent::Message;
-use crate::controller::daemon::{ReconcileContext, ReconcileOutcome};
+use crate::controller::daemon::{GatedChanges, ReconcileContext, ReconcileOutcome};
 use crate::controller::first_fetch::boosting;
 use crate::controller::planning::scheduler::Reason;
 use crate::controller::planning::set_weights;
@@ -45,14 +45,22 @@ impl Controller {
             now,
         };
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
-        let mut outcome = reconciler.reconcile(context);
+        let mut outcome = ReconcileOutcome::default();
+        let mut proposal = reconciler.propose(context, &mut outcome);
+        if let Some(proposal) = &mut proposal {
+            self.guard(daemon, &mut proposal.changes, &mut outcome, now);
+        }
+        let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
+        if let Some(proposal) = proposal {
+            reconciler.conclude(proposal, &self.state.site, &self.state.decompositions, &mut outcome, now);
+        }
         outcome.requeue_by(trial_deadline);
         if reconciler.is_up() && self.state.site.relations.group_of(daemon).is_some() {
             let findings = reconciler.withheld_policies(&self.state.site, &withheld_policies);
             self.conditions.replace(Location::WithheldPolicies(daemon.clone()), findings, now.mono);
         }
-        for transition in self.deletion_guard.filter(&self.state, daemon, &mut outcome, now) {
-            self.apply_disconnection(transition, now);
+        if let Some(order) = &outcome.order {
+            self.deletion_guard.on_changes_sent(&self.state, daemon, &order.changes, now);
         }
         if outcome.order.as_ref().is_some_and(|order| !order.changes.is_empty()) {
             debug!("changing {daemon}: {reason}");
@@ -67,6 +75,13 @@ impl Controller {
         self.apply_boosts(boosts, now);
         self.update_report(daemon, false, now);
         self.queue_peers_of_open_listeners(now);
+    }
+
+    /// Applies those filters of the gate that need the state of other daemons.
+    fn guard(&mut self, daemon: &Name, changes: &mut GatedChanges, outcome: &mut ReconcileOutcome, now: Now) {
+        for transition in self.deletion_guard.filter(&self.state, daemon, changes, outcome, now) {
+            self.apply_disconnection(transition, now);
+        }
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {

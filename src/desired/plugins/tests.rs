@@ -78,11 +78,11 @@ fn refused_configuration_is_retried_without_unloading() {
     let plugin = wanted("stream_csv_store", None, path());
     let mut last_applied = LastApplied::default();
     assert_eq!(sent(&plugin, 0, &last_applied), [""; 0], "somebody has loaded it, and nothing is known against it");
-    let refused = Change {
-        subject: Subject::Plugin("p".into()),
-        steps: load_and_start(&"p".into(), &plugin),
-        remember: Some(entry_of(&"p".into(), &plugin.configs)),
-    };
+    let refused = Change::recorded(
+        Subject::Plugin("p".into()),
+        load_and_start(&"p".into(), &plugin),
+        entry_of(&"p".into(), &plugin.configs),
+    );
     last_applied.refuse(&refused, 1);
     assert_eq!(sent(&plugin, 0, &last_applied), ["config"]);
     let silent = PluginWanted { plugin: "blob_stream_writer".into(), ..plugin };

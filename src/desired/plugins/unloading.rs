@@ -76,7 +76,7 @@ impl DaemonPlugins<'_> {
                 }
                 (vec![stop(&name)], stopped)
             };
-            changes.push(Change { subject: Subject::Plugin(name), steps, remember: Some(entry) });
+            changes.push(Change::recorded(Subject::Plugin(name), steps, entry));
         }
     }
 
@@ -104,7 +104,7 @@ impl DaemonPlugins<'_> {
         }
         let load = Command::new(Verb::Load).with(Attribute::Name, library).with(Attribute::Plugin, library);
         let steps = [load.into()].into_iter().chain(unload(&name, false)).collect();
-        Some(Change { subject: Subject::Plugin(name), steps, remember: Some(entry) })
+        Some(Change::recorded(Subject::Plugin(name), steps, entry))
     }
 }
 

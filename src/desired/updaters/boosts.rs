@@ -3,14 +3,19 @@
 
 use std::collections::BTreeSet;
 
-use super::{match_add, remove};
+use super::commands::{match_add, remove};
 use crate::desired::change::{Change, Step};
 use crate::desired::config::{BoostConfig, DaemonConfig};
 use crate::desired::subject::Subject;
-use crate::ldmsd::observation::ProducerState;
+use crate::ldmsd::observation::{ObservedUpdater, ProducerState};
 use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::util::Name;
 use crate::util::alternation::alternations;
+
+/// Returns the temporary updaters that a daemon has.
+pub(crate) fn boosts_in(observed: &Observation) -> impl Iterator<Item = &ObservedUpdater> {
+    observed.updaters.values().filter(|updater| updater.name.starts_with(BoostConfig::PREFIX))
+}
 
 /// Returns the boosts that should run now. A boost pauses while one of its producers is re-created, because a daemon
 /// does not delete a producer that an updater lists.
@@ -42,7 +47,7 @@ pub(super) fn start(wanted: &[&BoostConfig], observed: &Observation, changes: &m
 
 /// Removes the temporary updaters that are not desired. A maestro instance that crashed may have left some behind.
 pub(super) fn remove_unwanted(wanted: &[&BoostConfig], observed: &Observation, changes: &mut Vec<Change>) {
-    for name in observed.updaters.keys().filter(|name| name.starts_with(BoostConfig::PREFIX)) {
+    for ObservedUpdater { name, .. } in boosts_in(observed) {
         if !wanted.iter().any(|boost| boost.name == *name) {
             changes.push(Change::visible(Subject::Boost(name.clone()), remove(name).into()));
         }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::matching::{differences, may_list, producer_matcher};
 use super::ownership::{implemented_by, obsolete};
-use super::{differences, may_list, producer_matcher};
 use crate::desired::{DaemonConfig, Difference, Edit, LastApplied, Subject, UpdaterWanted};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedUpdater;

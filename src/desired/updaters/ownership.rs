@@ -4,7 +4,7 @@
 //! An updater of any other name is *adopted* if it does the job of a configured one that the daemon lacks. From then
 //! on, it is kept or replaced like maestro's own.
 
-use super::{differences, producer_matcher};
+use super::matching::{differences, producer_matcher};
 use crate::config::model::Updater;
 use crate::desired::applied_key::AppliedKey;
 use crate::desired::{AppliedEntry, BoostConfig, DaemonConfig, LastApplied};

@@ -1,8 +1,10 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::config::model::UpdaterMode;
 use crate::config::parse;
-use crate::ldmsd::observation::ObservedProducer;
+use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
+use crate::util::Interval;
 
 fn names(names: &[&str]) -> BTreeSet<Name> {
     names.iter().map(|name| Name::from(*name)).collect()

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use super::drift::stops_something;
+use super::wait::{Reason, Span, Wait};
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen_entry, no_log_file_entry, undeletable};
 use crate::ldmsd::{Attribute, Command, Verb};
@@ -39,7 +39,7 @@ const STABLE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The last attempt to change each object of a daemon.
 #[derive(Debug, Default)]
-pub(super) struct Retries {
+pub(in crate::controller::daemon) struct Retries {
     attempts: LiteMap<Subject, Box<Attempt>>,
 }
 
@@ -88,7 +88,7 @@ impl Attempt {
         let was_accepted = matches!(result, Outcome::Applied | Outcome::AlreadyApplied);
         let is_busy = matches!(result, Outcome::Refused { code: EBUSY, .. });
         let initial_delay = if is_busy { INITIAL_BUSY_DELAY } else { INITIAL_RETRY_DELAY };
-        let max_delay = if was_accepted && stops_something(change) { MAX_STOP_DELAY } else { MAX_DELAY };
+        let max_delay = if was_accepted && change.stops_something() { MAX_STOP_DELAY } else { MAX_DELAY };
         // `ExponentialBackoff` does not fit: the limits depend on the result, so the previous delay is doubled instead.
         let delay = match &previous {
             Some(previous) if previous.delays(change) => {
@@ -179,13 +179,13 @@ impl RefusedChange<'_> {
 
 impl Retries {
     /// Returns the reported refusals of the changes that are still needed.
-    pub(super) fn refusals(&self) -> impl Iterator<Item = (&Subject, &Refusal)> {
+    pub(in crate::controller::daemon) fn refusals(&self) -> impl Iterator<Item = (&Subject, &Refusal)> {
         let needed = self.attempts.iter().filter(|(_, attempt)| attempt.is_needed);
         needed.filter_map(|(subject, attempt)| Some((subject, &attempt.reported.as_ref()?.refusal)))
     }
 
     /// Returns the changes that the daemon keeps accepting without effect, each with its first command.
-    pub(super) fn ineffective(&self) -> impl Iterator<Item = (&Subject, &Command)> {
+    pub(in crate::controller::daemon) fn ineffective(&self) -> impl Iterator<Item = (&Subject, &Command)> {
         self.attempts
             .iter()
             .filter(|(_, attempt)| attempt.is_needed && attempt.was_accepted && attempt.is_exhausted())
@@ -193,7 +193,7 @@ impl Retries {
     }
 
     /// Returns whether the daemon has accepted a start of producers that it still needs.
-    pub(super) fn has_ignored_start(&self) -> bool {
+    pub(in crate::controller::daemon) fn has_ignored_start(&self) -> bool {
         self.attempts.iter().any(|(subject, attempt)| {
             matches!(subject, Subject::ProducersStarted(_)) && attempt.is_needed && attempt.was_accepted
         })
@@ -207,7 +207,7 @@ impl Retries {
     }
 
     /// Allows all changes immediately. Reported refusals are kept, so that their end is reported too.
-    pub(super) fn on_daemon_up(&mut self, now: MonoTime) {
+    pub(in crate::controller::daemon) fn on_daemon_up(&mut self, now: MonoTime) {
         self.attempts.retain(|_, attempt| attempt.reported.is_some());
         for (_, attempt) in self.attempts.iter_mut() {
             attempt.steps_hash = 0;
@@ -218,8 +218,8 @@ impl Retries {
     }
 
     /// Records which changes the daemon currently needs.
-    pub(super) fn set_needed(&mut self, needed: &[Change], now: MonoTime) {
-        let subjects: BTreeSet<&Subject> = needed.iter().map(|change| &change.subject).collect();
+    pub(super) fn set_needed<'c>(&mut self, needed: impl IntoIterator<Item = &'c Change>, now: MonoTime) {
+        let subjects: BTreeSet<&Subject> = needed.into_iter().map(|change| &change.subject).collect();
         for (subject, attempt) in self.attempts.iter_mut() {
             let is_needed = subjects.contains(subject);
             if attempt.is_needed && !is_needed {
@@ -234,7 +234,7 @@ impl Retries {
 
     /// Forgets the changes that have not been needed for a while. A change that is needed again sooner
     /// keeps its backoff.
-    pub(super) fn expire(&mut self, now: MonoTime) {
+    pub(in crate::controller::daemon) fn expire(&mut self, now: MonoTime) {
         self.attempts.retain(|_, attempt| attempt.is_needed || now < attempt.retry_at + REFUSAL_RETENTION);
         if self.attempts.is_empty() {
             // Frees the capacity.
@@ -242,14 +242,14 @@ impl Retries {
         }
     }
 
-    /// Returns when a change may be retried, or `None` if it may be sent now.
-    pub(super) fn postponed_until(&self, change: &Change, now: MonoTime) -> Option<MonoTime> {
+    pub(super) fn wait_of(&self, change: &Change, now: MonoTime) -> Option<Wait> {
         let attempt = self.attempts.get(&change.subject)?;
-        (attempt.delays(change) && attempt.retry_at > now).then_some(attempt.retry_at)
+        (attempt.delays(change) && attempt.retry_at > now)
+            .then(|| Wait::new(Reason::Retry, Span::Long, attempt.retry_at))
     }
 
     /// Records the result of a change, here and in `last_applied`. Returns an event if the operator needs one.
-    pub(super) fn record_result(
+    pub(in crate::controller::daemon) fn record_result(
         &mut self,
         daemon: &Name,
         change: &Change,
@@ -349,7 +349,7 @@ mod tests {
             let verb = if sent % 2 == 0 { Verb::PrdcrDel } else { Verb::PrdcrAdd };
             let wanted = change(verb, "node-1");
             retries.set_needed(std::slice::from_ref(&wanted), now.mono);
-            if retries.postponed_until(&wanted, now.mono).is_none() {
+            if retries.wait_of(&wanted, now.mono).is_none() {
                 retries.record_result(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
                 sent += 1;
             }
@@ -366,7 +366,7 @@ mod tests {
         let ineffective: Vec<String> = retries.ineffective().map(|(subject, _)| subject.to_string()).collect();
         assert_eq!(ineffective, ["producer node-1"]);
         retries.on_desired_state_changed();
-        assert!(retries.postponed_until(&change(Verb::PrdcrDel, "node-1"), at(minutes[3]).mono).is_none());
+        assert!(retries.wait_of(&change(Verb::PrdcrDel, "node-1"), at(minutes[3]).mono).is_none());
         assert_eq!(retries.ineffective().count(), 0);
     }
 
@@ -378,7 +378,7 @@ mod tests {
             let later = at((round * 30 + 1) * SECOND_US);
             let wanted = change(Verb::PrdcrAdd, "node-1");
             retries.set_needed(std::slice::from_ref(&wanted), now.mono);
-            assert_eq!(retries.postponed_until(&wanted, now.mono), None, "round {round}");
+            assert_eq!(retries.wait_of(&wanted, now.mono), None, "round {round}");
             retries.record_result(&"agg-1".into(), &wanted, Outcome::Applied, &mut LastApplied::default(), now);
             retries.set_needed(&[], later.mono);
         }
@@ -395,7 +395,7 @@ mod tests {
 
         let delete = change(Verb::PrdcrDel, "node-1");
         retries.set_needed(std::slice::from_ref(&delete), at(0).mono);
-        assert_eq!(retries.postponed_until(&delete, at(0).mono), None);
+        assert_eq!(retries.wait_of(&delete, at(0).mono), None);
         assert_eq!(retries.ineffective().count(), 0);
     }
 

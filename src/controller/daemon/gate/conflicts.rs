@@ -3,16 +3,12 @@
 //! The two would stop and start the same plugins forever, and lose samples each time. After a few rounds,
 //! [`ConflictBackoff`] therefore delays the corrections. A new assignment bypasses the backoff, because a
 //! failover is more urgent.
-//!
-//! Another writer may also have changed state that the daemon does not report, so maestro sends that state again.
-//! [`ResyncLimiter`] allows a short burst of such resyncs, and then one per minute. A resync that is not allowed yet is
-//! delayed and never dropped, because nothing else would reveal the change.
 
 use std::time::Duration;
 
+use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::finding::Finding;
-use crate::desired::{BoostConfig, Change};
-use crate::ldmsd::{Attribute, Command, Verb};
+use crate::desired::Change;
 use crate::report::catalog::daemon_settings::ConflictingWriter;
 use crate::util::{ExponentialBackoff, MonoTime};
 
@@ -24,10 +20,6 @@ const CORRECTION_BACKOFF: ExponentialBackoff =
 const WRITER_CONFLICT_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a new assignment or configuration bypasses the backoff.
 const BYPASS_DURATION: Duration = Duration::from_secs(30);
-/// The number of resyncs (resends of the state that a daemon does not report) that are allowed without a pause.
-const RESYNC_BURST: u32 = 3;
-/// The time after which one more resync is allowed.
-const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A new assignment or configuration bypasses the conflict backoff, so that a failover is not delayed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -51,7 +43,7 @@ impl Bypass {
 
 /// Delays the corrections of a daemon on which another writer keeps reverting maestro's changes.
 #[derive(Debug, Default)]
-pub(super) struct ConflictBackoff {
+pub(in crate::controller::daemon) struct ConflictBackoff {
     /// The daemon was last changed by another writer.
     has_foreign_change: bool,
     bypass: Bypass,
@@ -61,36 +53,38 @@ pub(super) struct ConflictBackoff {
     correction_at: Option<MonoTime>,
     /// The latest correction is being held back: nothing is stopped until `correction_at`.
     is_delaying: bool,
+    /// The latest changes are due to another writer, and not to a new configuration or plan.
+    is_reverting: bool,
 }
 
 impl ConflictBackoff {
-    pub(super) fn on_foreign_change(&mut self) {
+    pub(in crate::controller::daemon) fn on_foreign_change(&mut self) {
         self.has_foreign_change = true;
     }
 
     /// Records that the daemon matches its desired state, so that no foreign change is left to revert.
-    pub(super) fn on_in_sync(&mut self) {
+    pub(in crate::controller::daemon) fn on_in_sync(&mut self) {
         self.has_foreign_change = false;
     }
 
     /// Exempts the changes for a new assignment or configuration from the backoff.
-    pub(super) fn arm_bypass(&mut self) {
+    pub(in crate::controller::daemon) fn arm_bypass(&mut self) {
         self.bypass = Bypass::Armed;
     }
 
     /// Returns whether there is a conflict: maestro has reverted another writer so often that it now delays its
     /// corrections.
-    pub(super) fn is_active(&self) -> bool {
+    pub(in crate::controller::daemon) fn is_active(&self) -> bool {
         self.corrections > CORRECTION_BACKOFF.free_retries
     }
 
-    /// Returns whether the next changes are due to another writer, and not to a new configuration or plan.
-    pub(super) fn is_reverting(&self, now: MonoTime) -> bool {
-        self.has_foreign_change && !self.bypass.is_active(now)
+    /// Returns whether the latest changes revert those of another writer.
+    pub(in crate::controller::daemon) fn is_reverting(&self) -> bool {
+        self.is_reverting
     }
 
     /// Returns when the conflict ends unless the other writer continues it.
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
+    pub(in crate::controller::daemon) fn next_deadline(&self) -> Option<MonoTime> {
         if !self.is_active() {
             return None;
         }
@@ -98,7 +92,7 @@ impl ConflictBackoff {
     }
 
     /// Ends a conflict that has timed out. Returns whether it did.
-    pub(super) fn expire(&mut self, now: MonoTime) -> bool {
+    pub(in crate::controller::daemon) fn expire(&mut self, now: MonoTime) -> bool {
         let has_ended = self.next_deadline().is_some_and(|deadline| deadline <= now);
         if has_ended {
             self.corrections = 0;
@@ -106,12 +100,22 @@ impl ConflictBackoff {
         has_ended
     }
 
-    /// Counts `changes` as a correction if they are one. Returns until when those that stop something must wait, or
-    /// `None` if all can be sent now.
-    pub(super) fn postpone_stops(&mut self, changes: &[Change], now: MonoTime) -> Option<MonoTime> {
-        if !changes.iter().any(stops_something) {
+    /// Counts `changes` as a correction if they are one. Returns the wait of those that stop something.
+    pub(super) fn wait_of_stops<'c>(
+        &mut self,
+        mut changes: impl Iterator<Item = &'c Change>,
+        was_in_sync: bool,
+        now: MonoTime,
+    ) -> Option<Wait> {
+        self.is_reverting = was_in_sync && self.has_foreign_change && !self.bypass.is_active(now);
+        if !changes.any(Change::stops_something) {
             return None;
         }
+        Some(Wait::new(Reason::WriterConflict, Span::Long, self.postpone_stops(now)?))
+    }
+
+    /// Returns until when a change that stops something must wait.
+    fn postpone_stops(&mut self, now: MonoTime) -> Option<MonoTime> {
         if self.bypass == Bypass::Armed {
             self.bypass = Bypass::Until(now + BYPASS_DURATION);
         }
@@ -134,7 +138,7 @@ impl ConflictBackoff {
         if self.is_delaying { self.correction_at } else { None }
     }
 
-    pub(super) fn finding(&self) -> Option<Finding> {
+    pub(in crate::controller::daemon) fn finding(&self) -> Option<Finding> {
         if !self.is_active() {
             return None;
         }
@@ -142,53 +146,11 @@ impl ConflictBackoff {
     }
 }
 
-/// Returns whether a change stops something other than a temporary updater. Mere additions cause no conflict.
-pub(super) fn stops_something(change: &Change) -> bool {
-    use Verb::{PrdcrStop, Stop, StrgpStop, Term, UpdtrStop};
-    let is_boost =
-        |command: &Command| command.get(Attribute::Name).is_some_and(|name| name.starts_with(BoostConfig::PREFIX));
-    let is_stop = |command: &Command| matches!(command.verb, Stop | Term | PrdcrStop | UpdtrStop | StrgpStop);
-    change.steps.iter().any(|step| is_stop(&step.command) && !is_boost(&step.command))
-}
-
-/// A token bucket for resyncs, each of which sends a daemon's write-only state again.
-#[derive(Debug, Default)]
-pub(super) struct ResyncLimiter {
-    /// When the bucket holds [`RESYNC_BURST`] tokens again. It is full from the start.
-    full_at: MonoTime,
-    /// Another writer has changed the daemon since the last resync.
-    is_requested: bool,
-}
-
-impl ResyncLimiter {
-    pub(super) fn request(&mut self) {
-        self.is_requested = true;
-    }
-
-    pub(super) fn cancel(&mut self) {
-        self.is_requested = false;
-    }
-
-    /// Returns when the requested resync is allowed, which may be in the past.
-    pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.is_requested.then_some(self.full_at - RESYNC_BURST.saturating_sub(1) * RESYNC_INTERVAL)
-    }
-
-    /// Uses up a token if a resync is requested and allowed. Returns whether the caller must resync now.
-    pub(super) fn try_start(&mut self, now: MonoTime) -> bool {
-        let is_due = self.next_deadline().is_some_and(|deadline| deadline <= now);
-        if is_due {
-            self.is_requested = false;
-            self.full_at = self.full_at.max(now) + RESYNC_INTERVAL;
-        }
-        is_due
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::desired::Subject;
+    use crate::ldmsd::{Command, Verb};
 
     fn at(second: u64) -> MonoTime {
         MonoTime::from_micros(second * 1_000_000)
@@ -208,7 +170,7 @@ mod tests {
                 is_wrong = true;
                 backoff.on_foreign_change();
             }
-            let corrects = is_wrong && backoff.postpone_stops(&restart(), at(*second)).is_none();
+            let corrects = is_wrong && backoff.wait_of_stops(restart().iter(), true, at(*second)).is_none();
             is_wrong &= !corrects;
             corrects
         };
@@ -231,10 +193,10 @@ mod tests {
         let mut backoff = ConflictBackoff::default();
         correction_times(&mut backoff, 1..50);
         backoff.on_foreign_change();
-        assert!(backoff.postpone_stops(&restart(), at(60)).is_some());
+        assert!(backoff.wait_of_stops(restart().iter(), true, at(60)).is_some());
         backoff.arm_bypass();
-        assert_eq!(backoff.postpone_stops(&restart(), at(61)), None);
-        assert_eq!(backoff.postpone_stops(&restart(), at(70)), None, "it may take several steps");
+        assert_eq!(backoff.wait_of_stops(restart().iter(), true, at(61)), None);
+        assert_eq!(backoff.wait_of_stops(restart().iter(), true, at(70)), None, "it may take several steps");
     }
 
     #[test]
@@ -243,36 +205,7 @@ mod tests {
         let addition = [Change::visible(Subject::Plugin("meminfo".into()), vec![Command::new(Verb::Load).into()])];
         for second in 0..100 {
             backoff.on_foreign_change();
-            assert_eq!(backoff.postpone_stops(&addition, at(second)), None);
+            assert_eq!(backoff.wait_of_stops(addition.iter(), true, at(second)), None);
         }
-    }
-
-    /// Returns the seconds at which a daemon is resynced, if another writer changes it at the seconds `changed`.
-    fn resync_times(changed: impl IntoIterator<Item = u64>) -> Vec<u64> {
-        let mut changed: Vec<u64> = changed.into_iter().collect();
-        changed.reverse();
-        let mut limiter = ResyncLimiter::default();
-        (0..400)
-            .filter(|second| {
-                if changed.pop_if(|next| next == second).is_some() {
-                    limiter.request();
-                }
-                limiter.try_start(at(5_000 + second))
-            })
-            .collect()
-    }
-
-    #[test]
-    fn resyncs_beyond_the_burst_are_delayed_and_not_dropped() {
-        assert_eq!(resync_times([10]), [10]);
-        assert_eq!(resync_times([10, 15, 20]), [10, 15, 20]);
-        assert_eq!(resync_times([10, 15, 20, 25, 30]), [10, 15, 20, 70], "together, a minute after the first");
-        assert_eq!(resync_times([10, 15, 20, 25, 100]), [10, 15, 20, 70, 130]);
-        assert_eq!(resync_times([10, 15, 20, 350, 351, 352]), [10, 15, 20, 350, 351, 352]);
-    }
-
-    #[test]
-    fn continuous_drift_causes_one_resync_per_minute() {
-        assert_eq!(resync_times(10..400), [10, 11, 12, 70, 130, 190, 250, 310, 370]);
     }
 }

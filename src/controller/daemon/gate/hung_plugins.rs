@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
+use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::finding::Finding;
 use crate::controller::sampling::SamplingTracker;
 use crate::desired::{Change, Subject};
@@ -23,7 +24,7 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Tracks the plugins of one daemon whose changes are withheld.
 #[derive(Debug, Default)]
-pub(super) struct HungPluginGuard {
+pub(in crate::controller::daemon) struct HungPluginGuard {
     /// The plugins with a pending `stop`, and since when it is pending.
     pending_stops: LiteMap<Name, MonoTime>,
     /// The plugins that get no changes because they hang.
@@ -33,16 +34,16 @@ pub(super) struct HungPluginGuard {
 }
 
 impl HungPluginGuard {
-    pub(super) fn has_hung_plugins(&self) -> bool {
+    pub(in crate::controller::daemon) fn has_hung_plugins(&self) -> bool {
         !self.hung.is_empty()
     }
 
     /// Returns whether the last observation does not show if a plugin hangs. The caller must then request another.
-    pub(super) fn awaits_observation(&self) -> bool {
+    pub(in crate::controller::daemon) fn awaits_observation(&self) -> bool {
         self.awaits_observation
     }
 
-    pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
+    pub(in crate::controller::daemon) fn findings(&self) -> impl Iterator<Item = Finding> {
         // Changes without `stop` only repeat commands that the daemon has probably had.
         self.hung.iter().filter(|plugin| self.pending_stops.contains_key(*plugin)).map(|plugin| {
             let plugin = plugin.clone();
@@ -50,10 +51,15 @@ impl HungPluginGuard {
         })
     }
 
-    /// Removes the changes that could block on a hung plugin.
-    pub(super) fn withhold(&mut self, changes: &mut Vec<Change>, sampling: &SamplingTracker, now: MonoTime) {
+    /// Finds the hung plugins among those that have changes.
+    pub(super) fn review<'c>(
+        &mut self,
+        changes: impl Iterator<Item = &'c Change>,
+        sampling: &SamplingTracker,
+        now: MonoTime,
+    ) {
         let previous = std::mem::take(self);
-        for change in changes.iter() {
+        for change in changes {
             let Some(plugin) = changed_sampler_plugin(change) else { continue };
             if change.steps.iter().any(|step| step.command.verb == Verb::Stop) {
                 let since = previous.pending_stops.get(plugin).copied().unwrap_or(now);
@@ -67,10 +73,17 @@ impl HungPluginGuard {
                 self.awaits_observation |= unfinished.is_some();
             }
         }
+    }
+
+    /// Returns the wait of a change that could block on a hung plugin.
+    pub(super) fn wait_of(&self, change: &Change) -> Option<Wait> {
+        let plugin = changed_sampler_plugin(change)?;
         // All sampler plugins wait together, because a new plugin may need the set names of one that is being removed.
-        changes.retain(|change| {
-            changed_sampler_plugin(change).is_none_or(|plugin| !self.awaits_observation && !self.hung.contains(plugin))
-        });
+        if self.awaits_observation {
+            Some(Wait::new(Reason::PluginReport, Span::Long, None))
+        } else {
+            self.hung.contains(plugin).then(|| Wait::new(Reason::HungPlugin, Span::Indefinite, None))
+        }
     }
 }
 

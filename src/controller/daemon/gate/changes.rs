@@ -1,0 +1,84 @@
+//! The changes of one daemon on their way through the gate.
+
+use std::collections::HashMap;
+
+use super::wait::{Reason, Span, Wait};
+use crate::desired::{Change, Subject};
+use crate::util::MonoTime;
+
+/// The needed changes in order, each with the first reason for which it waits.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct GatedChanges(Vec<(Change, Option<Wait>)>);
+
+/// The result of the gate.
+#[derive(Debug, Default)]
+pub(in crate::controller) struct Release {
+    /// The changes to send now, in order.
+    pub(in crate::controller) changes: Vec<Change>,
+    pub(in crate::controller) waiting: Vec<(Subject, Wait)>,
+}
+
+impl FromIterator<Change> for GatedChanges {
+    fn from_iter<I: IntoIterator<Item = Change>>(changes: I) -> GatedChanges {
+        GatedChanges(changes.into_iter().map(|change| (change, None)).collect())
+    }
+}
+
+impl GatedChanges {
+    /// Returns the changes that no filter has held so far.
+    pub(in crate::controller) fn due(&self) -> impl Iterator<Item = &Change> + Clone {
+        self.0.iter().filter(|(_, wait)| wait.is_none()).map(|(change, _)| change)
+    }
+
+    /// Applies a filter to the changes that are due.
+    pub(in crate::controller) fn hold(&mut self, mut filter: impl FnMut(&Change) -> Option<Wait>) {
+        for (change, wait) in self.0.iter_mut().filter(|(_, wait)| wait.is_none()) {
+            *wait = filter(change);
+        }
+    }
+
+    /// Appends a change, unless one with its subject is due.
+    pub(super) fn add_unless_covered(&mut self, change: Change) {
+        if self.due().all(|other| other.subject != change.subject) {
+            self.0.push((change, None));
+        }
+    }
+
+    /// Holds each change that must follow a waiting one, and releases the rest. One pass is enough, because a change
+    /// follows only earlier ones.
+    pub(in crate::controller) fn resolve(self) -> Release {
+        let mut release = Release::default();
+        let mut positions: HashMap<Subject, usize> = HashMap::new();
+        for (change, wait) in self.0 {
+            let wait = wait.or_else(|| {
+                let held = change.after.iter().filter_map(|subject| Some(&release.waiting[*positions.get(subject)?]));
+                let for_tick = held.filter(|(_, wait)| matches!(wait.reason, Reason::TickGap | Reason::EndOfUpdates));
+                let (subject, wait) = for_tick.max_by_key(|(_, wait)| wait.until)?;
+                Some(Wait { reason: Reason::Change(subject.clone()), ..wait.clone() })
+            });
+            match wait {
+                Some(wait) => {
+                    positions.insert(change.subject.clone(), release.waiting.len());
+                    release.waiting.push((change.subject, wait));
+                }
+                None => release.changes.push(change),
+            }
+        }
+        release
+    }
+}
+
+impl Release {
+    /// Returns the span of the shortest wait.
+    pub(in crate::controller) fn shortest_span(&self) -> Option<Span> {
+        self.waiting.iter().map(|(_, wait)| wait.span).max()
+    }
+
+    pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
+        self.waiting.iter().filter_map(|(_, wait)| wait.until).min()
+    }
+
+    pub(in crate::controller) fn waits_for(&self, reason: &Reason) -> bool {
+        self.waiting.iter().any(|(_, wait)| wait.reason == *reason)
+    }
+}

@@ -1,0 +1,105 @@
+//! Keeps the deletion of metric sets (`prdcr_stop`, `term`) away from the updates that fetch them.
+//!
+//! On the development branch, a storing aggregator crashes if a set is deleted while it is fetching that set
+//! ([`crate::ldmsd::operations::deadly`]). A deletion therefore waits for a gap between the ticks of all levels.
+//!
+//! A stop on the storing aggregator itself can also lose samples on 4.5. It waits until the regular tick has had the time
+//! to store all sets. No moment is far enough from the ticks of a boost, so boosts are removed for the stop, and added
+//! again after it.
+//!
+//! A stuck producer is the exception: its fetch hangs, so none of its samples is on the way to a store, and every moment
+//! of waiting loses samples.
+
+use std::cell::LazyCell;
+use std::time::Duration;
+
+use super::context::GateContext;
+use super::wait::{Reason, Span, Wait};
+use crate::controller::facts::update_schedule::{TICK_MARGIN, tick_duration, until_deletion_is_safe};
+use crate::controller::facts::view::{CollectionState, ProducerView};
+use crate::desired::{Change, Subject, boosts_in};
+use crate::ldmsd::timing::SETTLING_TIME;
+use crate::util::{MonoTime, Name};
+
+/// The longest time for which boosts give way to a stop. The daemon may refuse the stop for much longer.
+const MAX_PRIORITY: Duration = SETTLING_TIME;
+
+/// The state of the stops that have priority over boosts.
+#[derive(Debug, Default)]
+pub(in crate::controller::daemon) struct StopPriority {
+    /// Since when a stop has been due.
+    since: Option<MonoTime>,
+    /// When the daemon was last known to run a boost.
+    boost_ran_at: MonoTime,
+}
+
+impl StopPriority {
+    /// Returns until when boosts must not run, because one of the producers `to_stop` can be stopped now.
+    pub(in crate::controller::daemon) fn boosts_suspended_until<'a>(
+        &mut self,
+        mut to_stop: impl Iterator<Item = &'a Name>,
+        context: GateContext<'_>,
+    ) -> Option<MonoTime> {
+        let now = context.now.mono;
+        if boosts_in(context.observed).any(|boost| boost.running) {
+            self.boost_ran_at = now;
+        }
+        let is_due = to_stop.any(|producer| is_storing(producer, context))
+            && until_gap(ready_set_count(context), context).is_zero();
+        self.since = is_due.then(|| self.since.unwrap_or(now));
+        self.since.map(|since| since + MAX_PRIORITY).filter(|until| now < *until)
+    }
+
+    /// Returns the filter for the changes that delete metric sets.
+    pub(super) fn filter(&self, context: GateContext<'_>) -> impl Fn(&Change) -> Option<Wait> {
+        let any = LazyCell::new(move || until_gap(0, context));
+        let while_storing = LazyCell::new(move || self.until_updates_are_over(context));
+        move |change| {
+            let (reason, delay) = match &change.subject {
+                _ if !change.deletes_sets() => return None,
+                Subject::ProducerStopped(producer) if is_stuck(producer, context) => return None,
+                Subject::ProducerStopped(producer) if is_storing(producer, context) => {
+                    (Reason::EndOfUpdates, *while_storing)
+                }
+                _ => (Reason::TickGap, *any),
+            };
+            (!delay.is_zero()).then(|| Wait::new(reason, Span::Brief, context.now.mono + delay))
+        }
+    }
+
+    fn until_updates_are_over(&self, context: GateContext<'_>) -> Duration {
+        let sets = ready_set_count(context);
+        // A daemon deletes an updater only when its updates are over. If it still cannot after a tick, one of them hangs.
+        let has_boosts = boosts_in(context.observed).next().is_some();
+        let boosts_done_at = self.boost_ran_at + tick_duration(sets);
+        let after_boosts = if has_boosts { boosts_done_at - context.now.mono } else { Duration::ZERO };
+        after_boosts.max(until_gap(sets, context))
+    }
+}
+
+/// Returns the time until the next gap between the ticks of all updaters that fetch the daemon's sets. A tick stores
+/// `sets` of them.
+fn until_gap(sets: usize, context: GateContext<'_>) -> Duration {
+    let GateContext { site, schedule, now, .. } = context;
+    // A process that was suspended first serves the fetches that have queued up meanwhile.
+    let catch_up = context.up_since + TICK_MARGIN - now.mono;
+    let ticks = schedule.ticks_affecting(&site.relations, context.daemon);
+    catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks, sets)
+}
+
+fn is_stuck(producer: &Name, context: GateContext<'_>) -> bool {
+    context.view.producers.get(producer).map(ProducerView::state) == Some(CollectionState::Stuck { is_confirmed: true })
+}
+
+/// Returns whether stopping a producer deletes sets that may be on their way to a store. A stuck producer has none.
+fn is_storing(producer: &Name, context: GateContext<'_>) -> bool {
+    // A boost may have readied sets since the last report.
+    let is_boosted = || boosts_in(context.observed).any(|boost| boost.running && boost.producers.contains(producer));
+    !context.observed.policies.is_empty()
+        && context.view.producers.get(producer).is_some_and(|view| view.state().is_ready() || is_boosted())
+        && !is_stuck(producer, context)
+}
+
+fn ready_set_count(context: GateContext<'_>) -> usize {
+    context.view.producers.values().map(|view| view.ready).sum()
+}

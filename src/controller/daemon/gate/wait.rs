@@ -1,0 +1,73 @@
+//! Why a change is not sent now.
+
+use std::fmt;
+
+use crate::desired::Subject;
+use crate::util::MonoTime;
+
+/// What a change waits for.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::controller) enum Reason {
+    /// The plugin of a storage policy has not accepted its configuration.
+    StoreConfig,
+    /// The last observation does not show whether a sampler plugin hangs.
+    PluginReport,
+    HungPlugin,
+    Retry,
+    /// The successor of an updater misses a tick.
+    SuccessorTick,
+    TickGap,
+    /// A storing aggregator is still fetching.
+    EndOfUpdates,
+    /// Another writer keeps reverting maestro's changes.
+    WriterConflict,
+    /// A deletion would deadlock a daemon while aggregators are connected to it.
+    Disconnection,
+    /// As above, but another maestro instance manages some of these aggregators.
+    RemoteCollectors,
+    /// The change must follow this one, which waits.
+    Change(Subject),
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Reason::StoreConfig => "its store plugin to accept a configuration",
+            Reason::PluginReport => "a report that shows whether a plugin hangs",
+            Reason::HungPlugin => "a plugin that hangs",
+            Reason::Retry => "its retry",
+            Reason::SuccessorTick => "the first tick of the new updater",
+            Reason::TickGap => "a gap between updater ticks",
+            Reason::EndOfUpdates => "the end of the running updates",
+            Reason::WriterConflict => "the end of the backoff from another writer",
+            Reason::Disconnection => "the downstream aggregators to disconnect",
+            Reason::RemoteCollectors => "aggregators of another maestro instance to disconnect",
+            Reason::Change(subject) => return write!(f, "the change of {subject}"),
+        })
+    }
+}
+
+/// How long a wait may take, which decides what else the daemon's reconciler does meanwhile.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::controller) enum Span {
+    /// Perhaps for ever. The daemon counts as configured without the change.
+    Indefinite,
+    /// Up to minutes. The daemon is polled and reported on as usual.
+    Long,
+    /// A moment. Only the daemon's boosts are followed.
+    Brief,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::controller) struct Wait {
+    pub(in crate::controller) reason: Reason,
+    pub(super) span: Span,
+    /// When to try again; `None` if an event ends the wait, and leads to a reconciliation.
+    pub(super) until: Option<MonoTime>,
+}
+
+impl Wait {
+    pub(in crate::controller) fn new(reason: Reason, span: Span, until: impl Into<Option<MonoTime>>) -> Wait {
+        Wait { reason, span, until: until.into() }
+    }
+}
