@@ -108,10 +108,9 @@ fn replace(
     let without = state.to_delete.iter().copied().filter(|name| state.observed.producers.contains_key(*name));
     let entry = AppliedEntry::of_updater(on_daemon, WriteOnlyAttributes::of_updater(wanted));
     let mut change = Change::recorded(subject, commands::add(on_daemon, wanted, without), entry);
-    for (name, found) in retiring::surplus(replaced) {
-        change.steps.extend(commands::remove(name));
-        change.after.extend(stops.served_by(found));
-    }
+    // A failover may depend on the new updater, so this change must not have to wait for a stop.
+    let unused = retiring::surplus(replaced).into_iter().filter(|(_, found)| stops.served_by(found).is_empty());
+    change.steps.extend(unused.flat_map(|(name, _)| commands::remove(name)));
     change
 }
 

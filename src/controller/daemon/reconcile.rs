@@ -113,9 +113,7 @@ impl Reconciler {
         let release = changes.resolve();
         outcome.requeue_by(release.next_deadline());
         let span = release.shortest_span();
-        let is_changing = !release.changes.is_empty()
-            || release.waits_for(&Reason::Disconnection)
-            || release.waits_for(&Reason::RemoteCollectors);
+        let is_changing = !release.changes.is_empty() || release.waits_for(&Reason::Disconnection);
         if is_changing || self.boosts.is_fetching_new_copies(now.mono) {
             self.view.responsiveness.given_work_at = now.mono;
         }
@@ -125,9 +123,7 @@ impl Reconciler {
             outcome.order = Some(self.order_of(release.changes, &config));
         } else if span == Some(Span::Brief) {
             outcome.checkpoint = Some(Activity::Busy);
-            if !is_changing {
-                self.poll_boosts(outcome, now);
-            }
+            self.poll_boosts(outcome, now);
         } else {
             self.mark_configured(site, is_weighed, outcome);
             outcome.needs_replan |= self.update_idle_policies(site, &withheld, is_paused, now.mono);
@@ -137,6 +133,7 @@ impl Reconciler {
             if config.is_settled {
                 let mut findings = self.findings(site, &config, withheld, incompatible_aggregators);
                 findings.extend(self.changed_decompositions(decompositions));
+                findings.extend(release.finding());
                 outcome.findings = Some(findings);
             }
             self.poll(site, &assignment, outcome, now);

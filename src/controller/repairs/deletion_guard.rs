@@ -18,15 +18,13 @@ use std::time::Duration;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, collectors, hops_from};
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::daemon::{GatedChanges, ObserveOutcome, Reason, ReconcileOutcome, Span, Wait};
-use crate::controller::facts::finding::Finding;
+use crate::controller::daemon::{GatedChanges, ObserveOutcome, Reason, Span, Wait};
 use crate::controller::facts::view::{CollectionState, Health, ProducerView};
 use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{Deletion, Disconnection};
 use crate::controller::state::ClusterState;
 use crate::desired::Change;
 use crate::ldmsd::observation::ProducerState;
-use crate::report::catalog::daemon_settings::SetDeletionDeferred;
 use crate::util::{MonoTime, Name, Now};
 
 /// The first build of 4.5.1 that drops connection references when it deletes sets.
@@ -111,7 +109,6 @@ impl DeletionGuard {
         state: &ClusterState,
         daemon: &Name,
         changes: &mut GatedChanges,
-        outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> Vec<Transition> {
         let deleted = sets_deleted_by(state, daemon, changes.due(), now);
@@ -126,8 +123,7 @@ impl DeletionGuard {
         }
         let mut hold = |wait: Wait| changes.hold(|change| change.deletes_sets().then(|| wait.clone()));
         if endangered.iter().any(|holder| has_remote_collectors(state, holder)) {
-            hold(Wait::new(Reason::RemoteCollectors, Span::Brief, now.mono + RENEWAL_DELAY));
-            outcome.findings = Some(vec![deletions_withheld()]);
+            hold(Wait::new(Reason::RemoteCollectors, Span::Long, now.mono + RENEWAL_DELAY));
             return Vec::new();
         }
         hold(Wait::new(Reason::Disconnection, Span::Brief, None));
@@ -321,10 +317,6 @@ fn sets_deleted_by<'c>(
     state.daemons.get(daemon).map_or(0, |reconciler| reconciler.sets_deleted_by(changes, estimate, now))
 }
 
-fn deletions_withheld() -> Finding {
-    Finding::new(|all| SetDeletionDeferred { daemons: all.places })
-}
-
 /// Returns the aggregators that fetch from a daemon, each with the number of ready sets that it has reported.
 fn fetching_aggregators<'a>(state: &'a ClusterState, daemon: &'a Name) -> Vec<(&'a Name, usize)> {
     let hops = hops_from(&state.site, daemon, Edges::Running(&state.daemons));
@@ -398,7 +390,7 @@ mod tests {
     fn delete(guard: &mut DeletionGuard, state: &ClusterState, second: u64) -> (bool, Vec<Transition>) {
         let change = Change::visible(Subject::ProducerStopped(name("x")), vec![Command::new(Verb::PrdcrStop).into()]);
         let mut changes: GatedChanges = [change].into_iter().collect();
-        let transitions = guard.filter(state, &name("s-1"), &mut changes, &mut ReconcileOutcome::default(), at(second));
+        let transitions = guard.filter(state, &name("s-1"), &mut changes, at(second));
         let sent = changes.resolve().changes;
         guard.on_changes_sent(state, &name("s-1"), &sent, at(second));
         (!sent.is_empty(), transitions)

@@ -48,7 +48,7 @@ impl Controller {
         let mut outcome = ReconcileOutcome::default();
         let mut proposal = reconciler.propose(context, &mut outcome);
         if let Some(proposal) = &mut proposal {
-            self.guard(daemon, &mut proposal.changes, &mut outcome, now);
+            self.guard(daemon, &mut proposal.changes, now);
         }
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         if let Some(proposal) = proposal {
@@ -78,8 +78,8 @@ impl Controller {
     }
 
     /// Applies those filters of the gate that need the state of other daemons.
-    fn guard(&mut self, daemon: &Name, changes: &mut GatedChanges, outcome: &mut ReconcileOutcome, now: Now) {
-        for transition in self.deletion_guard.filter(&self.state, daemon, changes, outcome, now) {
+    fn guard(&mut self, daemon: &Name, changes: &mut GatedChanges, now: Now) {
+        for transition in self.deletion_guard.filter(&self.state, daemon, changes, now) {
             self.apply_disconnection(transition, now);
         }
     }

@@ -167,3 +167,25 @@ fn configured_match_list_also_applies_to_a_share() {
     assert_eq!(updaters("{ regex: '^net$', field: schema }"), ["s-2-ep: ", "s-1-ep~2: n-1/net"]);
     assert_eq!(updaters("{ regex: 'mem', field: inst }"), ["s-2-ep: ", "s-1-ep~2: n-1/mem"]);
 }
+
+#[test]
+fn updater_is_removed_after_the_stops_of_the_producers_that_only_it_fetches() {
+    let config = DaemonConfig { updaters: vec![part(&["node-2"], None)], is_settled: true, ..DaemonConfig::default() };
+    let stop = Subject::ProducerStopped("node-1".into());
+    let removals = |updaters: [ObservedUpdater; 2]| {
+        let updaters = ["updtr_0", "updtr_0.1"].map(Name::from).into_iter().zip(updaters).collect();
+        let mut all = vec![Change::visible(stop.clone(), Vec::new())];
+        changes(
+            &config,
+            &Observation { updaters, ..Observation::default() },
+            &LastApplied::default(),
+            &BTreeSet::new(),
+            &mut all,
+        );
+        Vec::from_iter(all.into_iter().filter(Change::stops_something).map(|change| change.after))
+    };
+    let outdated = found(&["node-1", "node-2"], &[]);
+    assert_eq!(removals([outdated.clone(), found(&["node-2"], &[])]), [[stop.clone()]]);
+    assert_eq!(removals([found(&["node-2"], &["^a$"]), found(&["node-2"], &[])]), [[]]);
+    assert!(removals([outdated.clone(), outdated]).is_empty(), "the addition of the successor does not wait");
+}

@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 
 use super::wait::{Reason, Span, Wait};
+use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, Subject};
+use crate::report::catalog::daemon_settings::SetDeletionDeferred;
 use crate::util::MonoTime;
 
 /// The needed changes in order, each with the first reason for which it waits.
@@ -52,9 +54,8 @@ impl GatedChanges {
         for (change, wait) in self.0 {
             let wait = wait.or_else(|| {
                 let held = change.after.iter().filter_map(|subject| Some(&release.waiting[*positions.get(subject)?]));
-                let for_tick = held.filter(|(_, wait)| matches!(wait.reason, Reason::TickGap | Reason::EndOfUpdates));
-                let (subject, wait) = for_tick.max_by_key(|(_, wait)| wait.until)?;
-                Some(Wait { reason: Reason::Change(subject.clone()), ..wait.clone() })
+                let (subject, wait) = held.min_by_key(|(_, wait)| wait.span)?;
+                Some(Wait::new(Reason::Change(subject.clone()), wait.span, None))
             });
             match wait {
                 Some(wait) => {
@@ -78,7 +79,34 @@ impl Release {
         self.waiting.iter().filter_map(|(_, wait)| wait.until).min()
     }
 
+    /// Returns the finding for a wait that only the operator can end.
+    pub(in crate::controller) fn finding(&self) -> Option<Finding> {
+        self.waits_for(&Reason::RemoteCollectors)
+            .then(|| Finding::new(|all| SetDeletionDeferred { daemons: all.places }))
+    }
+
     pub(in crate::controller) fn waits_for(&self, reason: &Reason) -> bool {
         self.waiting.iter().any(|(_, wait)| wait.reason == *reason)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn change_waits_with_the_one_that_it_follows_whichever_filter_holds_that() {
+        let subject = |name: &str| Subject::Plugin(name.into());
+        let change = |(name, after): (&str, &str)| Change {
+            after: vec![subject(after)],
+            ..Change::visible(subject(name), Vec::new())
+        };
+        let mut changes: GatedChanges =
+            [("a", "absent"), ("b", "a"), ("c", "b"), ("d", "absent"), ("e", "d")].map(change).into_iter().collect();
+        changes.hold(|change| (change.subject == subject("a")).then(|| Wait::new(Reason::Retry, Span::Long, None)));
+        let Release { changes, waiting } = changes.resolve();
+        assert_eq!(Vec::from_iter(changes.into_iter().map(|change| change.subject)), ["d", "e"].map(subject));
+        let reasons = Vec::from_iter(waiting.into_iter().map(|(_, wait)| wait.reason));
+        assert_eq!(reasons, [Reason::Retry, Reason::Change(subject("a")), Reason::Change(subject("b"))]);
     }
 }
