@@ -111,6 +111,7 @@ impl Reconciler {
         let Proposal { changes, assignment, config, withheld, is_weighed, is_paused, incompatible_aggregators } =
             proposal;
         let release = changes.resolve();
+        self.gate.log.update(&self.target.daemon, &release.waiting);
         outcome.requeue_by(release.next_deadline());
         let span = release.shortest_span();
         let is_changing = !release.changes.is_empty() || release.waits_for(&Reason::Disconnection);

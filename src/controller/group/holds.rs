@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tracing::debug;
+
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::status::Hold;
 use crate::util::{MonoTime, Name, NameSet};
@@ -47,6 +49,16 @@ impl Holds {
         let is_new = self.by_origin.entry(from.clone()).or_default().insert(wait.hold);
         if is_new && wait.hold == Hold::DownstreamPaused {
             self.paused_downstream.extend(context.paused_downstream(from).iter().cloned());
+        }
+    }
+
+    /// Logs the reasons that the previous plan did not have.
+    pub(super) fn log_changes(&self, previous: &Holds) {
+        for (from, holds) in &self.by_origin {
+            let is_new = |hold: &&Hold| previous.by_origin.get(from).is_none_or(|earlier| !earlier.contains(hold));
+            for hold in holds.iter().filter(is_new) {
+                debug!("a handover from {from} waits for {}", hold.describe());
+            }
         }
     }
 

@@ -23,6 +23,7 @@ mod changes;
 mod conflicts;
 mod context;
 mod hung_plugins;
+mod log;
 mod retries;
 mod succession;
 mod ticks;
@@ -36,6 +37,7 @@ pub(in crate::controller) use self::wait::{Reason, Span, Wait};
 
 pub(super) use self::conflicts::ConflictBackoff;
 use self::hung_plugins::HungPluginGuard;
+use self::log::WaitLog;
 use self::retries::Retries;
 use self::ticks::StopPriority;
 use crate::desired::{Change, DaemonConfig, is_premature_policy};
@@ -47,6 +49,7 @@ pub(super) struct Gate {
     pub(super) retries: Retries,
     pub(super) stop_priority: StopPriority,
     pub(super) conflicts: ConflictBackoff,
+    pub(super) log: WaitLog,
 }
 
 /// What a daemon needs.

@@ -42,7 +42,7 @@ impl fmt::Display for Reason {
             Reason::WriterConflict => "the end of the backoff from another writer",
             Reason::Disconnection => "the downstream aggregators to disconnect",
             Reason::RemoteCollectors => "aggregators of another maestro instance to disconnect",
-            Reason::Change(subject) => return write!(f, "the change of {subject}"),
+            Reason::Change(subject) => return write!(f, "another change ({subject})"),
         })
     }
 }
