@@ -79,7 +79,7 @@ fn reconcile_updater<'a>(name: &Name, parts: &[&'a UpdaterWanted], state: Daemon
             if !found.running {
                 has_stopped_piece = true;
                 let subject = Subject::Updater(part_label(wanted, parts));
-                changes.push(Change::visible(subject, commands::start(piece, found, wanted)));
+                changes.push(Change::visible(subject, commands::start(piece, wanted, state.present_to_delete())));
             }
         }
     }
@@ -105,9 +105,8 @@ fn replace(
     stops: &PendingStops,
     state: DaemonState<'_>,
 ) -> Change {
-    let without = state.to_delete.iter().copied().filter(|name| state.observed.producers.contains_key(*name));
     let entry = AppliedEntry::of_updater(on_daemon, WriteOnlyAttributes::of_updater(wanted));
-    let mut change = Change::recorded(subject, commands::add(on_daemon, wanted, without), entry);
+    let mut change = Change::recorded(subject, commands::add(on_daemon, wanted, state.present_to_delete()), entry);
     // A failover may depend on the new updater, so this change must not have to wait for a stop.
     let unused = retiring::surplus(replaced).into_iter().filter(|(_, found)| stops.served_by(found).is_empty());
     change.steps.extend(unused.flat_map(|(name, _)| commands::remove(name)));

@@ -39,9 +39,9 @@ impl Reconciler {
             config = site.daemon_config(self.name(), &roles, &self.observed);
             outcome.requeue_by(until);
         }
-        let idle =
-            self.view.producers.iter().filter(|(name, view)| view.is_idle && assignment.advertised.contains(*name));
-        config.unfetched = idle.map(|(name, _)| name.clone()).collect();
+        let left_out =
+            self.view.producers.iter().filter(|(name, view)| view.is_left_out && assignment.advertised.contains(*name));
+        config.left_out = left_out.map(|(name, _)| name.clone()).collect();
         self.is_shared = site.is_shared(self.name(), &self.observed);
         if self.is_shared {
             site.restrict_to_own_producers(self.name(), &mut config, &self.observed);

@@ -8,7 +8,7 @@ use super::{ObserveOutcome, Reconciler};
 use crate::agent::Observed;
 use crate::controller::facts::update_schedule::interval_of;
 use crate::controller::facts::view::{Flow, ProducerView, SetsView};
-use crate::desired::IndexedCluster;
+use crate::desired::{BoostConfig, IndexedCluster};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
 use crate::ldmsd::status::CollectedSet;
@@ -21,6 +21,9 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 const DEFAULT_FETCH_INTERVAL: Duration = Duration::from_secs(1);
 /// The size of one sample of all job sets of a plugin. Their real size would move producers with each job.
 const ASSUMED_JOB_BYTES: u64 = 4_096;
+/// How long after an advertisement the updaters are queried. They do not report their expressions, so only the new
+/// producer shows whether one is missing. Thousands of nodes may boot together.
+const ADVERTISER_BATCH_DELAY: Duration = Duration::from_secs(5);
 
 impl Reconciler {
     /// Merges a full or partial observation into the observed state and the view. Returns what has changed.
@@ -53,11 +56,17 @@ impl Reconciler {
             named_producers.iter().for_each(|producer| self.update_producer(producer, &mut outcome, now.mono));
         }
         if includes_updaters {
+            let updaters = self.observed.updaters.values();
+            let permanent: Vec<_> = updaters.filter(|updater| !updater.name.starts_with(BoostConfig::PREFIX)).collect();
             for (name, view) in &mut self.view.producers {
                 let is_idle = is_idle(view, name, &self.observed);
                 outcome.needs_replan |= view.is_idle != is_idle;
                 view.is_idle = is_idle;
+                view.is_left_out =
+                    view.is_advertised && permanent.iter().any(|updater| !updater.producers.contains(name));
             }
+        } else if outcome.has_new_advertisers {
+            self.refresh.request_selection_poll(now.mono + ADVERTISER_BATCH_DELAY);
         }
         if let Some(sets) = collected_samples {
             self.record_collected_samples(&sets, &mut outcome, now);
@@ -121,6 +130,7 @@ impl Reconciler {
             }
         }
 
+        outcome.has_new_advertisers |= before.is_none() && after.is_some_and(|after| after.is_advertised);
         let before = before.unwrap_or_default();
         outcome.sets_deleted += after.map_or(0, |after| before.ready.saturating_sub(after.ready));
         let after = after.unwrap_or_default();
@@ -175,6 +185,7 @@ impl Reconciler {
             is_advertised: producer.is_advertised(),
             is_waiting: producer.state == ProducerState::Standby,
             is_idle: false,
+            is_left_out: before.is_some_and(|before| before.is_left_out),
             offered: producer.sets.len(),
             ready,
             unready_since,

@@ -34,6 +34,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) connected: Vec<Name>,
     /// The advertised producers whose state has changed in a way that affects the plan.
     pub(in crate::controller) changed_advertised: Vec<Name>,
+    /// Producers have advertised themselves that the daemon did not have.
+    pub(in crate::controller) has_new_advertisers: bool,
     /// The new samples of the daemon's plugins; `None` if samples were not queried.
     pub(in crate::controller) samples: Option<Vec<NewSample>>,
     /// Set if a stream or message service was enabled, possibly after aggregators had connected. Lists the daemon's own

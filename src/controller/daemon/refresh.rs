@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::agent::Scope;
+use crate::util::time::earlier;
 use crate::util::{MonoTime, Name};
 
 /// The shortest time between two requested polls of a sampler's metric sets.
@@ -34,8 +35,8 @@ impl RefreshRequests {
     }
 
     /// Requests a poll of the producers of the updaters, and of the metrics of the storage policies.
-    pub(super) fn request_selection_poll(&mut self) {
-        self.selection_poll_at = Some(MonoTime::ORIGIN);
+    pub(super) fn request_selection_poll(&mut self, deadline: MonoTime) {
+        self.selection_poll_at = earlier(self.selection_poll_at, Some(deadline));
     }
 
     pub(super) fn request_poll_of(&mut self, producer: Name) {
@@ -62,7 +63,7 @@ impl RefreshRequests {
             self.set_poll_at = None;
             self.last_set_poll_at = Some(now);
             Some(Scope { plugins: true, ..Scope::default() })
-        } else if self.selection_poll_at.take().is_some() {
+        } else if self.selection_poll_at.take_if(|deadline| *deadline <= now).is_some() {
             Some(Scope { updaters: true, policies: true, ..Scope::default() })
         } else if self.producer_poll_at.take().is_some() {
             Some(Scope { all_producers: true, ..Scope::default() })

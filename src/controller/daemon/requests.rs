@@ -41,7 +41,7 @@ impl Reconciler {
         // A listener has added its producers to the updaters since they were last queried.
         let previous = before.group_of(&self.target.daemon).filter(|previous| !previous.listeners.is_empty());
         if previous.zip(group).is_some_and(|(previous, group)| previous.updaters != group.updaters) {
-            self.refresh.request_selection_poll();
+            self.refresh.request_selection_poll(MonoTime::ORIGIN);
         }
         let is_configured = |producer: &Name| group.is_some_and(|group| group.producers.contains_key(producer));
         self.reconnections.retain(is_configured);

@@ -50,7 +50,7 @@ impl Reconciler {
 
     /// Requests the metrics that the storage policies have taken from their first sets.
     pub(in crate::controller) fn request_policy_poll(&mut self) {
-        self.refresh.request_selection_poll();
+        self.refresh.request_selection_poll(MonoTime::ORIGIN);
     }
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.

@@ -201,6 +201,8 @@ pub(in crate::controller) struct ProducerView {
     pub(in crate::controller) is_waiting: bool,
     /// The producer is started, but none of its sets is ready and no updater includes it.
     pub(in crate::controller) is_idle: bool,
+    /// The producer has advertised itself, and a later report showed a permanent updater that does not list it.
+    pub(in crate::controller) is_left_out: bool,
     /// The number of sets that the producer offers.
     pub(in crate::controller) offered: usize,
     /// The number of sets that are ready to be fetched.

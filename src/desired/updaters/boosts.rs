@@ -36,8 +36,10 @@ pub(super) fn start(wanted: &[&BoostConfig], observed: &Observation, changes: &m
     for boost in wanted {
         let steps: Vec<Step> = match observed.updaters.get(&boost.name) {
             None => add_and_start_steps(boost),
+            // An interruption may have left it without its producers, or without the list that limits its sets.
             Some(found) if !found.running => {
-                vec![Command::new(Verb::UpdtrStart).with(Attribute::Name, &boost.name).into()]
+                let delete = Command::new(Verb::UpdtrDel).with(Attribute::Name, &boost.name);
+                [delete.into()].into_iter().chain(add_and_start_steps(boost)).collect()
             }
             Some(_) => continue,
         };

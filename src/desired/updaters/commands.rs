@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use crate::config::model::{MatchField, ProducerCoverage, SetMatch, Updater, UpdaterMode};
 use crate::desired::change::Step;
 use crate::desired::config::UpdaterWanted;
-use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::{Attribute, Command, Verb};
 use crate::util::alternation::alternations;
 use crate::util::{Interval, Name};
@@ -38,21 +37,27 @@ fn nonzero_offset(wanted: &Updater) -> Option<&Interval> {
     wanted.offset.as_ref().filter(|offset| offset.us() != Some(0))
 }
 
-/// Returns the steps that start a stopped updater. ldmsd does not report the producer expressions, so an updater that
-/// lists no producer may lack them, and would then miss the samplers that advertise themselves later.
-pub(super) fn start(name: &Name, found: &ObservedUpdater, wanted: &UpdaterWanted) -> Vec<Step> {
-    let producers = if found.producers.is_empty() { add_producers(name, wanted) } else { Vec::new() };
+/// Returns the steps that start a stopped updater. ldmsd does not report the producer expressions, so some may be
+/// missing after an interruption. Repeating one does no harm.
+pub(super) fn start<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Iterator<Item = &'a Name>) -> Vec<Step> {
     let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, name);
-    producers.into_iter().chain([start]).map(Step::from).collect()
+    select_producers(name, wanted, to_delete).into_iter().chain([start]).map(Step::from).collect()
 }
 
-fn add_producers(name: &Name, wanted: &UpdaterWanted) -> Vec<Command> {
-    let add = |regex| Command::new(Verb::UpdtrPrdcrAdd).with(Attribute::Name, name).with(Attribute::Regex, regex);
-    producer_expressions(wanted).into_iter().map(add).collect()
+/// A producer can be deleted only when no updater lists it ([`crate::ldmsd::operations::producers`]), so the producers
+/// in `to_delete` are removed from the updater again.
+fn select_producers<'a>(
+    name: &Name,
+    wanted: &UpdaterWanted,
+    to_delete: impl Iterator<Item = &'a Name>,
+) -> Vec<Command> {
+    let command =
+        |verb| move |regex: String| Command::new(verb).with(Attribute::Name, name).with(Attribute::Regex, regex);
+    let without = alternations(to_delete.map(Name::as_str)).into_iter().map(command(Verb::UpdtrPrdcrDel));
+    producer_expressions(wanted).into_iter().map(command(Verb::UpdtrPrdcrAdd)).chain(without).collect()
 }
 
-/// Returns the steps that add and start an updater. A producer can be deleted only when no updater lists it
-/// ([`crate::ldmsd::operations::producers`]), so the producers in `to_delete` are removed from the updater again.
+/// Returns the steps that add and start an updater.
 pub(super) fn add<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Iterator<Item = &'a Name>) -> Vec<Step> {
     let add = Command::new(Verb::UpdtrAdd)
         .with(Attribute::Name, name)
@@ -61,14 +66,11 @@ pub(super) fn add<'a>(name: &Name, wanted: &UpdaterWanted, to_delete: impl Itera
         .with_some(Attribute::AutoInterval, (wanted.mode == UpdaterMode::Auto).then_some(true))
         .with_some(Attribute::Push, wanted.mode.push())
         .with_some(Attribute::Perm, wanted.perm);
-    let producers = add_producers(name, wanted);
-    let without = alternations(to_delete.map(Name::as_str))
-        .into_iter()
-        .map(|regex| Command::new(Verb::UpdtrPrdcrDel).with(Attribute::Name, name).with(Attribute::Regex, regex));
+    let producers = select_producers(name, wanted, to_delete);
     let sets = set_matches(wanted);
     let matches = sets.iter().map(|set| match_add(name, set));
     let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, name);
-    std::iter::once(add).chain(producers).chain(without).chain(matches).chain([start]).map(Step::from).collect()
+    std::iter::once(add).chain(producers).chain(matches).chain([start]).map(Step::from).collect()
 }
 
 pub(super) fn match_add(updater: &Name, set: &SetMatch) -> Command {

@@ -43,7 +43,7 @@ fn producer_difference(
 ) -> Option<Difference> {
     let is_for = producer_matcher(config, parts.first()?);
     let found: NameSet = pieces.iter().flat_map(|found| &found.producers).cloned().collect();
-    let added = config.producers.keys().chain(&config.unfetched).filter(|name| is_for(name) == Some(true));
+    let added = config.producers.keys().chain(&config.left_out).filter(|name| is_for(name) == Some(true));
     let wanted = found.iter().chain(added).filter(|name| parts.iter().any(|part| may_list(part, &is_for, name)));
     let wanted: NameSet = wanted.cloned().collect();
     let folded = |names: &NameSet| (!names.is_empty()).then(|| names.folded());

@@ -35,6 +35,12 @@ pub(super) struct DaemonState<'a> {
     pub(super) to_delete: &'a BTreeSet<&'a Name>,
 }
 
+impl<'a> DaemonState<'a> {
+    pub(super) fn present_to_delete(self) -> impl Iterator<Item = &'a Name> {
+        self.to_delete.iter().copied().filter(|name| self.observed.producers.contains_key(*name))
+    }
+}
+
 /// What a daemon has of one part, and what it lacks.
 pub(super) struct Match<'a> {
     pub(super) pieces: Pieces<'a>,
@@ -96,7 +102,7 @@ fn missing_producers<'a>(
             && !pieces.iter().any(|found| found.producers.contains(*name))
     };
     let mut missing: Vec<&Name> = match &wanted.only_producers {
-        None => config.producers.keys().chain(&config.unfetched).filter(is_missing).collect(),
+        None => config.producers.keys().chain(&config.left_out).filter(is_missing).collect(),
         Some(only) => only.iter().filter(is_missing).collect(),
     };
     missing.retain(|name| is_for(name) == Some(true));

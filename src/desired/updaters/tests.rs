@@ -86,7 +86,10 @@ fn interrupted_replacement_keeps_the_running_updater() {
     let producers = ["node-1", "node-2"];
     let stopped = |found: ObservedUpdater| ObservedUpdater { running: false, ..found };
     let unstarted = [("updtr_0", stopped(found(&["node-1"], &[]))), ("updtr_0.1", found(&producers, &[]))];
-    assert_eq!(sent(&wanted, &producers, &unstarted), ["updtr_start name=updtr_0"]);
+    assert_eq!(
+        sent(&wanted, &producers, &unstarted),
+        ["updtr_prdcr_add name=updtr_0 regex=^node-1$; updtr_start name=updtr_0"]
+    );
     let incomplete = [("updtr_0", stopped(found(&[], &[]))), ("updtr_0.1", found(&producers, &[]))];
     assert_eq!(
         sent(&wanted, &producers, &incomplete),
