@@ -121,18 +121,23 @@ impl Execution {
                 continue;
             }
             let remaining = steps.len() - first_step;
-            // A change is split only if it exceeds a whole batch, because a waiting order can take over only between
-            // two changes.
+            // A change is split only if it exceeds a whole batch or a step needs the earlier responses, because a waiting
+            // order can take over only between two changes.
             if !self.in_flight.is_empty() && self.in_flight.len() + remaining > limit {
                 break;
             }
-            let end_step = first_step + remaining.min(limit);
+            let sendable = steps
+                .iter()
+                .skip(first_step + 1)
+                .position(|step| step.needs_earlier)
+                .map_or(remaining, |before| before + 1);
+            let end_step = first_step + sendable.min(limit);
             self.in_flight.extend((first_step..end_step).map(|step| StepIndex { change, step }));
-            self.next = if end_step < steps.len() {
-                StepIndex { change, step: end_step }
-            } else {
-                StepIndex::start_of(change + 1)
-            };
+            if end_step < steps.len() {
+                self.next = StepIndex { change, step: end_step };
+                break;
+            }
+            self.next = StepIndex::start_of(change + 1);
         }
     }
 

@@ -16,8 +16,6 @@ pub enum AppliedKey {
     Schedule(Name),
     /// A library that has been loaded on trial.
     Library(String),
-    /// Whether storage policies have used a plugin instance.
-    PolicyHistory(String),
     /// The configuration that a library keeps until ldmsd restarts.
     PermanentConfig(String),
     /// A plugin that starts afresh if it is loaded again.
@@ -28,7 +26,7 @@ pub enum AppliedKey {
     AdoptedUpdater(Name),
     /// A subscription, with its stream or tag and its expression for the producers.
     Subscription(MessagingService, String),
-    /// A key of a later release, as it was read.
+    /// A key that only other releases use, as it was read.
     Unknown(String),
     /// A producer that the daemon cannot delete. There may be thousands, so they come last.
     Undeletable(Name),
@@ -38,7 +36,7 @@ impl AppliedKey {
     pub fn read(stored: &str) -> AppliedKey {
         use AppliedKey::{Of, Subscription};
         type Reader = fn(&str) -> AppliedKey;
-        const BY_PREFIX: [(&str, Reader); 18] = [
+        const BY_PREFIX: [(&str, Reader); 17] = [
             ("authentication domain ", |name| Of(Subject::AuthDomain(name.into()))),
             ("listener ", |address| Of(Subject::Listener(address.into()))),
             ("environment variable ", |variable| Of(Subject::Environment(variable.into()))),
@@ -50,7 +48,6 @@ impl AppliedKey {
             ("storage policy ", |name| Of(Subject::StoragePolicy(name.into()))),
             ("start of ", |name| AppliedKey::Schedule(name.into())),
             ("library ", |library| AppliedKey::Library(library.into())),
-            ("policy history of plugin ", |name| AppliedKey::PolicyHistory(name.into())),
             ("permanent configuration of ", |library| AppliedKey::PermanentConfig(library.into())),
             ("reload of plugin ", |name| AppliedKey::Reloadable(name.into())),
             ("adopted updater ", |name| AppliedKey::AdoptedUpdater(name.into())),
@@ -85,7 +82,6 @@ impl fmt::Display for AppliedKey {
             AppliedKey::Of(subject) => subject.fmt(f),
             AppliedKey::Schedule(name) => write!(f, "start of {name}"),
             AppliedKey::Library(library) => write!(f, "library {library}"),
-            AppliedKey::PolicyHistory(name) => write!(f, "policy history of plugin {name}"),
             AppliedKey::PermanentConfig(library) => write!(f, "permanent configuration of {library}"),
             AppliedKey::Reloadable(name) => write!(f, "reload of plugin {name}"),
             AppliedKey::Opened { library, destination } => write!(f, "opened by {library}: {destination}"),
@@ -108,7 +104,7 @@ mod tests {
     #[test]
     fn stored_keys_are_understood_and_written_back_unchanged() {
         let stored = "authentication domain a|listener sock:1|environment variable A|setting log_level of a|setting banner|\
-            plugin a|advertiser a|producer listener a|storage policy a|start of a|library a|policy history of plugin a|\
+            plugin a|advertiser a|producer listener a|storage policy a|start of a|library a|\
             permanent configuration of a|reload of plugin a|adopted updater a|subscription stream a .*|\
             subscription message_tag a .*|undeletable a|opened by a: b/c|log file|stream service|message service";
         for stored in stored.split('|') {

@@ -67,7 +67,7 @@ pub(crate) use review::removed_items_needing_restart;
 pub use review::review;
 pub use services::is_enabled;
 pub(crate) use services::{failed_to_listen_entry, has_per_log_levels, no_log_file_entry, ports_sent_open};
-pub(crate) use store_plugins::{is_premature_policy, record_store_change, record_store_use, stores_needing_restart};
+pub(crate) use store_plugins::{is_premature_policy, record_store_change, stores_needing_restart};
 pub use subject::Subject;
 pub(crate) use unmanaged::{UnmanagedObjects, untouched_objects};
 pub(crate) use updaters::ownership::{implemented_by, is_made_by_maestro};

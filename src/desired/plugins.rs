@@ -171,8 +171,8 @@ impl<'a> DaemonPlugins<'a> {
             State::OtherPermission(found) => change_permission(wanted, found),
             State::Outdated(found) => {
                 let trial = has_other_library(wanted, found).then(|| self.trial_load(&wanted.plugin)).flatten();
-                if trial.is_some() {
-                    return trial;
+                if let Some(trial) = trial {
+                    return (!trial.steps.is_empty()).then_some(trial);
                 }
                 self.reload_steps(plugin, found)
             }
@@ -196,12 +196,10 @@ impl<'a> DaemonPlugins<'a> {
 
     fn reload_steps(&self, plugin: &Instance<'a>, found: &ObservedPlugin) -> Vec<Step> {
         let users = StoreUsers::of(plugin.instance, &plugin.wanted, found, self.config, self.observed);
-        let mut steps = reload(&plugin.name, &plugin.wanted, &users);
-        if store_plugins::would_term_crash(&plugin.name, self.last_applied) {
-            steps.retain(|step| step.command.verb == Verb::Term);
-            steps.iter_mut().for_each(|step| step.withheld = store_plugins::TERM_WOULD_CRASH);
-        }
-        steps
+        let has_policy = self.config.has_policy_for(plugin.instance);
+        let steps = reload(&plugin.name, &plugin.wanted, &users);
+        let takes_policies = self.takes_policies(plugin.loaded_library(), found, has_policy);
+        self.after_placeholder(&plugin.name, plugin.loaded_library(), takes_policies, steps)
     }
 
     fn steps_for_current(&self, plugin: &Instance<'a>, found: &ObservedPlugin) -> Vec<Step> {

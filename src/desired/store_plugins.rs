@@ -3,10 +3,10 @@
 //! From LDMS 4.5 on, ldmsd never destroys a plugin instance that a storage policy has used, even after `term`. That has
 //! two effects:
 //!
-//! - If a later instance of the same name has no policy, its `term` crashes ldmsd.
-//! - A plugin that is [`PluginProperty::ConfiguredOnce`] keeps its configuration until ldmsd restarts.
-//!
-//! No daemon reports this history, so it is kept in [`LastApplied`].
+//! - If a later instance of the same name has had no policy, its `term` crashes ldmsd. No daemon reports which instances
+//!   have had one, so every `term` follows a placeholder policy. That is safe after any interruption.
+//! - A plugin that is [`PluginProperty::ConfiguredOnce`] keeps its configuration until ldmsd restarts. [`LastApplied`]
+//!   records that.
 
 use super::applied_key::AppliedKey;
 use super::change::{AppliedEntry, Change, Step};
@@ -20,20 +20,8 @@ use crate::util::Name;
 
 const EINVAL: i32 = 22;
 
-pub(super) const TERM_WOULD_CRASH: &str =
-    "term was not sent, because unloading this store plugin again would crash ldmsd. Restart this ldmsd";
 const CONFIG_IS_FINAL: &str = "config was not sent, because this plugin has rejected its configuration and accepts no \
     second attempt. Correct the error that the ldmsd log shows, then restart this ldmsd";
-
-/// Returns the entry that records that a storage policy has used the current plugin instance of this name.
-fn used_entry(instance: &str) -> AppliedEntry {
-    AppliedEntry::new(AppliedKey::PolicyHistory(instance.to_owned()), "current instance")
-}
-
-/// Returns the entry that records that a storage policy has used only an earlier plugin instance of this name.
-fn used_earlier_entry(instance: &str) -> AppliedEntry {
-    AppliedEntry::new(AppliedKey::PolicyHistory(instance.to_owned()), "earlier instance")
-}
 
 /// Returns the entry for the configuration that a library keeps until ldmsd restarts.
 fn permanent_config_entry(library: &str, configs: &[String]) -> AppliedEntry {
@@ -50,11 +38,11 @@ fn is_configured_once(library: &str) -> bool {
     PluginLibrary::named(library).has(PluginProperty::ConfiguredOnce)
 }
 
-fn has_permanent_config(library: &str, last_applied: &LastApplied) -> bool {
+pub(super) fn has_permanent_config(library: &str, last_applied: &LastApplied) -> bool {
     last_applied.has_key_of(&permanent_config_entry(library, &[]))
 }
 
-/// Records which store plugins are in use. `applied` returns the entry of a plugin that is configured as desired.
+/// Records the configurations that have become permanent. `applied` returns the entry of a plugin that is configured as desired.
 pub(super) fn review(
     config: &DaemonConfig,
     observed: &Observation,
@@ -72,7 +60,6 @@ pub(super) fn review(
         if found.plugin != wanted.library {
             continue;
         }
-        last_applied.enter(used_entry(&name));
         if is_configured_once(&wanted.library) {
             let entry = applied(&name, plugin, last_applied);
             let is_current = !last_applied.contradicts(&entry) && !last_applied.was_refused(&entry);
@@ -83,20 +70,8 @@ pub(super) fn review(
     }
 }
 
-/// Records that an accepted change has added a policy to a store plugin. [`review`] would miss a policy that has left
-/// the configuration while the change was in flight.
-pub(crate) fn record_store_use(change: &Change, last_applied: &mut LastApplied, numbering: Numbering) {
-    if numbering == Numbering::V44 {
-        return;
-    }
-    let add = change.steps.iter().find(|step| step.command.verb == Verb::StrgpAdd);
-    if let Some(instance) = add.and_then(|step| step.command.get(Attribute::Plugin)) {
-        last_applied.enter(used_entry(instance));
-    }
-}
-
-/// Records what the responses to a change reveal about a store plugin: that a used instance was unloaded, that a new
-/// one has opened nothing yet, or that a reload allows another `config`. `refusal` is the rejected step with its result code.
+/// Records what the responses to a change reveal about a store plugin: that a new instance has opened nothing yet, or
+/// that a reload allows another `config`. `refusal` is the rejected step with its result code.
 pub(crate) fn record_store_change(
     change: &Change,
     refusal: Option<(&Step, i32)>,
@@ -107,10 +82,8 @@ pub(crate) fn record_store_change(
     if change.is_withheld() {
         return;
     }
-    if change.sends(Verb::Term) && last_applied.remembers(&used_entry(name)) {
-        last_applied.enter(used_earlier_entry(name));
-    }
-    let loaded = change.steps.iter().find_map(|step| step.command.get(Attribute::Plugin));
+    let load = change.steps.iter().find(|step| step.command.verb == Verb::Load);
+    let loaded = load.and_then(|step| step.command.get(Attribute::Plugin));
     let was_loaded = refusal.is_none_or(|(step, _)| step.command.verb == Verb::Config);
     if let Some(library) = loaded
         && was_loaded
@@ -125,13 +98,10 @@ pub(crate) fn record_store_change(
     }
 }
 
-pub(super) fn would_term_crash(instance: &Name, last_applied: &LastApplied) -> bool {
-    last_applied.remembers(&used_earlier_entry(instance))
-}
-
-/// Returns whether a store plugin that has left the configuration must stay loaded.
-pub(super) fn must_stay_loaded(instance: &Name, library: &str, last_applied: &LastApplied) -> bool {
-    would_term_crash(instance, last_applied) || has_permanent_config(library, last_applied)
+/// Returns whether an instance may be unloaded only after a policy has used it. A plugin that is
+/// [`PluginProperty::ConfiguredOnce`] is unloaded only if none has.
+pub(super) fn needs_placeholder(library: &str, version: LdmsVersion) -> bool {
+    version != LdmsVersion::V44 && !is_configured_once(library)
 }
 
 /// What can be done for a plugin that is [`PluginProperty::ConfiguredOnce`], if the usual steps do not apply.

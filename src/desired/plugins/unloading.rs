@@ -44,6 +44,28 @@ impl DaemonPlugins<'_> {
         !needs_config || !self.last_applied.was_refused(&entry_of(name, &[]))
     }
 
+    /// Returns whether a storage policy may ever have used an instance of this name. Only aggregators have policies.
+    pub(super) fn takes_policies(&self, library: &str, found: &ObservedPlugin, has_policy: bool) -> bool {
+        let is_store = PluginLibrary::named(library).role() == PluginRole::Store && !self.config.updaters.is_empty();
+        found.is_store && (has_policy || is_store)
+    }
+
+    /// Returns steps that unload an instance, behind those that make this safe for a store. Returns none if that has to
+    /// wait.
+    pub(super) fn after_placeholder(
+        &self,
+        name: &Name,
+        library: &str,
+        takes_policies: bool,
+        steps: Vec<Step>,
+    ) -> Vec<Step> {
+        if steps.is_empty() || !takes_policies || !store_plugins::needs_placeholder(library, self.version) {
+            return steps;
+        }
+        policies::placeholder(name, self.observed)
+            .map_or_else(Vec::new, |first| first.into_iter().chain(steps).collect())
+    }
+
     /// Returns the plugins that were removed from the configuration and are still loaded, each with its name on the
     /// daemon.
     pub(super) fn removed(&self) -> impl Iterator<Item = (Name, &ManagedPlugin, &ObservedPlugin)> {
@@ -61,14 +83,20 @@ impl DaemonPlugins<'_> {
     /// Unloads the stores (if `stores` is set) or the other plugins that were removed from the configuration.
     pub(in crate::desired) fn prune(&self, stores: bool, changes: &mut Vec<Change>) {
         for (name, plugin, found) in self.removed().filter(|(_, plugin, _)| plugin.is_store == stores) {
-            if store_plugins::must_stay_loaded(&name, &plugin.library, self.last_applied) {
+            if store_plugins::has_permanent_config(&plugin.library, self.last_applied) {
                 continue;
             }
             // `stop` is an error for a plugin of the type `store`, which includes some that write streams.
             let may_run = !plugin.is_store && !found.is_store;
             let (steps, entry) = if self.can_remove(&name, &plugin.library, &set_names(found)) {
+                let takes_policies = self.takes_policies(&plugin.library, found, plugin.is_store);
+                let steps =
+                    self.after_placeholder(&name, &plugin.library, takes_policies, unload(&name, may_run).collect());
+                if steps.is_empty() {
+                    continue;
+                }
                 // A later instance of the same name must not inherit this instance's recorded configuration.
-                (unload(&name, may_run).collect(), unloaded_entry(&name))
+                (steps, unloaded_entry(&name))
             } else {
                 let stopped = AppliedEntry::new(AppliedKey::Schedule(name.clone()), STOPPED);
                 if !may_run || self.last_applied.remembers(&stopped) {
@@ -93,17 +121,23 @@ impl DaemonPlugins<'_> {
     pub(super) fn trial_load(&self, library: &str) -> Option<Change> {
         let name = Name::from(library);
         let entry = AppliedEntry::new(AppliedKey::Library(library.to_owned()), "");
+        let plugin = PluginLibrary::named(library);
         let is_loaded =
             |(other, found): (&Name, &ObservedPlugin)| *other == name || found.plugin.as_deref() == Some(library);
-        let plugin = PluginLibrary::named(library);
-        let survives = plugin.can(PluginProperty::Reload, self.version)
+        let was_interrupted = self.last_applied.is_unknown(&entry) && self.observed.plugins.contains_key(&name);
+        let is_needed = plugin.can(PluginProperty::Reload, self.version)
             && !plugin.has_on(self.version, PluginProperty::UnloadNeedsUse)
-            && !store_plugins::would_term_crash(&name, self.last_applied);
-        if !survives || self.observed.plugins.iter().any(is_loaded) || self.last_applied.remembers(&entry) {
+            && !self.observed.plugins.iter().any(is_loaded)
+            && !self.last_applied.remembers(&entry);
+        if !is_needed && !was_interrupted {
             return None;
         }
         let load = Command::new(Verb::Load).with(Attribute::Name, library).with(Attribute::Plugin, library);
-        let steps = [load.into()].into_iter().chain(unload(&name, false)).collect();
+        let takes_policies = plugin.role() == PluginRole::Store;
+        let mut steps = self.after_placeholder(&name, library, takes_policies, unload(&name, false).collect());
+        if !was_interrupted {
+            steps.insert(0, load.into());
+        }
         Some(Change::recorded(Subject::Plugin(name), steps, entry))
     }
 }
