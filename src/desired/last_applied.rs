@@ -189,7 +189,7 @@ impl LastApplied {
         let (done, refused) = change.steps.split_at(step.min(change.steps.len()));
         let sent = if refused.first().is_some_and(is(Verb::Config)) {
             Sent { digest, state: ApplyState::Refused }
-        } else if done.iter().any(is(Verb::Config)) {
+        } else if done.iter().any(is(Verb::Config)) && !refused.iter().any(is(Verb::Term)) {
             Sent { digest, state: ApplyState::Stale }
         } else if done.iter().any(is(Verb::Term)) {
             Sent::unknown()
@@ -204,18 +204,16 @@ impl LastApplied {
     /// executed.
     pub(crate) fn record_interrupted(&mut self, changes: &[Change]) {
         self.invalidate();
-        for change in changes {
+        for change in changes.iter().filter(|change| !change.is_withheld()) {
             let Some(entry) = change.remember.clone() else { continue };
             let any = |verbs: &[Verb]| change.steps.iter().any(|step| verbs.contains(&step.command.verb));
+            let is_replacement = matches!(change.subject, Subject::StoragePolicy(_)) && any(&[Verb::StrgpDel]);
             match entry.0 {
-                // The object is in either its previous or its new state.
-                Entry::Sent { key, .. } if any(&[Verb::Load, Verb::Term, Verb::StrgpDel]) => {
-                    self.sent.insert(key, Sent::unknown());
-                }
-                // The plugin had no other configuration, and may have this one.
-                Entry::Sent { key, digest } if any(&[Verb::Config]) => {
-                    self.sent.insert(key, Sent { digest, state: ApplyState::Stale });
-                }
+                // The object is in its previous state, in its new one, or between the two.
+                Entry::Sent { .. } if any(&[Verb::Load]) || is_replacement => self.mark_unknown(entry),
+                Entry::Sent { .. } if any(&[Verb::Config]) && self.was_refused(&entry) => self.mark_unknown(entry),
+                // A plugin that was being removed is either gone or as it was.
+                Entry::Sent { .. } if any(&[Verb::Term]) => {}
                 // The object either does not exist or is in its new state.
                 Entry::Producer(..) | Entry::Updater(..) => self.enter(entry),
                 Entry::Sent { .. } if any(&[Verb::StrgpAdd]) => self.enter(entry),
@@ -374,10 +372,12 @@ mod tests {
         let mut last_applied = knowing(&[("loaded", "old"), ("started", "old"), ("other", "old")]);
         let begun = [("loaded", Verb::Load), ("started", Verb::Start)];
         last_applied.record_interrupted(&begun.map(|(name, verb)| of_plugin(name, &[Verb::Stop, verb])));
-        last_applied.record_interrupted(&[of_plugin("configured", &[Verb::Stop, Verb::Config])]);
+        let retry = of_plugin("configured", &[Verb::Config]);
+        last_applied.refuse(&retry, 0);
+        last_applied.record_interrupted(&[retry]);
         for (name, text, expected) in [
-            ("configured", "new", "in doubt"),
-            ("configured", "another", "another"),
+            ("configured", "old", "another"),
+            ("configured", "new", "another"),
             ("loaded", "old", "another"),
             ("loaded", "new", "another"),
             ("started", "old", "in doubt"),

@@ -13,6 +13,7 @@ mod job_sets;
 mod steps;
 #[cfg(test)]
 mod tests;
+mod uncertainty;
 mod unloading;
 
 use std::borrow::Cow;
@@ -20,9 +21,9 @@ use std::borrow::Cow;
 pub(super) use self::unloading::is_used_up;
 
 use self::steps::{
-    CONFIGURED, IDLE_SAMPLER_CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start,
-    unload,
+    IDLE_SAMPLER_CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start, unload,
 };
+use self::uncertainty::tolerates_config;
 use self::unloading::{StoreUsers, reload, set_names};
 use super::applied_key::AppliedKey;
 use super::change::{AppliedEntry, Change, Step};
@@ -34,7 +35,9 @@ use super::store_plugins::{self, Restriction};
 use super::subject::Subject;
 use crate::config::model::Ticks;
 use crate::ldmsd::observation::{ObservedPlugin, UpdateHint};
-use crate::ldmsd::{Attribute, Command, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb};
+use crate::ldmsd::{
+    Attribute, Command, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, PluginRole, Verb,
+};
 use crate::util::alternation::alternations;
 use crate::util::{Interval, Name};
 
@@ -76,6 +79,8 @@ enum State<'a> {
     OtherPermission(&'a ObservedPlugin),
     /// The plugin needs a reload.
     Outdated(&'a ObservedPlugin),
+    /// The plugin needs a reload, and survives that only once it has accepted a configuration.
+    Fragile(&'a ObservedPlugin),
     /// The plugin cannot be reloaded, but may not have accepted any configuration yet.
     Unconfigured,
     /// The plugin cannot be reloaded, and keeps its configuration until the daemon restarts.
@@ -131,7 +136,7 @@ impl<'a> DaemonPlugins<'a> {
             return State::Restricted(restriction);
         }
         let Some(found) = plugin.found else { return State::Absent };
-        if would_hang_daemon(name, wanted, last_applied) {
+        if self.would_hang_daemon(plugin) {
             State::Jammed
         } else if differs_only_in_permission(name, wanted, found, last_applied) {
             State::OtherPermission(found)
@@ -139,23 +144,42 @@ impl<'a> DaemonPlugins<'a> {
             State::Current(found)
         } else if self.can_reload(name, &wanted.plugin, &plugin.set_names()) {
             State::Outdated(found)
-        } else if last_applied.was_refused(entry) || last_applied.is_unknown(entry) {
-            State::Unconfigured
-        } else {
+        } else if self.is_surely_configured(name) && !last_applied.is_unknown(entry) {
             State::Kept(found)
+        } else if !last_applied.was_refused(entry)
+            && PluginLibrary::named(&wanted.plugin).role() != PluginRole::Store
+            && self.config.can_reload(&wanted.plugin, &plugin.set_names(), self.version)
+        {
+            State::Fragile(found)
+        } else {
+            State::Unconfigured
         }
     }
 
     pub(super) fn changes(&self, changes: &mut Vec<Change>) {
-        let mut own: Vec<(bool, Change)> = Vec::new();
-        for plugin in self.instances() {
-            let Some(change) = self.change_of(&plugin) else { continue };
-            // A reader must not look up its job set before the job plugin has deleted the old one.
-            let is_job_plugin = PluginLibrary::named(plugin.loaded_library()).has(PluginProperty::MakesJobSet);
-            own.push((is_job_plugin && change.sends(Verb::Term), change));
+        let mut own: Vec<(Instance<'_>, Change)> =
+            self.instances().filter_map(|plugin| self.change_of(&plugin).map(|change| (plugin, change))).collect();
+        let is_job_plugin =
+            |plugin: &Instance<'_>| PluginLibrary::named(plugin.loaded_library()).has(PluginProperty::MakesJobSet);
+        own.sort_by_key(|(plugin, change)| !(is_job_plugin(plugin) && change.sends(Verb::Term)));
+        for (plugin, mut change) in own {
+            if change.sends(Verb::Load) {
+                let earlier = changes.iter().filter(|earlier| self.must_precede(earlier, &plugin));
+                change.after = earlier.map(|earlier| earlier.subject.clone()).collect();
+            }
+            changes.push(change);
         }
-        own.sort_by_key(|(comes_first, _)| !comes_first);
-        changes.extend(own.into_iter().map(|(_, change)| change));
+    }
+
+    /// Returns whether a change unloads a plugin whose job set `plugin` reads, or whose place it takes.
+    fn must_precede(&self, change: &Change, plugin: &Instance<'a>) -> bool {
+        let Subject::Plugin(name) = &change.subject else { return false };
+        let Some(unloaded) = self.observed.plugins.get(name).filter(|_| change.sends(Verb::Term)) else { return false };
+        let (library, sets) = (unloaded.plugin.as_deref().unwrap_or(name), set_names(unloaded));
+        let is_only_instance = !PluginLibrary::named(library).can(PluginProperty::LoadTwice, self.version);
+        (is_only_instance && library == plugin.wanted.plugin)
+            || plugin.wanted.option_values("instance").any(|set| sets.contains(&set))
+            || self.config.job_set_readers(library, &sets).iter().any(|(reader, _)| *reader == plugin.instance)
     }
 
     fn change_of(&self, plugin: &Instance<'a>) -> Option<Change> {
@@ -176,10 +200,14 @@ impl<'a> DaemonPlugins<'a> {
                 }
                 self.reload_steps(plugin, found)
             }
+            State::Fragile(found) => {
+                let reload = self.reload_steps(plugin, found).into_iter().enumerate();
+                let reload = reload.map(|(index, step)| Step { needs_earlier: index == 0, ..step });
+                self.ensure_config(plugin).into_iter().chain(reload).collect()
+            }
             State::Unconfigured => {
-                let accept = if self.last_applied.was_refused(entry) { &[][..] } else { CONFIGURED };
                 let start = wanted.schedule.as_ref().map(|schedule| start(name, schedule));
-                configure(name, wanted, (accept, "")).chain(start).collect()
+                self.configure_again(plugin).into_iter().chain(start).collect()
             }
             State::Kept(found) if has_other_library(wanted, found) => return None,
             State::Kept(found) => return self.new_schedule(plugin, found),
@@ -203,16 +231,17 @@ impl<'a> DaemonPlugins<'a> {
     }
 
     fn steps_for_current(&self, plugin: &Instance<'a>, found: &ObservedPlugin) -> Vec<Step> {
-        let Instance { instance, name, wanted, entry, .. } = plugin;
-        let last_applied = self.last_applied;
-        match &wanted.schedule {
-            Some(schedule) => self.loaded_sampler_steps(plugin, found, schedule),
-            None if last_applied.was_refused(entry) => configure(name, wanted, (&[], "")).collect(),
-            // A configured store refuses, or replaces its options. Any other plugin would do its work twice.
-            None if self.config.has_policy_for(instance) && !last_applied.holds(entry) => {
-                configure(name, wanted, (CONFIGURED, "")).collect()
-            }
-            None => Vec::new(),
+        let Instance { instance, wanted, entry, .. } = plugin;
+        if let Some(schedule) = &wanted.schedule {
+            return self.loaded_sampler_steps(plugin, found, schedule);
+        }
+        // A configured store refuses, or replaces its options. Most other plugins would do their work twice.
+        let may_repeat =
+            self.config.has_policy_for(instance) || (found.sets.is_empty() && tolerates_config(wanted, self.version));
+        if self.last_applied.was_refused(entry) || (may_repeat && !self.last_applied.holds(entry)) {
+            self.configure_again(plugin)
+        } else {
+            Vec::new()
         }
     }
 
@@ -420,16 +449,6 @@ fn change_permission(wanted: &PluginWanted, found: &ObservedPlugin) -> Vec<Step>
     sets.map(|regex| command(regex).into()).collect()
 }
 
-/// Returns whether configuring the plugin would hang the daemon.
-fn would_hang_daemon(name: &Name, wanted: &PluginWanted, last_applied: &LastApplied) -> bool {
-    if !PluginLibrary::named(&wanted.plugin).has(PluginProperty::HangsAfterRefusal) {
-        return false;
-    }
-    let legacy_configs = entry_of(name, &wanted.legacy_configs);
-    last_applied.was_refused(&legacy_configs)
-        || (wanted.legacy_configs != wanted.configs && last_applied.remembers(&legacy_configs))
-}
-
 /// Adapts a plugin to the daemon's LDMS release. With a negative offset, a 4.4 sampler samples continuously
 /// ([`crate::ldmsd::operations::deadly`]), and no daemon accepts an offset above half the interval. The offset
 /// therefore becomes half the interval. That is earlier than intended, so the updaters still run after the sampler.
@@ -443,7 +462,8 @@ fn adapt_to_release(wanted: &PluginWanted, numbering: Numbering) -> Cow<'_, Plug
 }
 
 /// Fills gaps in `last_applied`. A loaded plugin that neither samples nor stores is assumed to be configured as
-/// desired. A sampler whose sets do not reveal its schedule is assumed to run on the desired schedule.
+/// desired, unless a `config` can find that out.
+/// A sampler whose sets do not reveal its schedule is assumed to run on the desired schedule.
 ///
 /// The configuration of a plugin whose job set is about to be deleted becomes unknown, so that the plugin is reloaded
 /// even if that happens only in a later batch.
@@ -458,6 +478,7 @@ pub(super) fn review(
         let Some(found) = observed.plugins.get(&name) else { continue };
         match &wanted.schedule {
             None if config.has_policy_for(instance) => {}
+            None if found.sets.is_empty() && tolerates_config(wanted, observed.ldms_version(numbering)) => {}
             None => last_applied.assume(entry(&name, wanted, Some(found), last_applied)),
             Some(schedule) => {
                 let hides_schedule = schedule.is_adjustable || found.sets.iter().all(|set| set.hint.is_none());

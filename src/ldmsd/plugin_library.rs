@@ -71,6 +71,8 @@ pub(crate) enum PluginProperty {
     AcceptsOnly(&'static [&'static str]),
     /// The plugin refuses unknown options, and the next `config` or `term` then hangs ldmsd.
     HangsAfterRefusal,
+    /// The options that a plugin with [`Self::HangsAfterRefusal`] knows.
+    Knows(&'static [&'static str]),
     /// `component_id=` without a value is an error.
     RejectsEmptyComponentId,
     /// `term` crashes ldmsd unless a sampler has accepted its configuration, or a store has opened a container.
@@ -193,6 +195,14 @@ impl PluginLibrary {
             _ => None,
         });
         required.unwrap_or_default()
+    }
+
+    /// Returns whether an option is required, or among those of [`PluginProperty::Knows`].
+    pub(crate) fn knows(self, option: &str) -> bool {
+        let mut properties = self.properties(LdmsVersion::V45);
+        self.required_options().iter().any(|either| either.split('|').any(|required| required == option))
+            || properties
+                .any(|property| matches!(property, PluginProperty::Knows(options) if options.contains(&option)))
     }
 
     /// Returns the word of [`PluginProperty::SchemasContain`].

@@ -17,7 +17,9 @@ impl<'a> DaemonPlugins<'a> {
             (State::Outdated(_), true) => {
                 comparison.value("plugin", plugin.wanted.plugin.as_str(), plugin.loaded_library()).differences
             }
-            (State::Outdated(_), false) => comparison.value("config", "as in the file", "unknown").differences,
+            (State::Outdated(_) | State::Fragile(_), false) => {
+                comparison.value("config", "as in the file", "unknown").differences
+            }
             (_, true) => return None,
             (_, false) => schedule_differences(self.config, found, plugin.wanted.schedule.as_ref()?),
         };

@@ -3,8 +3,8 @@
 //! From LDMS 4.5 on, a library stays in memory after `term`, and many plugins then fail or crash ldmsd when they are
 //! loaded again. Such a plugin is never unloaded. It keeps its configuration, and is only stopped when it is removed.
 
+use super::DaemonPlugins;
 use super::steps::{load_and_start, stop, unload};
-use super::{DaemonPlugins, entry_of};
 use crate::desired::applied_key::AppliedKey;
 use crate::desired::change::{AppliedEntry, Change, Step};
 use crate::desired::config::{DaemonConfig, PluginWanted};
@@ -39,9 +39,7 @@ impl DaemonPlugins<'_> {
     }
 
     fn survives_term(&self, name: &Name, library: &str) -> bool {
-        let has = |property| PluginLibrary::named(library).has_on(self.version, property);
-        let needs_config = has(PluginProperty::UnloadNeedsUse) || has(PluginProperty::HangsAfterRefusal);
-        !needs_config || !self.last_applied.was_refused(&entry_of(name, &[]))
+        !self.term_needs_config(library) || self.is_surely_configured(name)
     }
 
     /// Returns whether a storage policy may ever have used an instance of this name. Only aggregators have policies.
@@ -142,7 +140,7 @@ impl DaemonPlugins<'_> {
     }
 }
 
-fn unloaded_entry(name: &Name) -> AppliedEntry {
+pub(super) fn unloaded_entry(name: &Name) -> AppliedEntry {
     AppliedEntry::new(&Subject::Plugin(name.clone()), UNLOADED)
 }
 

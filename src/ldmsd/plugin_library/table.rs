@@ -32,6 +32,10 @@ const V4_4: &[LdmsVersion] = &[LdmsVersion::V44];
 const V4_5: &[LdmsVersion] = &[LdmsVersion::V45];
 const SINCE_4_5: &[LdmsVersion] = &[LdmsVersion::V45, LdmsVersion::Main];
 
+/// In addition to the required options.
+const BLOB_WRITER_OPTIONS: &[&str] =
+    &["debug", "rollagain", "rollempty", "rollover", "rolltype", "spool", "timing", "types"];
+
 const DSTAT_OPTIONS: &[&str] = &[
     "auto-schema",
     "component_id",
@@ -71,13 +75,25 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin(
         "blob_msg_writer",
         Consumer,
-        &[Requires(&["container", "message_tag|message_channel", "path"]), Rename, HangsAfterRefusal, ReadsMessages],
+        &[
+            Requires(&["container", "message_tag|message_channel", "path"]),
+            Rename,
+            HangsAfterRefusal,
+            Knows(BLOB_WRITER_OPTIONS),
+            ReadsMessages,
+        ],
     )
     .on(V4_4, &[Reload]),
     plugin(
         "blob_stream_writer",
         Consumer,
-        &[Requires(&["container", "path", "stream"]), Rename, HangsAfterRefusal, ReadsStreams],
+        &[
+            Requires(&["container", "path", "stream"]),
+            Rename,
+            HangsAfterRefusal,
+            Knows(BLOB_WRITER_OPTIONS),
+            ReadsStreams,
+        ],
     )
     .on(V4_4, &[Reload]),
     plugin("clock", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
