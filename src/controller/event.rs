@@ -10,13 +10,15 @@ use crate::controller::cluster::daemons::Shard;
 use crate::controller::instances::bulletin::Bulletin;
 use crate::ldmsd::decomposition::Decompositions;
 use crate::report::{ClusterEvent, Condition, ConditionId};
-use crate::util::{Name, NameSet, Shared};
+use crate::util::{MonoTime, Name, NameSet, Shared};
 
 #[derive(Debug, Clone)]
 pub enum Event {
     /// The checkpoint has been read. Before the first configuration, it holds the records of the previous run. Later,
     /// it holds another maestro instance's records of the daemons that this instance is about to take over.
     CheckpointRead(CheckpointEntries),
+    /// The response to a [`CheckpointWrite::Confirm`]. There is none if the write fails.
+    RecordSaved { daemon: Name, requested_at: MonoTime },
     /// The first configuration, or a changed one.
     Configured(Arc<Cluster>),
     /// A report from the agent of a daemon.

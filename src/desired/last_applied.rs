@@ -117,7 +117,7 @@ impl LastApplied {
     }
 
     /// Makes the record of the entry's object contradict every configuration.
-    pub(super) fn mark_unknown(&mut self, entry: AppliedEntry) {
+    pub(crate) fn mark_unknown(&mut self, entry: AppliedEntry) {
         if let Entry::Sent { key, .. } = entry.0 {
             self.sent.insert(key, Sent::unknown());
         }

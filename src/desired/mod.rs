@@ -45,7 +45,7 @@ mod write_only;
 
 pub(crate) use advertiser_names::advertiser_in_use;
 pub use applied_key::AppliedKey;
-pub use change::{AppliedEntry, Change, Step};
+pub use change::{AppliedEntry, Change, Step, WriteAhead};
 pub(crate) use comparison::Difference;
 pub use config::{
     AdvertiserWanted, Advertising, Assignment, BoostConfig, DaemonConfig, ListenWanted, PluginWanted, PolicyWanted,

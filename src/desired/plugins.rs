@@ -219,7 +219,8 @@ impl<'a> DaemonPlugins<'a> {
                 steps
             }
         };
-        plugin.change(steps, entry.clone())
+        let change = plugin.change(steps, entry.clone())?;
+        Some(Change { write_ahead: self.write_ahead_of(&change, plugin), ..change })
     }
 
     fn reload_steps(&self, plugin: &Instance<'a>, found: &ObservedPlugin) -> Vec<Step> {
@@ -324,7 +325,8 @@ impl<'a> DaemonPlugins<'a> {
             restart(name, schedule)
         };
         let remember = is_reloaded.then(|| entry_of(name, &wanted.configs));
-        Some(Change { remember, ..Change::visible(Subject::Plugin(name.clone()), steps) })
+        let change = Change { remember, ..Change::visible(Subject::Plugin(name.clone()), steps) };
+        Some(Change { write_ahead: self.write_ahead_of(&change, &plugin), ..change })
     }
 }
 

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
 
 use super::CheckpointWriter;
-use super::checkpoint_writer::{BATCH_DELAY, WriteQueue, parse_entries};
+use super::checkpoint_writer::{Receipt, WriteQueue, parse_entries};
 use super::event_log_writer::take_notification_entry;
 use crate::config_store::{LocalCopies, StateKey, StateKind, layout};
 use crate::controller::CheckpointEntries;
@@ -17,7 +16,7 @@ use crate::report::EventRecorder;
 use crate::report::catalog::events::configuration::CheckpointDamaged;
 use crate::report::catalog::host::CheckpointWriteFailed;
 
-/// The additional batching delay per entry in the file. Each write replaces the whole file, at about 400 bytes per
+/// The shortest batching delay per entry in the file. Each write replaces the whole file, at about 400 bytes per
 /// daemon, so this limits writes to 2 MB/s.
 const BATCH_DELAY_PER_ENTRY: Duration = Duration::from_micros(200);
 
@@ -70,12 +69,12 @@ async fn write_behind(
     let mut is_closing = false;
     let mut is_written = true;
     while !is_closing {
-        let batch_delay = BATCH_DELAY + BATCH_DELAY_PER_ENTRY * u32::try_from(entries.len()).unwrap_or(u32::MAX);
+        let min_delay = BATCH_DELAY_PER_ENTRY * u32::try_from(entries.len()).unwrap_or(u32::MAX);
         tokio::select! {
             () = queue.closing.notified() => is_closing = true,
             () = async {
                 tokio::select! { () = queue.added.notified() => {}, () = recorder.changed() => {} }
-                sleep(batch_delay).await;
+                queue.batch(min_delay).await;
             } => {}
         }
         let current = Arc::make_mut(&mut entries);
@@ -83,7 +82,8 @@ async fn write_behind(
         if is_written && notification_entry.is_none() && queue.is_empty() && !is_closing {
             continue;
         }
-        for (key, text) in queue.take().into_iter().chain(notification_entry) {
+        let (changes, receipts) = queue.take();
+        for (key, text) in changes.into_iter().chain(notification_entry) {
             match text {
                 Some(text) => drop(current.insert(key, text)),
                 None => drop(current.remove(&key)),
@@ -95,7 +95,9 @@ async fn write_behind(
         let writing = spawn_blocking(move || to.write_checkpoint(&name, &entries));
         let Ok(outcome) = writing.await else { return };
         is_written = outcome.is_ok();
-        if !is_written {
+        if is_written {
+            receipts.for_each(Receipt::send);
+        } else {
             // Retry even if no further entry is added.
             queue.added.notify_one();
         }

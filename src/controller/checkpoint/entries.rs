@@ -9,7 +9,7 @@ use super::departures::Departure;
 use crate::config::model::AdvertisedDaemons;
 use crate::controller::facts::view::Outage;
 use crate::desired::DaemonRecord;
-use crate::util::{Name, NameSet};
+use crate::util::{MonoTime, Name, NameSet};
 
 /// The whole checkpoint, or a part of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -82,13 +82,16 @@ impl From<StoredAssignment> for HomeAssignment {
     }
 }
 
-/// A change to one entry.
+/// A request to the writer of the checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CheckpointWrite {
     /// Replaces the entry of a daemon. `None` deletes it.
     Daemon { daemon: Name, record: Option<Box<DaemonEntry>> },
     /// Replaces one part of a group's list of producers. `None` deletes it.
     Producers { group: Name, part: u16, producers: Option<HomeAssignment> },
+    /// Asks for an [`Event::RecordSaved`](crate::controller::Event::RecordSaved) once the earlier changes are stored.
+    /// Commands are waiting for that.
+    Confirm { daemon: Name, requested_at: MonoTime },
 }
 
 #[cfg(test)]

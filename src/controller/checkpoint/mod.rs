@@ -5,7 +5,7 @@
 //! are sent again, and objects that left the configuration meanwhile stay on their daemons.
 //!
 //! A daemon's record is written when there is nothing to send to the daemon, or when the daemon went down in the middle
-//! of changes. The record does not list producers, so a failover changes only its command counter, and that is written
+//! of changes. Only a few changes of plugins wait for a write before they begin. The record does not list producers, so a failover changes only its command counter, and that is written
 //! once the failover is over. The producers of a group are listed once, by home. A producer that has been removed from
 //! the configuration stays listed, as *retired*, until no aggregator has it. An advertised producer is listed with its
 //! daemon.
@@ -26,7 +26,7 @@ use crate::controller::cluster::daemons::Daemons;
 use crate::controller::daemon::{Activity, Reconciler};
 use crate::controller::facts::view::{Health, Outage};
 use crate::desired::{DaemonRecord, IndexedCluster, Inventory};
-use crate::util::{Name, Shared, WallTime};
+use crate::util::{MonoTime, Name, Shared, WallTime};
 
 /// Keeps one part of a group's producer list below 1 MiB, even with names of the maximum length.
 const MAX_NAMES_PER_PART: usize = 4_096;
@@ -271,6 +271,15 @@ impl Checkpoint {
                 self.update_retired(site, daemons, group);
             }
         }
+    }
+
+    /// Writes the record of a daemon even if it is unchanged, and asks for a confirmation. An earlier write may be lost.
+    pub(super) fn write_ahead(&mut self, site: &IndexedCluster, daemons: &Daemons, name: &Name, now: MonoTime) {
+        let Some(reconciler) = daemons.get(name) else { return };
+        let record = self.current_record(site, name, reconciler);
+        self.daemons.insert(name.clone(), record);
+        self.write_daemon(name);
+        self.pending_writes.push(CheckpointWrite::Confirm { daemon: name.clone(), requested_at: now });
     }
 
     fn current_record(&mut self, site: &IndexedCluster, name: &Name, reconciler: &Reconciler) -> DaemonRecord {

@@ -87,6 +87,7 @@ impl Reconciler {
         };
         let (gate, gate_context) = self.gate(site, schedule, now);
         let changes = gate.review(needs, &config, context.other_levels, gate_context);
+        outcome.writes_ahead = self.gate.intents.take_request(now.mono);
         if self.gate.hung_plugins.awaits_observation() {
             self.refresh.request_set_poll(now.mono);
         }
@@ -134,7 +135,7 @@ impl Reconciler {
             if config.is_settled {
                 let mut findings = self.findings(site, &config, withheld, incompatible_aggregators);
                 findings.extend(self.changed_decompositions(decompositions));
-                findings.extend(release.finding());
+                findings.extend(release.finding().into_iter().chain(self.gate.intents.finding(now.mono)));
                 outcome.findings = Some(findings);
             }
             self.poll(site, &assignment, outcome, now);

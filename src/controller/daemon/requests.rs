@@ -53,6 +53,11 @@ impl Reconciler {
         self.gate.on_desired_state_changed();
     }
 
+    /// Records that the checkpoint has the record that a reconciliation asked for at `requested_at`.
+    pub(in crate::controller) fn on_record_saved(&mut self, requested_at: MonoTime) {
+        self.gate.intents.on_saved(requested_at);
+    }
+
     /// Replaces the connection target by one that differs only in which parts of the daemon's state are queried.
     pub(in crate::controller) fn set_target(&mut self, target: Shared<Target>) {
         self.target = target;

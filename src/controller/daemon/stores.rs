@@ -9,7 +9,7 @@ use super::known_policies::KnownPolicies;
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
-use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, Withheld, record_store_change};
+use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, Withheld, WriteAhead, record_store_change};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
 use crate::report::catalog::storage::{StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, WithheldPolicies};
@@ -151,7 +151,8 @@ impl Reconciler {
         let sent = || changes.iter().filter(|change| !change.is_withheld());
         let commands: usize = sent().map(|change| change.steps.len()).sum();
         if !has_restarted && self.identity.count_has_grown_by(cfg_cntr, commands as u64) {
-            for change in sent() {
+            // A change that is written ahead stays unknown, because its `config` may have been rejected.
+            for change in sent().filter(|change| change.write_ahead == WriteAhead::No) {
                 record_store_change(change, None, &mut self.last_applied, self.observed.ldms_version(self.numbering));
                 change.remember.iter().for_each(|entry| self.last_applied.enter(entry.clone()));
             }

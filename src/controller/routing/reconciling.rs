@@ -11,7 +11,7 @@ use crate::controller::repairs::advertisements;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
 use crate::desired::Subject;
-use crate::util::{Name, Now};
+use crate::util::{MonoTime, Name, Now};
 
 impl Controller {
     /// Reconciles a limited number of due daemons. With thousands due, the commands for the first ones are on their way
@@ -77,6 +77,13 @@ impl Controller {
         self.queue_peers_of_open_listeners(now);
     }
 
+    pub(in crate::controller) fn on_record_saved(&mut self, daemon: &Name, requested_at: MonoTime, now: Now) {
+        if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
+            reconciler.on_record_saved(requested_at);
+            self.scheduler.reconcile_by(daemon, now.mono, "its record is in the checkpoint");
+        }
+    }
+
     /// Applies those filters of the gate that need the state of other daemons.
     fn guard(&mut self, daemon: &Name, changes: &mut GatedChanges, now: Now) {
         for transition in self.deletion_guard.filter(&self.state, daemon, changes, now) {
@@ -105,6 +112,9 @@ impl Controller {
         }
         if let Some(activity) = outcome.checkpoint {
             self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, daemon, activity);
+        }
+        if outcome.writes_ahead {
+            self.checkpoint.write_ahead(&self.state.site, &self.state.daemons, daemon, now.mono);
         }
         if outcome.needs_replan {
             self.plan_group_soon(daemon, "is in sync", now);

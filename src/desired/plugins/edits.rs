@@ -2,7 +2,7 @@
 
 use super::{DaemonPlugins, Instance, State, has_other_library, schedule_differences};
 use crate::desired::inventory::instance_name;
-use crate::desired::{Edit, Subject};
+use crate::desired::{AppliedEntry, Edit, Inventory, Subject};
 use crate::util::Name;
 
 impl<'a> DaemonPlugins<'a> {
@@ -24,6 +24,16 @@ impl<'a> DaemonPlugins<'a> {
             (_, false) => schedule_differences(self.config, found, plugin.wanted.schedule.as_ref()?),
         };
         Edit::of_existing(differences, true)
+    }
+
+    /// Returns the entries of the loaded plugins that neither the record nor an inventory has.
+    pub(crate) fn newer_than(&self, inventory: &Inventory) -> Vec<AppliedEntry> {
+        let new = self.instances().filter(|plugin| {
+            plugin.found.is_some()
+                && !self.last_applied.has_key_of(&plugin.entry)
+                && inventory.plugins.iter().all(|known| known.instance != *plugin.instance)
+        });
+        new.map(|plugin| plugin.entry).collect()
     }
 
     /// Returns the configured plugins that are loaded although nothing was sent for them, by their names on the daemon.

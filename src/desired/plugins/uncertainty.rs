@@ -1,15 +1,16 @@
 //! Decides what is safe for a plugin whose change may have been interrupted.
 //!
 //! No daemon reports whether a plugin without metric sets has been configured. Where ldmsd refuses a second `config`,
-//! sending one finds that out and repairs it. For the other plugins, only the record can tell.
+//! sending one finds that out and repairs it. For the other plugins, only the record can tell, so their changes
+//! are written ahead.
 
 use super::steps::{CONFIGURED, SAMPLER_CONFIGURED, configure};
-use super::unloading::unloaded_entry;
+use super::unloading::{set_names, unloaded_entry};
 use super::{DaemonPlugins, Instance, entry_of};
-use crate::desired::change::Step;
+use crate::desired::change::{Change, Step, WriteAhead};
 use crate::desired::config::PluginWanted;
 use crate::desired::subject::Subject;
-use crate::ldmsd::{LdmsVersion, PluginLibrary, PluginProperty};
+use crate::ldmsd::{LdmsVersion, PluginLibrary, PluginProperty, Verb};
 use crate::util::Name;
 
 impl DaemonPlugins<'_> {
@@ -46,6 +47,31 @@ impl DaemonPlugins<'_> {
     pub(super) fn ensure_config(&self, plugin: &Instance<'_>) -> Vec<Step> {
         let accept = if self.version == LdmsVersion::V44 { (&[][..], "") } else { SAMPLER_CONFIGURED };
         configure(&plugin.name, &plugin.wanted, accept).collect()
+    }
+
+    /// Returns whether a change of a plugin must be written ahead.
+    pub(super) fn write_ahead_of(&self, change: &Change, plugin: &Instance<'_>) -> WriteAhead {
+        let wanted = &*plugin.wanted;
+        let is_fragile = self.term_needs_config(&wanted.plugin);
+        // The next maestro resends the options of a store, and of a sampler without metric sets.
+        let may_stay_incomplete = !self.config.has_policy_for(plugin.instance)
+            && (wanted.configs.len() > 1 || (wanted.schedule.is_none() && !tolerates_config(wanted, self.version)));
+        if !change.sends(Verb::Load) {
+            WriteAhead::No
+        } else if change.sends(Verb::Term) && (is_fragile || self.has_job_set_readers(&plugin.name)) {
+            WriteAhead::Required
+        } else if is_fragile || may_stay_incomplete {
+            WriteAhead::IfPossible
+        } else {
+            WriteAhead::No
+        }
+    }
+
+    /// Returns whether other plugins must be reloaded once a loaded one is gone. Only the record shows that afterwards.
+    pub(super) fn has_job_set_readers(&self, name: &Name) -> bool {
+        self.observed.plugins.get(name).is_some_and(|found| {
+            !self.config.job_set_readers(found.plugin.as_deref().unwrap_or(name), &set_names(found)).is_empty()
+        })
     }
 
     /// Returns whether another `config` could hang the daemon, because the plugin has refused one, or may have.

@@ -6,7 +6,7 @@
 use super::DaemonPlugins;
 use super::steps::{load_and_start, stop, unload};
 use crate::desired::applied_key::AppliedKey;
-use crate::desired::change::{AppliedEntry, Change, Step};
+use crate::desired::change::{AppliedEntry, Change, Step, WriteAhead};
 use crate::desired::config::{DaemonConfig, PluginWanted};
 use crate::desired::inventory::{ManagedPlugin, instance_name};
 use crate::desired::last_applied::LastApplied;
@@ -102,7 +102,12 @@ impl DaemonPlugins<'_> {
                 }
                 (vec![stop(&name)], stopped)
             };
-            changes.push(Change::recorded(Subject::Plugin(name), steps, entry));
+            let has_readers = self.has_job_set_readers(&name);
+            let mut change = Change::recorded(Subject::Plugin(name), steps, entry);
+            if has_readers && change.deletes_sets() {
+                change.write_ahead = WriteAhead::Required;
+            }
+            changes.push(change);
         }
     }
 
@@ -136,7 +141,7 @@ impl DaemonPlugins<'_> {
         if !was_interrupted {
             steps.insert(0, load.into());
         }
-        Some(Change::recorded(Subject::Plugin(name), steps, entry))
+        Some(Change { write_ahead: WriteAhead::IfPossible, ..Change::recorded(Subject::Plugin(name), steps, entry) })
     }
 }
 

@@ -261,6 +261,18 @@ conditions! {
             .object(plugin)
     }
 
+    /// Unloading a plugin is safe only if the checkpoint records it, and the checkpoint cannot be written.
+    RELOAD_NEEDS_CHECKPOINT = ReloadNeedsCheckpoint { daemons: NameSet, plugins: NameSet } => {
+        let (places, plugins) = (list(daemons), list(plugins));
+        Condition::advisory(format!("changes to {plugins} on {places} are waiting for a write of the checkpoint"))
+            .advice(
+                "maestro records these changes first, so that an interruption cannot harm the ldmsd. Restore \
+                 maestro's write access to etcd or to its state directory, or restart the ldmsd.",
+            )
+            .resolution("no plugin changes are waiting for the checkpoint")
+            .affecting(daemons)
+    }
+
     /// Re-creating metric sets would deadlock a daemon, and another instance manages some of its collectors.
     SET_DELETION_DEFERRED = SetDeletionDeferred { daemons: NameSet } => {
         let places = list(daemons);

@@ -8,6 +8,7 @@
 //! |---|---|---|
 //! | Adds a policy to a store that needs a configuration | That configuration | [`is_premature_policy`] |
 //! | Stops or starts a sampler plugin | A report that shows no hang | [`hung_plugins`] |
+//! | Would leave a plugin in a state that the next maestro cannot see | A write of the checkpoint | [`intents`] |
 //! | Was refused, or had no effect | Its retry | [`retries`] |
 //! | Removes an updater that is being replaced | The first tick of its successor | [`succession`] |
 //! | Deletes metric sets | A gap between ticks, or the end of a store's updates | [`ticks`] |
@@ -23,6 +24,7 @@ mod changes;
 mod conflicts;
 mod context;
 mod hung_plugins;
+mod intents;
 mod log;
 mod retries;
 mod succession;
@@ -37,6 +39,7 @@ pub(in crate::controller) use self::wait::{Reason, Span, Wait};
 
 pub(super) use self::conflicts::ConflictBackoff;
 use self::hung_plugins::HungPluginGuard;
+pub(super) use self::intents::Intents;
 use self::log::WaitLog;
 use self::retries::Retries;
 use self::ticks::StopPriority;
@@ -46,6 +49,7 @@ use crate::desired::{Change, DaemonConfig, is_premature_policy};
 #[derive(Debug, Default)]
 pub(super) struct Gate {
     pub(super) hung_plugins: HungPluginGuard,
+    pub(super) intents: Intents,
     pub(super) retries: Retries,
     pub(super) stop_priority: StopPriority,
     pub(super) conflicts: ConflictBackoff,
@@ -79,6 +83,8 @@ impl Gate {
         changes.hold(|change| self.hung_plugins.wait_of(change));
         needs.restarts.into_iter().for_each(|restart| changes.add_unless_covered(restart));
         self.retries.set_needed(changes.due(), now);
+        self.intents.review(changes.due(), now);
+        changes.hold(|change| self.intents.wait_of(change, now));
         changes.hold(|change| self.retries.wait_of(change, now));
         changes.hold(|change| succession::wait_of(change, config, other_levels, context));
         changes.hold(self.stop_priority.filter(context));

@@ -13,6 +13,8 @@ pub(in crate::controller) enum Reason {
     /// The last observation does not show whether a sampler plugin hangs.
     PluginReport,
     HungPlugin,
+    /// The checkpoint does not show yet that the change has begun.
+    Checkpoint,
     Retry,
     /// The successor of an updater misses a tick.
     SuccessorTick,
@@ -35,6 +37,7 @@ impl fmt::Display for Reason {
             Reason::StoreConfig => "its store plugin to accept a configuration",
             Reason::PluginReport => "a report that shows whether a plugin hangs",
             Reason::HungPlugin => "a plugin that hangs",
+            Reason::Checkpoint => "a write of the checkpoint",
             Reason::Retry => "its retry",
             Reason::SuccessorTick => "the first tick of the new updater",
             Reason::TickGap => "a gap between updater ticks",
