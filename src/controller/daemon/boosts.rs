@@ -233,6 +233,12 @@ impl Boosts {
             .any(|boost| boost.is_due(now) && (!boost.names_its_sets() || boost.awaits_any(sets)))
     }
 
+    /// Returns whether the temporary updater of this name may fetch one of `sets`. An unknown one may fetch any.
+    pub(in crate::controller) fn may_fetch(&self, name: &Name, sets: &[&str]) -> bool {
+        let boost = self.active.iter().find(|boost| boost.config().name == *name);
+        boost.is_none_or(|boost| !boost.names_its_sets() || boost.awaits_any(sets))
+    }
+
     /// Returns whether a boost for a producer has had to wait for a tick, or still has to.
     pub(in crate::controller) fn is_deferred(&self, producer: &Name) -> bool {
         self.of_new_copies(producer).any(|boost| boost.is_deferred)

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::advertised::{Roster, absent_daemons};
 use super::standbys;
-use super::state::{GroupState, HandoverKey, Phase};
+use super::state::{GroupState, HandoverKey};
 use crate::controller::facts::view::{CollectionState, Health, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
@@ -109,7 +109,7 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
     let hands_over_at_ticks = context.exact_timing().hands_over_at_ticks(context.group);
     for (HandoverKey { producer, from }, handover) in state.handovers() {
         if let Some(assignment) = assignments.get_mut(from) {
-            if handover.phase == Phase::Stopping || is_stopped_until_back(context, producer, from) {
+            if handover.is_stopping() || is_stopped_until_back(context, producer, from) {
                 assignment.stopped.insert(producer.clone());
             } else {
                 assignment.kept.insert(producer.clone());

@@ -45,8 +45,10 @@ enum Step {
     Ask(Vec<(Name, Name)>),
     /// Disconnect all aggregators from these daemons, so that the previous owner can stop the producer safely.
     Disconnect(Vec<Name>),
-    /// Stop the producer on the previous owner.
-    Stop,
+    /// Stop the producer on the previous owner. `may_race` is as in [`Phase::Stopping`].
+    Stop {
+        may_race: bool,
+    },
     /// Stop a producer that only stands by there. No set moves.
     StopStandby,
     /// Forget the handover: the previous owner no longer runs the producer.
@@ -62,7 +64,7 @@ impl Step {
 
     /// Replaces a step towards the end of a handover by a wait, if a daemon that it needs is paused.
     fn unless_paused(self, context: PlanContext<'_>, from: &Name, handover: &Handover) -> Step {
-        let is_ending = matches!(self, Step::Ask(_) | Step::Disconnect(_) | Step::Stop | Step::StopStandby);
+        let is_ending = matches!(self, Step::Ask(_) | Step::Disconnect(_) | Step::Stop { .. } | Step::StopStandby);
         if is_ending && context.drains.is_paused(from) {
             // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
             Step::Wait(Wait::open_ended(Hold::Paused))
@@ -108,8 +110,8 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                 outcome.to_disconnect.extend(daemons.into_iter().map(|daemon| (daemon, key.from.clone())));
                 state.holds.record(&key.from, Wait::open_ended(Hold::Disconnection), context, outcome);
             }
-            Step::Stop => {
-                state.stop_previous(&key);
+            Step::Stop { may_race } => {
+                state.stop_previous(&key, may_race);
                 let moves = if has_delivered(context, &key, is_planned) { &mut taken_over } else { &mut released };
                 for (successor, owner) in state.successors(context.group, &key.producer) {
                     moves.add(&key.from, owner, successor);
@@ -118,7 +120,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                     }
                 }
             }
-            Step::StopStandby => state.stop_previous(&key),
+            Step::StopStandby => state.stop_previous(&key, false),
             Step::Finish => state.finish(&key),
             Step::Abandon => abandon(state, context, &key, outcome),
         }
@@ -128,6 +130,44 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
     }
     outcome.moved.extend(taken_over.into_grouped().map(|moving| (MovePhase::TakenOver, moving)));
     outcome.moved.extend(released.into_grouped().map(|moving| (MovePhase::Released, moving)));
+}
+
+/// Why the stop that ends a handover would lose metric sets if it were sent now.
+pub(in crate::controller) enum StopObstacle {
+    /// All aggregators must first disconnect from these daemons.
+    Connections(Vec<Name>),
+    /// They must, and cannot before this time.
+    NotBefore(Option<MonoTime>),
+}
+
+/// Repeats the last check of a handover, whose stop may have waited since it was decided. A downstream aggregator can
+/// have looked the sets up again meanwhile.
+pub(super) fn obstacle_to_stop(
+    state: &GroupState,
+    context: PlanContext<'_>,
+    key: &HandoverKey,
+) -> Option<StopObstacle> {
+    let handover =
+        state.handovers().get(key).filter(|handover| handover.phase == Phase::Stopping { may_race: true })?;
+    let previous = context.views.running(&key.from, &key.producer)?;
+    if previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
+        return None;
+    }
+    let pending = PendingHandover {
+        state,
+        context,
+        key,
+        handover,
+        asked_downstream_at: None,
+        previous,
+        sets_per_tick: 0,
+        updaters: &[],
+    };
+    match pending.last_step(&pending.contested_links()) {
+        Step::Disconnect(daemons) => Some(StopObstacle::Connections(daemons)),
+        Step::Wait(wait) => Some(StopObstacle::NotBefore(wait.deadline())),
+        _ => None,
+    }
 }
 
 /// Gives a producer back to its previous owner, and keeps it there for [`PIN_DURATION`].
@@ -222,7 +262,7 @@ fn next_step(
         return Step::wait(Hold::Report, pending.deadline());
     }
     if previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
-        return Step::Stop;
+        return Step::Stop { may_race: false };
     }
     if !previous.state().is_ready() || pending.leaves_all_sets_behind() {
         // No sample can be lost. But the stop would wait for a gap between ticks, and a tick can make the sets ready.
@@ -231,7 +271,7 @@ fn next_step(
         let catch_up = up_since + TICK_MARGIN - context.now.mono;
         let delay = catch_up + until_deletion_is_safe(context.now.wall + catch_up, &ticks, 0);
         return if delay.is_zero() || context.is_down(&key.producer) {
-            Step::Stop
+            Step::Stop { may_race: false }
         } else {
             Step::wait(Hold::Tick, context.now.mono + delay)
         };
@@ -488,7 +528,7 @@ impl PendingHandover<'_> {
         let daemons: Vec<Name> =
             endangered.iter().map(|link| link.upstream).filter(|daemon| !is_over(daemon)).cloned().collect();
         if daemons.is_empty() {
-            Step::Stop
+            Step::Stop { may_race: true }
         } else if self.context.now.mono < self.deadline()
             && daemons.iter().any(|daemon| has_distant_boost(self.context, daemon))
         {

@@ -29,6 +29,10 @@ impl Wait {
         Wait { hold, until: None }
     }
 
+    pub(super) fn deadline(self) -> Option<MonoTime> {
+        self.until
+    }
+
     pub(super) fn for_paused_downstream(now: MonoTime) -> Wait {
         Wait::until(Hold::DownstreamPaused, now + PAUSE_POLL_INTERVAL)
     }

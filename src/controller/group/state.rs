@@ -89,12 +89,19 @@ pub(super) enum Phase {
     },
     /// The owner has taken over, and the previous aggregator is stopping the producer. The handover is kept until the
     /// stop succeeds. Otherwise a producer whose stop fails would be mistaken for a misplaced one.
-    Stopping,
+    Stopping {
+        /// Both aggregators offer sets that the next level fetches.
+        may_race: bool,
+    },
 }
 
 impl Handover {
     fn new(cause: Cause, now: MonoTime) -> Handover {
         Handover { cause, since: now, phase: Phase::Overlapping { asked_downstream_at: None } }
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        matches!(self.phase, Phase::Stopping { .. })
     }
 
     pub(super) fn is_planned(&self) -> bool {
@@ -136,8 +143,8 @@ impl GroupState {
         self.set_phase(key, Phase::Overlapping { asked_downstream_at: Some(now) });
     }
 
-    pub(super) fn stop_previous(&mut self, key: &HandoverKey) {
-        self.set_phase(key, Phase::Stopping);
+    pub(super) fn stop_previous(&mut self, key: &HandoverKey, may_race: bool) {
+        self.set_phase(key, Phase::Stopping { may_race });
     }
 
     /// Ends a handover, because the previous owner has stopped the producer or is down.
@@ -235,8 +242,7 @@ impl GroupState {
         group: &'a AggregatorGroup,
         from: &Name,
     ) -> impl Iterator<Item = (&'a Name, &'a Name)> {
-        let pending =
-            self.handovers.iter().filter(move |(key, handover)| key.from == *from && handover.phase != Phase::Stopping);
+        let pending = self.handovers.iter().filter(move |(key, handover)| key.from == *from && !handover.is_stopping());
         pending.flat_map(move |(key, _)| self.successors(group, &key.producer))
     }
 

@@ -9,6 +9,7 @@
 //! | [`crash_loops`] | Withholds the configuration, or the storage policy, that keeps crashing a daemon |
 
 pub(super) mod advertisements;
+pub(super) mod boost_guard;
 pub(super) mod connection_repair;
 pub(super) mod crash_loops;
 pub(super) mod deletion_guard;

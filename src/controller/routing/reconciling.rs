@@ -1,13 +1,17 @@
 //! Runs the reconcilers of the daemons that are due, and passes their commands to the agents.
 
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
 use tracing::debug;
 
 use crate::agent::Message;
-use crate::controller::daemon::{GatedChanges, ReconcileContext, ReconcileOutcome};
+use crate::controller::daemon::{GatedChanges, Reason, ReconcileContext, ReconcileOutcome, Span, Wait};
 use crate::controller::first_fetch::boosting;
-use crate::controller::planning::scheduler::Reason;
-use crate::controller::planning::set_weights;
-use crate::controller::repairs::advertisements;
+use crate::controller::group::StopObstacle;
+use crate::controller::group::plan::Deletion;
+use crate::controller::planning::{plan_context, scheduler, set_weights};
+use crate::controller::repairs::{advertisements, boost_guard};
 use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
 use crate::desired::Subject;
@@ -24,7 +28,7 @@ impl Controller {
     }
 
     /// Compares a daemon with its desired state, and sends the commands that are safe now.
-    fn reconcile_daemon(&mut self, daemon: &Name, reason: &Reason, now: Now) {
+    fn reconcile_daemon(&mut self, daemon: &Name, reason: &scheduler::Reason, now: Now) {
         let (withheld_policies, trial_deadline) = self.crash_loops.withheld_policies(&self.state, daemon, now.mono);
         let context = ReconcileContext {
             boost_sources: boosting::sources_of(&self.state, daemon, now.mono),
@@ -86,9 +90,34 @@ impl Controller {
 
     /// Applies those filters of the gate that need the state of other daemons.
     fn guard(&mut self, daemon: &Name, changes: &mut GatedChanges, now: Now) {
+        boost_guard::filter(&self.state, daemon, changes, now.mono);
+        for upstream in self.hold_contested_stops(daemon, changes, now) {
+            let transition = self.deletion_guard.disconnect(&upstream, Some((daemon, Deletion::Withheld)), now.mono);
+            self.apply_disconnection(transition, now);
+        }
         for transition in self.deletion_guard.filter(&self.state, daemon, changes, now) {
             self.apply_disconnection(transition, now);
         }
+    }
+
+    /// Holds the stops that their planner would no longer decide on. Returns the daemons to disconnect from.
+    fn hold_contested_stops(&self, daemon: &Name, changes: &mut GatedChanges, now: Now) -> BTreeSet<Name> {
+        let mut to_disconnect = BTreeSet::new();
+        let planner = self.state.planner_of(daemon).filter(|planner| !planner.is_at_rest());
+        let group = self.state.site.relations.group_of(daemon);
+        let Some((planner, group)) = planner.zip(group) else { return to_disconnect };
+        let context = LazyCell::new(|| plan_context::for_group(&self.state, self.plan_inputs(), group, now));
+        changes.hold(|change| {
+            let Subject::ProducerStopped(producer) = &change.subject else { return None };
+            Some(match planner.obstacle_to_stop((*context)?, daemon, producer)? {
+                StopObstacle::Connections(daemons) => {
+                    to_disconnect.extend(daemons);
+                    Wait::new(Reason::Disconnection, Span::Brief, None)
+                }
+                StopObstacle::NotBefore(time) => Wait::new(Reason::LookupRace, Span::Long, time),
+            })
+        });
+        to_disconnect
     }
 
     fn apply_reconciliation(&mut self, daemon: &Name, outcome: ReconcileOutcome, now: Now) {

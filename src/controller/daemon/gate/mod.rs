@@ -18,6 +18,8 @@
 //!
 //! | Change | Waits for | Filter |
 //! |---|---|---|
+//! | Deletes metric sets that a boost fetches into a fragile store | The end of the boost | `repairs::boost_guard` |
+//! | Ends a handover whose sets were looked up on both paths | The disconnection of the old path | `group::handover_progress` |
 //! | Deletes metric sets on a daemon that could deadlock | The disconnection of its aggregators | `repairs::deletion_guard` |
 
 mod changes;

@@ -17,7 +17,7 @@ use super::context::GateContext;
 use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::update_schedule::{TICK_MARGIN, tick_duration, until_deletion_is_safe};
 use crate::controller::facts::view::{CollectionState, ProducerView};
-use crate::desired::{Change, Subject, boosts_in};
+use crate::desired::{BoostConfig, Change, Subject, boosts_in};
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{MonoTime, Name};
 
@@ -93,10 +93,17 @@ fn is_stuck(producer: &Name, context: GateContext<'_>) -> bool {
 
 /// Returns whether stopping a producer deletes sets that may be on their way to a store. A stuck producer has none.
 fn is_storing(producer: &Name, context: GateContext<'_>) -> bool {
-    // A boost may have readied sets since the last report.
-    let is_boosted = || boosts_in(context.observed).any(|boost| boost.running && boost.producers.contains(producer));
+    // Any tick may have readied sets since the last report.
+    let may_be_ready = |view: &ProducerView| {
+        let mut fetching = context
+            .observed
+            .updaters
+            .values()
+            .filter(|updater| updater.running && updater.producers.contains(producer));
+        fetching.any(|updater| view.state().has_sets() || updater.name.starts_with(BoostConfig::PREFIX))
+    };
     !context.observed.policies.is_empty()
-        && context.view.producers.get(producer).is_some_and(|view| view.state().is_ready() || is_boosted())
+        && context.view.producers.get(producer).is_some_and(|view| view.state().is_ready() || may_be_ready(view))
         && !is_stuck(producer, context)
 }
 

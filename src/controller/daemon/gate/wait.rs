@@ -21,9 +21,13 @@ pub(in crate::controller) enum Reason {
     TickGap,
     /// A storing aggregator is still fetching.
     EndOfUpdates,
+    /// A temporary updater downstream fetches the sets that the change deletes.
+    Boost,
+    /// A downstream aggregator may have looked the sets up on two paths, and cannot be disconnected yet.
+    LookupRace,
     /// Another writer keeps reverting maestro's changes.
     WriterConflict,
-    /// A deletion would deadlock a daemon while aggregators are connected to it.
+    /// A deletion would deadlock a daemon, or lose a set, while aggregators are connected.
     Disconnection,
     /// As above, but another maestro instance manages some of these aggregators.
     RemoteCollectors,
@@ -42,6 +46,8 @@ impl fmt::Display for Reason {
             Reason::SuccessorTick => "the first tick of the new updater",
             Reason::TickGap => "a gap between updater ticks",
             Reason::EndOfUpdates => "the end of the running updates",
+            Reason::Boost => "the end of a temporary updater downstream",
+            Reason::LookupRace => "a moment at which the downstream aggregators can disconnect",
             Reason::WriterConflict => "the end of the backoff from another writer",
             Reason::Disconnection => "the downstream aggregators to disconnect",
             Reason::RemoteCollectors => "aggregators of another maestro instance to disconnect",
