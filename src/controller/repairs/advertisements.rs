@@ -15,11 +15,12 @@ use crate::controller::state::ClusterState;
 use crate::util::{Name, NameSet, Now};
 
 /// Returns the current reception of an aggregator of this maestro instance. `partly_connected` comes from the planner
-/// of its group.
+/// of its group. An aggregator that `has_timed_out` may have got connections since its last report.
 pub(in crate::controller) fn reception_of(
     state: &ClusterState,
     aggregator: &Name,
     partly_connected: &[&Producer],
+    has_timed_out: bool,
     now: Now,
 ) -> Reception {
     let group = state.site.group_of(aggregator).filter(|group| !group.listeners.is_empty());
@@ -27,6 +28,7 @@ pub(in crate::controller) fn reception_of(
     let members = group.aggregators.iter().filter_map(|member| state.site.cluster.daemons.get(member));
     let endpoints = members
         .flat_map(|member| member.endpoints.iter().map(|each| format!("{}:{}", member.host_of(each), each.port)));
+    let partly_connected = if has_timed_out { &[] } else { partly_connected };
     Reception {
         disconnected_advertisers: disconnected_advertisers(&state.site, partly_connected, aggregator, view, now),
         group_endpoints: endpoints.collect(),

@@ -118,8 +118,10 @@ impl Controller {
         let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), group, now) else { return };
         let partly_connected =
             self.state.planners.get(group).map(|planner| planner.partly_connected(context)).unwrap_or_default();
-        let reception_of =
-            |name: &Name| (name.clone(), advertisements::reception_of(&self.state, name, &partly_connected, now));
+        let reception_of = |name: &Name| {
+            let has_timed_out = self.failure_detector.has_timed_out(name);
+            (name.clone(), advertisements::reception_of(&self.state, name, &partly_connected, has_timed_out, now))
+        };
         let receptions: Vec<(Name, Reception)> = self.state.members(group).iter().map(reception_of).collect();
         for (aggregator, reception) in receptions {
             let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
