@@ -14,7 +14,7 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{BoostSources, Boosts};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, fetch_interval};
-use crate::controller::facts::view::{CollectionState, Health};
+use crate::controller::facts::view::{CollectionState, Health, ProducerView};
 use crate::controller::group::plan::MovePhase;
 use crate::controller::state::{ClusterState, Connection};
 use crate::report::Moving;
@@ -28,7 +28,13 @@ pub(in crate::controller) fn for_move(
     served_until: Option<WallTime>,
 ) -> Vec<BoostRequest> {
     let Some(group) = state.site.group_of(&moving.to) else { return Vec::new() };
+    let producers =
+        moving.producers.iter().filter(|producer| !has_nothing_to_move(state, group, &moving.from, producer));
+    let moving = &Moving { from: moving.from.clone(), to: moving.to.clone(), producers: producers.cloned().collect() };
     let mut requests = Vec::new();
+    if moving.producers.is_empty() {
+        return requests;
+    }
     // A share (part of a split sampler) that stays on the aggregator of its whole producer can be fetched only once the
     // whole producer has stopped.
     if matches!(phase, MovePhase::Lost | MovePhase::Starting) || moving.from == moving.to {
@@ -209,12 +215,33 @@ fn for_downstream(
     downstream::walk(&state.site, aggregator, Edges::Planned(state), |_| true).into_iter().map(request).collect()
 }
 
+/// Returns whether the daemon behind a producer is down, and has left no sets on `aggregator`. A boost could not name
+/// its sets, and would run until it times out. The daemon's return has boosts of its own.
+fn has_nothing_to_move(state: &ClusterState, group: &AggregatorGroup, aggregator: &Name, producer: &Name) -> bool {
+    let Some(source) = group.producers.get(producer).map(|producer| &producer.daemon) else { return false };
+    let is_down = match state.daemons.health(source) {
+        Health::Down => true,
+        Health::Up => false,
+        // Only the aggregator knows a daemon that maestro does not manage.
+        Health::Unknown => {
+            let is_lost = |view: &ProducerView| !view.is_connected && view.connection_since.is_some();
+            state.daemons.running(aggregator, producer).is_some_and(is_lost)
+        }
+    };
+    is_down && !has_reported_sets(state, aggregator, producer)
+}
+
+fn has_reported_sets(state: &ClusterState, aggregator: &Name, producer: &Name) -> bool {
+    let found = state.daemons.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+    found.is_some_and(|found| !found.sets.is_empty())
+}
+
 /// Returns the metric sets that move: those that the previous owner has reported, and those of the moving shares of
-/// split samplers. Returns none, which stands for all, if the previous owner has never reported some producer.
+/// split samplers. Returns none, which stands for all, if the previous owner has reported none of some producer. It may
+/// have failed before it could connect.
 fn moved_sets(state: &ClusterState, group: &AggregatorGroup, moving: &Moving) -> SchemasBySet {
     let whole = moving.producers.iter().filter(|producer| sets_of_share(group, producer).is_none());
-    let previous = state.daemons.observed(&moving.from);
-    if whole.clone().any(|producer| previous.is_none_or(|observed| !observed.producers.contains_key(producer))) {
+    if whole.clone().any(|producer| !has_reported_sets(state, &moving.from, producer)) {
         return SchemasBySet::new();
     }
     let mut sets = observed_sets(state, &moving.from, whole);

@@ -20,7 +20,6 @@ use super::balancer::load_of;
 use super::holds::Wait;
 use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
 use super::{reach, standbys};
-use crate::controller::cluster::downstream::collectors;
 use crate::controller::facts::drains::DrainCause;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};
 use crate::controller::facts::view::ProducerView;
@@ -197,15 +196,13 @@ fn wait_to_begin(state: &GroupState, context: PlanContext<'_>, producer: &Name, 
     (state.handovers().len() >= context.settings.max_handovers).then(|| Wait::open_ended(Hold::BatchFull))
 }
 
-/// Returns whether a producer's handover to `owner` must finish before the producer moves again. A downstream
-/// aggregator with LDMS 4.4 still fetches from the previous owner, and stops updating a set if `owner` withdraws a set
-/// of the same name ([`crate::ldmsd::operations::moving`]).
+/// Returns whether a producer's handover to `owner` must finish before the producer moves again. With a third path,
+/// the downstream aggregator would have to be disconnected, which costs the samples of other producers. On LDMS 4.4, it
+/// would also stop updating the sets ([`crate::ldmsd::operations::moving`]).
 fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: &Name, owner: &Name) -> bool {
-    let is_v44 = |(downstream, _)| context.views.up(downstream).is_some_and(|view| view.is_v44);
     let is_pending =
         |from: &Name| state.handovers().get(&HandoverKey::new(producer, from)).is_some_and(Handover::is_planned);
-    collectors(context.site, owner).any(is_v44)
-        && context.views.running(owner, producer).is_some_and(|view| view.ready > 0)
+    context.views.running(owner, producer).is_some_and(|view| view.ready > 0)
         && context.group.aggregators.iter().any(is_pending)
 }
 

@@ -16,7 +16,7 @@ use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::facts::update_schedule::{
     MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
 };
-use crate::controller::facts::view::{CollectionState, ProducerView, offered_sets};
+use crate::controller::facts::view::{CollectionState, Health, ProducerView, offered_sets};
 use crate::controller::facts::workload::tick_work;
 use crate::controller::group::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::ldmsd::observation::ObservedProducerSet;
@@ -51,6 +51,8 @@ enum Step {
     },
     /// Stop a producer that only stands by there. No set moves.
     StopStandby,
+    /// Restart the timeout, because the new owner is not the one that is late.
+    Extend,
     /// Forget the handover: the previous owner no longer runs the producer.
     Finish,
     /// Leave the producer with the previous owner, because the new one cannot collect it.
@@ -121,6 +123,11 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                 }
             }
             Step::StopStandby => state.stop_previous(&key, false),
+            Step::Extend => {
+                state.extend(&key, context.now.mono);
+                let wait = Wait::until(Hold::NewOwner, context.now.mono + MAX_OBSERVATION_DELAY);
+                state.holds.record(&key.from, wait, context, outcome);
+            }
             Step::Finish => state.finish(&key),
             Step::Abandon => abandon(state, context, &key, outcome),
         }
@@ -238,6 +245,18 @@ fn has_distant_boost(context: PlanContext<'_>, daemon: &Name) -> bool {
         .any(|start| start <= context.now.mono)
 }
 
+/// Returns whether no aggregator of some group downstream responds, so that none can report a new connection.
+fn is_downstream_group_silent(context: PlanContext<'_>) -> bool {
+    let is_silent = |member: &Name| {
+        context.failure_detector.has_timed_out(member)
+            || context.views.of(member).is_some_and(|view| view.health == Health::Down)
+    };
+    let mut groups = context.group.aggregators.iter().flat_map(|member| context.site.relations.groups_above(member));
+    groups.any(|group| {
+        context.site.cluster.groups.get(group).is_some_and(|group| group.aggregators.iter().all(is_silent))
+    })
+}
+
 fn next_step(
     state: &GroupState,
     context: PlanContext<'_>,
@@ -299,7 +318,7 @@ struct PendingHandover<'a> {
 
 impl PendingHandover<'_> {
     fn deadline(&self) -> MonoTime {
-        self.handover.since + handover_timeout(self.context)
+        self.handover.timed_since + handover_timeout(self.context)
     }
 
     /// Returns since when the producer, or each of its parts if it is split, has been ready on its new owner; `None` if
@@ -370,6 +389,10 @@ impl PendingHandover<'_> {
     /// Waits for the new owner until the deadline, and then gives up.
     fn step_when_not_ready(&self) -> Step {
         let now = self.context.now.mono;
+        // An aggregator that stores would do so twice for as long as the handover takes.
+        if self.context.group.stores.is_empty() && is_downstream_group_silent(self.context) {
+            return Step::Extend;
+        }
         // A split is never undone, so the handover of a split producer is never abandoned.
         if now >= self.deadline() && !is_split(self.context.group, &self.key.producer) {
             Step::Abandon

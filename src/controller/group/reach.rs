@@ -4,7 +4,7 @@
 //! advertises, under the same name on all of them. To take it over, an aggregator only has to start it. When it is
 //! stopped, the daemon reconnects and waits ([`crate::ldmsd::operations::advertising`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,6 +39,7 @@ pub(super) fn of_advertised(
     let is_available =
         |index: &u16| candidates.get(usize::from(*index)).is_some_and(|each| each.readiness().is_available());
     let removed: Vec<u16> = context.drains.removed().filter_map(index_of).collect();
+    let all: Arc<BTreeSet<u16>> = Arc::new(indices.values().copied().collect());
     let mut presences = SortedLookup::new(presences.by_producer());
 
     let reach = |Producer { name, daemon, .. }: &Producer| {
@@ -61,6 +62,9 @@ pub(super) fn of_advertised(
             {
                 Arc::make_mut(&mut connected_to).insert(index);
             }
+        } else if connected_to.is_empty() && !targets.iter().any(is_available) {
+            // No sample can be lost, and a drain must not wait for a daemon that may never return.
+            connected_to = Arc::clone(&all);
         } else {
             // The daemon is down, so the producer waits for it like a configured one.
             connected_to = Arc::clone(&targets);

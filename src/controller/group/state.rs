@@ -69,6 +69,8 @@ pub(super) struct Handover {
     pub(super) cause: Cause,
     /// When the current owner was asked to take over.
     pub(super) since: MonoTime,
+    /// From when the timeout counts.
+    pub(super) timed_since: MonoTime,
     pub(super) phase: Phase,
 }
 
@@ -97,7 +99,7 @@ pub(super) enum Phase {
 
 impl Handover {
     fn new(cause: Cause, now: MonoTime) -> Handover {
-        Handover { cause, since: now, phase: Phase::Overlapping { asked_downstream_at: None } }
+        Handover { cause, since: now, timed_since: now, phase: Phase::Overlapping { asked_downstream_at: None } }
     }
 
     pub(super) fn is_stopping(&self) -> bool {
@@ -141,6 +143,12 @@ impl GroupState {
 
     pub(super) fn ask_downstream(&mut self, key: &HandoverKey, now: MonoTime) {
         self.set_phase(key, Phase::Overlapping { asked_downstream_at: Some(now) });
+    }
+
+    pub(super) fn extend(&mut self, key: &HandoverKey, now: MonoTime) {
+        if let Some(handover) = self.handovers.get_mut(key) {
+            handover.timed_since = now;
+        }
     }
 
     pub(super) fn stop_previous(&mut self, key: &HandoverKey, may_race: bool) {
