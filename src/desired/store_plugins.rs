@@ -34,7 +34,7 @@ fn reloadable_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(AppliedKey::Reloadable(instance.to_owned()), "")
 }
 
-fn is_configured_once(library: &str) -> bool {
+pub(super) fn is_configured_once(library: &str) -> bool {
     PluginLibrary::named(library).has(PluginProperty::ConfiguredOnce)
 }
 

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Reconciler;
 use crate::agent::Outcome;
 use crate::controller::facts::finding::Finding;
-use crate::desired::{Change, DaemonConfig, DaemonPlugins, Difference, Edit, Inventory, Subject, edits};
+use crate::desired::{Change, DaemonConfig, DaemonPlugins, Difference, Edit, Subject, edits};
 use crate::ldmsd::Verb;
 use crate::report::ClusterEvent;
 use crate::report::catalog::daemon_settings::PluginOptionsUnknown;
 use crate::report::catalog::events::daemons::{FoundObjectChanged, UnknownUpdaterRemoved};
 use crate::util::words::plural;
-use crate::util::{Name, NameSet, Shared};
+use crate::util::{Name, NameSet};
 
 /// The state for the daemon's current process.
 #[derive(Debug, Default)]
@@ -21,9 +21,9 @@ pub(super) struct FoundObjects {
     pub(super) are_edits_logged: bool,
     /// The plugins whose options maestro did not send, by their names on the daemon.
     pub(super) plugins: BTreeSet<Name>,
-    /// The inventory in the checkpoint, if the daemon has had commands since that was written, and until its first
-    /// reconciliation.
-    pub(super) outdated_inventory: Option<Shared<Inventory>>,
+    /// Whether the daemon has had commands since its record in the checkpoint was written. The first reconciliation
+    /// resets it.
+    pub(super) is_record_outdated: bool,
 }
 
 impl FoundObjects {
@@ -49,10 +49,10 @@ impl FoundObjects {
 impl Reconciler {
     /// Must precede the review of the record, which assumes that these plugins are configured as desired.
     pub(super) fn note_found_plugins(&mut self, config: &DaemonConfig) {
-        if let Some(inventory) = self.found.outdated_inventory.take() {
+        if std::mem::take(&mut self.found.is_record_outdated) {
             // The previous maestro has probably loaded these just before it ended, perhaps with other options.
             let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
-            for entry in plugins.newer_than(&inventory) {
+            for entry in plugins.loaded_since_record(&self.found.plugins) {
                 self.last_applied.mark_unknown(entry);
             }
         }

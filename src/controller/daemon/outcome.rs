@@ -22,6 +22,8 @@ pub(in crate::controller) struct ObserveOutcome {
     pub(in crate::controller) source_changed: bool,
     /// The daemon has applied or refused the changes in flight.
     pub(in crate::controller) order_completed: bool,
+    /// The agent has not sent one of those changes that deletes metric sets.
+    pub(in crate::controller) has_skipped_deletions: bool,
     /// A temporary updater has done its job, or its daemon is down. Handovers may have been waiting for it.
     pub(in crate::controller) has_ended_boosts: bool,
     /// The aggregator accepts advertisements from now on.

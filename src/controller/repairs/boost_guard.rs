@@ -15,8 +15,10 @@ use crate::controller::state::ClusterState;
 use crate::desired::{Change, Subject, boosts_in};
 use crate::util::{MonoTime, Name};
 
-/// How often a waiting deletion is checked again.
+/// How often the waiting stop of a producer is checked again.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The same for a plugin. One edit can make all samplers wait.
+const PLUGIN_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Holds the changes of `daemon` that delete boosted sets.
 pub(in crate::controller) fn filter(state: &ClusterState, daemon: &Name, changes: &mut GatedChanges, now: MonoTime) {
@@ -34,8 +36,8 @@ pub(in crate::controller) fn filter(state: &ClusterState, daemon: &Name, changes
         let fetches = |(aggregator, boost): &(&Name, &Name)| {
             state.daemons.boosts(aggregator).is_some_and(|boosts| boosts.may_fetch(boost, &sets))
         };
-        (!sets.is_empty() && boosts.iter().any(fetches))
-            .then(|| Wait::new(Reason::Boost, Span::Long, now + POLL_INTERVAL))
+        let delay = if matches!(change.subject, Subject::Plugin(_)) { PLUGIN_POLL_INTERVAL } else { POLL_INTERVAL };
+        (!sets.is_empty() && boosts.iter().any(fetches)).then(|| Wait::new(Reason::Boost, Span::Long, now + delay))
     });
 }
 

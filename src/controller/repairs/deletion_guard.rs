@@ -111,7 +111,7 @@ impl DeletionGuard {
         changes: &mut GatedChanges,
         now: Now,
     ) -> Vec<Transition> {
-        let deleted = sets_deleted_by(state, daemon, changes.due(), now);
+        let deleted = sets_deleted_by(state, daemon, changes.releasable(), now);
         if deleted == 0 {
             return Vec::new();
         }
@@ -184,8 +184,14 @@ impl DeletionGuard {
         now: MonoTime,
     ) {
         if outcome.order_completed {
-            for disconnection in self.disconnections.values_mut() {
-                disconnection.waiting.retain(|waiting, deletion| waiting != daemon || *deletion != Deletion::Sent);
+            let has_sent =
+                |disconnection: &&mut Disconnection| disconnection.waiting.get(daemon) == Some(&Deletion::Sent);
+            for disconnection in self.disconnections.values_mut().filter(has_sent) {
+                if outcome.has_skipped_deletions {
+                    disconnection.waiting.insert(daemon.clone(), Deletion::Withheld);
+                } else {
+                    disconnection.waiting.remove(daemon);
+                }
             }
         }
         if outcome.sets_deleted > 0 {
@@ -276,7 +282,8 @@ impl DeletionGuard {
 
     /// Returns `None` if any number of sets can safely be deleted on `daemon`.
     fn refcount_loss(&self, state: &ClusterState, daemon: &Name) -> Option<RefcountLoss> {
-        if !has_refcount_bug(&state.daemons.get(daemon)?.observed().version) {
+        let observed = state.daemons.get(daemon)?.observed();
+        if !has_refcount_bug(&observed.version) {
             return None;
         }
         let fetching_aggregators = fetching_aggregators(state, daemon);
@@ -284,7 +291,10 @@ impl DeletionGuard {
         if connections < 2 {
             return None;
         }
-        let capacity = SPARE_REFERENCES + fetching_aggregators.iter().map(|(_, sets)| *sets).min()?;
+        // The aggregators may not have reported the sets that the daemon has just lost.
+        let offered = observed.plugins.values().map(|plugin| plugin.sets.len()).sum::<usize>()
+            + observed.producers.values().map(|producer| producer.ready_sets().count()).sum::<usize>();
+        let capacity = SPARE_REFERENCES + fetching_aggregators.iter().map(|(_, sets)| *sets).min()?.min(offered);
         let lost = self.lost_references.get(daemon);
         let total = lost.map_or(0, |lost| lost.total);
         let used_by = |aggregator: &Name| match lost.and_then(|lost| lost.total_at_connect.get(aggregator)) {
@@ -409,6 +419,12 @@ mod tests {
         let disconnected = Transition::Disconnected { daemon: daemon.clone(), waiting: vec![daemon.clone()] };
         assert_eq!(guard.poll(&state, at(12).mono), [disconnected]);
         assert_eq!(delete(&mut guard, &state, 12), (true, vec![]));
+
+        let skipped =
+            ObserveOutcome { order_completed: true, has_skipped_deletions: true, ..ObserveOutcome::default() };
+        guard.on_observed(&state, &daemon, &skipped, at(12).mono);
+        assert_eq!(guard.poll(&state, at(12).mono), [], "the order has missed its gap between ticks");
+        assert_eq!(delete(&mut guard, &state, 13), (true, vec![]));
 
         let applied = ObserveOutcome { order_completed: true, ..ObserveOutcome::default() };
         guard.on_observed(&state, &daemon, &applied, at(13).mono);

@@ -6,6 +6,7 @@
 //! | [`advertisements`] | Finds the advertisers that an aggregator has rejected |
 //! | [`subscriptions`] | Finds the connections that were made before a stream or message service was enabled |
 //! | [`deletion_guard`] | Disconnects aggregators before a deletion of metric sets that would harm them |
+//! | [`boost_guard`] | Holds a deletion of metric sets that a boost is fetching into a store |
 //! | [`crash_loops`] | Withholds the configuration, or the storage policy, that keeps crashing a daemon |
 
 pub(super) mod advertisements;

@@ -1,8 +1,11 @@
 //! Says what becomes of the plugins that maestro finds on a daemon.
 
+use std::collections::BTreeSet;
+
 use super::{DaemonPlugins, Instance, State, has_other_library, schedule_differences};
 use crate::desired::inventory::instance_name;
-use crate::desired::{AppliedEntry, Edit, Inventory, Subject};
+use crate::desired::store_plugins::is_configured_once;
+use crate::desired::{AppliedEntry, Edit, Subject};
 use crate::util::Name;
 
 impl<'a> DaemonPlugins<'a> {
@@ -26,12 +29,14 @@ impl<'a> DaemonPlugins<'a> {
         Edit::of_existing(differences, true)
     }
 
-    /// Returns the entries of the loaded plugins that neither the record nor an inventory has.
-    pub(crate) fn newer_than(&self, inventory: &Inventory) -> Vec<AppliedEntry> {
+    /// Returns the entries of the loaded plugins that are not in the record, except those that maestro has `found`,
+    /// and those that no reload can change.
+    pub(crate) fn loaded_since_record(&self, found: &BTreeSet<Name>) -> Vec<AppliedEntry> {
         let new = self.instances().filter(|plugin| {
             plugin.found.is_some()
                 && !self.last_applied.has_key_of(&plugin.entry)
-                && inventory.plugins.iter().all(|known| known.instance != *plugin.instance)
+                && !found.contains(&plugin.name)
+                && !is_configured_once(&plugin.wanted.plugin)
         });
         new.map(|plugin| plugin.entry).collect()
     }

@@ -1,6 +1,6 @@
 //! The changes of one daemon on their way through the gate.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::finding::Finding;
@@ -30,6 +30,19 @@ impl GatedChanges {
     /// Returns the changes that no filter has held so far.
     pub(in crate::controller) fn due(&self) -> impl Iterator<Item = &Change> + Clone {
         self.0.iter().filter(|(_, wait)| wait.is_none()).map(|(change, _)| change)
+    }
+
+    /// Returns the changes that are due and follow no held one. A filter with side effects may act only on these.
+    pub(in crate::controller) fn releasable(&self) -> impl Iterator<Item = &Change> {
+        let mut held = HashSet::new();
+        self.0.iter().filter_map(move |(change, wait)| {
+            if wait.is_some() || change.after.iter().any(|subject| held.contains(subject)) {
+                held.insert(&change.subject);
+                None
+            } else {
+                Some(change)
+            }
+        })
     }
 
     /// Applies a filter to the changes that are due.
@@ -104,6 +117,7 @@ mod tests {
         let mut changes: GatedChanges =
             [("a", "absent"), ("b", "a"), ("c", "b"), ("d", "absent"), ("e", "d")].map(change).into_iter().collect();
         changes.hold(|change| (change.subject == subject("a")).then(|| Wait::new(Reason::Retry, Span::Long, None)));
+        assert_eq!(Vec::from_iter(changes.releasable().map(|change| change.subject.clone())), ["d", "e"].map(subject));
         let Release { changes, waiting } = changes.resolve();
         assert_eq!(Vec::from_iter(changes.into_iter().map(|change| change.subject)), ["d", "e"].map(subject));
         let reasons = Vec::from_iter(waiting.into_iter().map(|(_, wait)| wait.reason));
