@@ -125,10 +125,12 @@ impl PlacementInput {
         placement
     }
 
-    /// Returns the most ready aggregator that is connected to an advertised producer, if no live aggregator owns it.
+    /// Returns the most ready aggregator that is connected to an advertised producer, if its owner is down or is not.
     fn last_resort(&self, owner: Option<u16>, reach: &Reach) -> Option<u16> {
         let readiness = |index: u16| self.candidates.get(usize::from(index)).map(Candidate::readiness);
-        if owner.and_then(readiness).is_some_and(|owner| !owner.is_down) {
+        let can_collect = |owner: Readiness, index| owner.is_paused || reach.connected_to.contains(&index);
+        if owner.is_some_and(|index| readiness(index).is_some_and(|owner| !owner.is_down && can_collect(owner, index)))
+        {
             return None;
         }
         let connected = reach.connected_to.iter().filter_map(|index| Some((readiness(*index)?, *index)));

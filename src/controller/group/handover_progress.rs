@@ -389,8 +389,12 @@ impl PendingHandover<'_> {
     /// Waits for the new owner until the deadline, and then gives up.
     fn step_when_not_ready(&self) -> Step {
         let now = self.context.now.mono;
+        let have_sets = || {
+            let successors = self.state.successors(self.context.group, &self.key.producer);
+            successors.iter().all(|(successor, owner)| self.successor_ready_since(successor, owner).is_some())
+        };
         // An aggregator that stores would do so twice for as long as the handover takes.
-        if self.context.group.stores.is_empty() && is_downstream_group_silent(self.context) {
+        if self.context.group.stores.is_empty() && is_downstream_group_silent(self.context) && have_sets() {
             return Step::Extend;
         }
         // A split is never undone, so the handover of a split producer is never abandoned.

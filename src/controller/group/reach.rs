@@ -13,7 +13,7 @@ use super::state::GroupState;
 use crate::config::model::Producer;
 use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
-use crate::placement::{Candidate, Reach};
+use crate::placement::{Candidate, Reach, Readiness};
 use crate::util::sorted_lookup::SortedLookup;
 use crate::util::{MonoTime, Name};
 
@@ -36,8 +36,9 @@ pub(super) fn of_advertised(
 ) -> BTreeMap<Name, Reach> {
     let indices: BTreeMap<&Name, u16> = candidates.iter().map(|candidate| &candidate.name).zip(0..).collect();
     let index_of = |aggregator: &Name| indices.get(aggregator).copied();
-    let is_available =
-        |index: &u16| candidates.get(usize::from(*index)).is_some_and(|each| each.readiness().is_available());
+    let readiness = |index: u16| candidates.get(usize::from(index)).map(Candidate::readiness);
+    let is_available = |index: &u16| readiness(*index).is_some_and(Readiness::is_available);
+    let is_drained = |index: &u16| readiness(*index).is_some_and(|readiness| readiness.is_drained);
     let removed: Vec<u16> = context.drains.removed().filter_map(index_of).collect();
     let all: Arc<BTreeSet<u16>> = Arc::new(indices.values().copied().collect());
     let mut presences = SortedLookup::new(presences.by_producer());
@@ -55,14 +56,18 @@ pub(super) fn of_advertised(
             Arc::make_mut(&mut targets).extend(&removed);
         }
 
+        let owner = state.owners().get(name).and_then(|owner| Some((owner, index_of(owner)?)));
         if connected_to.iter().any(is_available) {
-            if let Some((owner, index)) = state.owners().get(name).and_then(|owner| Some((owner, index_of(owner)?)))
+            if let Some((owner, index)) = owner
                 && !connected_to.contains(&index)
                 && reconnect_deadline(context, owner, name).is_some()
             {
                 Arc::make_mut(&mut connected_to).insert(index);
             }
-        } else if connected_to.is_empty() && !targets.iter().any(is_available) {
+        } else if connected_to.is_empty()
+            && owner.is_some_and(|(_, index)| is_drained(&index) || !targets.contains(&index))
+            && targets.iter().all(|index| is_drained(index) || !is_available(index))
+        {
             // No sample can be lost, and a drain must not wait for a daemon that may never return.
             connected_to = Arc::clone(&all);
         } else {
