@@ -220,7 +220,10 @@ impl LocalCopies {
             serde_json::to_writer(&mut text, &entry)?;
             text.push(b'\n');
         }
-        self.replace(&self.path(cluster, CHECKPOINT_EXTENSION), &text)
+        self.replace(&self.path(cluster, CHECKPOINT_EXTENSION), &text)?;
+        // A command may be waiting for this write to be durable. Some file systems cannot sync a directory.
+        let _ = fs::File::open(self.cluster_directory(cluster)).and_then(|directory| directory.sync_all());
+        Ok(())
     }
 
     /// Replaces a file in the directory atomically.

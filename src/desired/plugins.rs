@@ -23,7 +23,7 @@ pub(super) use self::unloading::is_used_up;
 use self::steps::{
     IDLE_SAMPLER_CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start, unload,
 };
-use self::uncertainty::tolerates_config;
+use self::uncertainty::{term_needs_config, tolerates_config};
 use self::unloading::{StoreUsers, reload, set_names};
 use super::applied_key::AppliedKey;
 use super::change::{AppliedEntry, Change, Step};
@@ -464,7 +464,7 @@ fn adapt_to_release(wanted: &PluginWanted, numbering: Numbering) -> Cow<'_, Plug
 }
 
 /// Fills gaps in `last_applied`. A loaded plugin that neither samples nor stores is assumed to be configured as
-/// desired, unless a `config` can find that out.
+/// desired, unless a `config` can find that out, or a wrong assumption would permit a fatal `term`.
 /// A sampler whose sets do not reveal its schedule is assumed to run on the desired schedule.
 ///
 /// The configuration of a plugin whose job set is about to be deleted becomes unknown, so that the plugin is reloaded
@@ -478,9 +478,11 @@ pub(super) fn review(
     for (instance, wanted) in &config.plugins {
         let name = instance_name(instance, &wanted.plugin, numbering);
         let Some(found) = observed.plugins.get(&name) else { continue };
+        let version = observed.ldms_version(numbering);
         match &wanted.schedule {
             None if config.has_policy_for(instance) => {}
-            None if found.sets.is_empty() && tolerates_config(wanted, observed.ldms_version(numbering)) => {}
+            None if found.sets.is_empty()
+                && (tolerates_config(wanted, version) || term_needs_config(&wanted.plugin, version)) => {}
             None => last_applied.assume(entry(&name, wanted, Some(found), last_applied)),
             Some(schedule) => {
                 let hides_schedule = schedule.is_adjustable || found.sets.iter().all(|set| set.hint.is_none());

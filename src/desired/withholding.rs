@@ -152,6 +152,12 @@ impl Withholding<'_> {
         if let Some(predecessor) = predecessor {
             self.config.to_prune.policies.remove(&predecessor.name);
         }
+        // An interrupted replacement leaves a stopped policy behind, which must not be started again.
+        if matches!(hazard, ConfigHazard::Reopening { .. })
+            && self.observed.policies.get(&name).is_some_and(|found| !found.running)
+        {
+            self.config.to_prune.policies.insert(name.clone());
+        }
         self.withheld.push(Withheld {
             subject: Subject::StoragePolicy(name),
             hazard,

@@ -189,7 +189,8 @@ impl Reconciler {
             }
             let Some(restart) = self.sampling.decide_restart(&plugin, fault, start_is_safe, now.mono) else { continue };
             let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
-            restarts.extend(plugins.restart(&plugin, restart == Restart::Reload));
+            let should_reload = restart == Restart::Reload && !self.gate.intents.is_overdue(now.mono);
+            restarts.extend(plugins.restart(&plugin, should_reload));
         }
         Needs { changes: changes(config, &self.observed, &self.last_applied, self.numbering), restarts }
     }

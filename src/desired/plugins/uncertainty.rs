@@ -14,12 +14,6 @@ use crate::ldmsd::{LdmsVersion, PluginLibrary, PluginProperty, Verb};
 use crate::util::Name;
 
 impl DaemonPlugins<'_> {
-    /// Returns whether `term` harms the daemon unless the plugin has accepted a configuration.
-    pub(super) fn term_needs_config(&self, library: &str) -> bool {
-        let has = |property| PluginLibrary::named(library).has_on(self.version, property);
-        has(PluginProperty::UnloadNeedsUse) || has(PluginProperty::HangsAfterRefusal)
-    }
-
     /// Returns whether a loaded instance has metric sets, or is on record as having accepted a configuration.
     pub(super) fn is_surely_configured(&self, name: &Name) -> bool {
         let (record, any_entry) = (self.last_applied, entry_of(name, &[]));
@@ -52,7 +46,7 @@ impl DaemonPlugins<'_> {
     /// Returns whether a change of a plugin must be written ahead.
     pub(super) fn write_ahead_of(&self, change: &Change, plugin: &Instance<'_>) -> WriteAhead {
         let wanted = &*plugin.wanted;
-        let is_fragile = self.term_needs_config(&wanted.plugin);
+        let is_fragile = term_needs_config(&wanted.plugin, self.version);
         // The next maestro resends the options of a store, and of a sampler without metric sets.
         let may_stay_incomplete = !self.config.has_policy_for(plugin.instance)
             && (wanted.configs.len() > 1 || (wanted.schedule.is_none() && !tolerates_config(wanted, self.version)));
@@ -88,6 +82,12 @@ impl DaemonPlugins<'_> {
             || (self.last_applied.is_unknown(entry)
                 && !options.all(|word| word.split('=').next().is_some_and(|option| library.knows(option))))
     }
+}
+
+/// Returns whether `term` harms the daemon unless the plugin has accepted a configuration.
+pub(super) fn term_needs_config(library: &str, version: LdmsVersion) -> bool {
+    let has = |property| PluginLibrary::named(library).has_on(version, property);
+    has(PluginProperty::UnloadNeedsUse) || has(PluginProperty::HangsAfterRefusal)
 }
 
 /// Returns whether ldmsd itself refuses a second `config`, so that the plugin never sees it.

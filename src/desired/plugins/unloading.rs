@@ -5,6 +5,7 @@
 
 use super::DaemonPlugins;
 use super::steps::{load_and_start, stop, unload};
+use super::uncertainty::term_needs_config;
 use crate::desired::applied_key::AppliedKey;
 use crate::desired::change::{AppliedEntry, Change, Step, WriteAhead};
 use crate::desired::config::{DaemonConfig, PluginWanted};
@@ -39,7 +40,7 @@ impl DaemonPlugins<'_> {
     }
 
     fn survives_term(&self, name: &Name, library: &str) -> bool {
-        !self.term_needs_config(library) || self.is_surely_configured(name)
+        !term_needs_config(library, self.version) || self.is_surely_configured(name)
     }
 
     /// Returns whether a storage policy may ever have used an instance of this name. Only aggregators have policies.

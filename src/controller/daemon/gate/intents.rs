@@ -2,7 +2,7 @@
 //!
 //! The checkpoint is written behind, so a killed maestro leaves the record of an earlier state. An *intent* replaces that
 //! record by "unknown" beforehand. The next maestro then recovers as it would from a broken connection. Earlier releases
-//! know that value too.
+//! can read that value, but may unload the plugin.
 
 use std::time::Duration;
 
@@ -85,10 +85,13 @@ impl Intents {
     }
 
     pub(in crate::controller::daemon) fn finding(&self, now: MonoTime) -> Option<Finding> {
-        let overdue =
-            self.unsaved().filter(|pending| !pending.held.is_empty() && now >= pending.since + WRITE_TIMEOUT)?;
+        let overdue = self.unsaved().filter(|pending| !pending.held.is_empty() && self.is_overdue(now))?;
         let finding = Finding::new(|all| ReloadNeedsCheckpoint { daemons: all.places, plugins: all.objects });
         Some(finding.with_objects(overdue.held.iter().cloned().collect()))
+    }
+
+    pub(in crate::controller::daemon) fn is_overdue(&self, now: MonoTime) -> bool {
+        self.unsaved().is_some_and(|pending| now >= pending.since + WRITE_TIMEOUT)
     }
 
     fn unsaved(&self) -> Option<&Pending> {

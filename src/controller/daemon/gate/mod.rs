@@ -45,7 +45,7 @@ pub(super) use self::intents::Intents;
 use self::log::WaitLog;
 use self::retries::Retries;
 use self::ticks::StopPriority;
-use crate::desired::{Change, DaemonConfig, is_premature_policy};
+use crate::desired::{Change, DaemonConfig, WriteAhead, is_premature_policy};
 
 /// The state of one daemon's filters.
 #[derive(Debug, Default)]
@@ -83,14 +83,18 @@ impl Gate {
         });
         self.hung_plugins.review(changes.due(), context.sampling, now);
         changes.hold(|change| self.hung_plugins.wait_of(change));
-        needs.restarts.into_iter().for_each(|restart| changes.add_unless_covered(restart));
-        self.retries.set_needed(changes.due(), now);
+        let (starts, reloads): (Vec<_>, Vec<_>) =
+            needs.restarts.into_iter().partition(|restart| restart.write_ahead == WriteAhead::No);
+        reloads.into_iter().for_each(|restart| changes.add_unless_covered(restart));
+        self.retries.set_needed(changes.due().chain(&starts), now);
         self.intents.review(changes.due(), now);
         changes.hold(|change| self.intents.wait_of(change, now));
+        // A plugin that has stopped does not stay so because its reload waits for the checkpoint.
+        starts.into_iter().for_each(|restart| changes.add_unless_covered(restart));
         changes.hold(|change| self.retries.wait_of(change, now));
         changes.hold(|change| succession::wait_of(change, config, other_levels, context));
         changes.hold(self.stop_priority.filter(context));
-        let backoff = self.conflicts.wait_of_stops(changes.due(), context.view.in_sync, now);
+        let backoff = self.conflicts.wait_of_stops(changes.releasable(), context.view.in_sync, now);
         changes.hold(|change| backoff.clone().filter(|_| change.stops_something()));
         changes
     }
