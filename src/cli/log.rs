@@ -30,7 +30,7 @@ use crate::report::{ClusterEvent, EventLogLayer, EventRecorder};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "lower")]
 pub enum LogLevel {
-    /// Also log every command that is sent to a daemon
+    /// Also log every command that is sent to a daemon, and what changes and handovers wait for
     Debug,
     /// Also log changes in the cluster and the actions of maestro
     Info,

@@ -222,6 +222,7 @@ impl Examples {
             PluginChangeDeferred { daemons: nodes(), plugin: "vmstat".into() },
             "found changes to plugin vmstat are withheld on n[1-2]",
         );
+        self.add(ReloadNeedsCheckpoint { daemons: nodes(), plugins: only("jobinfo") }, "found RELOAD_NEEDS_CHECKPOINT");
         self.add(
             SetDeletionDeferred { daemons: nodes() },
             "found plugins go on as they were configured before on n[1-2]",
