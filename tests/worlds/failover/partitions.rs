@@ -1,7 +1,10 @@
 //! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
 
-use crate::harness::clusters::generated;
-use crate::harness::scenarios::{converged_world, name, running};
+use maestro::ldmsd::Verb;
+
+use crate::harness::clusters::{TREE, generated, read};
+use crate::harness::scenarios::{converged_world, name, running, sent};
+use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
 
 const GROUP: &str = "l1-agg-[1-3]";
@@ -82,4 +85,22 @@ fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
     world.run_for(SECOND_US);
     assert_eq!(producers_on_third(&mut world), 12);
     world.assert_converges();
+}
+
+#[test]
+fn working_advertiser_is_not_restarted_for_an_aggregator_that_is_cut_off() {
+    in_each(&Variant::ADVERTISING, || {
+        let mut world = converged_world(1, read(TREE));
+        let node = name("node-1");
+        let owner = world.holder_of("agg-[1-3]", &format!("{node}/meminfo"));
+        world.kill(&node);
+        world.run_for(10 * SECOND_US);
+        world.cut(&owner, false);
+        world.run_for(10 * SECOND_US);
+        let begin_us = world.now_us();
+        world.restart(&node);
+        world.run_for(90 * SECOND_US);
+        assert_eq!(sent(&world, begin_us, Verb::AdvertiserStop), [].into());
+        world.assert_converges();
+    });
 }

@@ -1,13 +1,17 @@
 //! Randomized worlds, whose faults are generated from seeds.
 
+use crate::harness::judgement::Rule;
+use crate::harness::open_defects::tolerate_in_seed;
 use crate::harness::random_worlds::Draft;
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::judge_timeline;
+use crate::regressions::open;
 
 const DEFAULT_SEED_COUNT: usize = 6;
 
 #[test]
 fn random_worlds_converge_without_loss() {
+    tolerate_in_seed(0, &[Rule::LostBeyondCeiling], open::moves::reconnection_of_a_slow_aggregator_costs_two_samples);
     let draw = |seed| Draft::usual(seed).with_usual_faults();
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline).assert_mostly_limited();
 }

@@ -9,7 +9,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
 use crate::harness::judgement::{Judgement, Rule};
-use crate::harness::open_defects::tolerate;
+use crate::harness::open_defects::tolerate_in_seed;
 use crate::harness::random_worlds::Draft;
 use crate::harness::scenarios::{converged, name};
 use crate::harness::seeds::run_random_worlds;
@@ -47,11 +47,6 @@ fn restart_with_standby(world: &mut World, standby: bool) {
     world.history.violations.extend(earlier);
 }
 
-/// After standbys are disabled, the updaters keep naming the advertised producers of their own aggregator.
-pub(crate) fn tolerate_named_producers() {
-    tolerate(Rule::UpdaterLacksProducer, "", open::updaters::failover_after_standbys_are_disabled_loses_nothing);
-}
-
 /// Also switches the standbys of the recovered cluster off and on.
 pub(crate) fn judge_standbys(timeline: &Timeline) -> Judgement {
     let mut world = timeline.play(|_| {});
@@ -64,7 +59,7 @@ pub(crate) fn judge_standbys(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn random_worlds_with_standbys_converge_without_loss() {
-    tolerate_named_producers();
+    tolerate_in_seed(0, &[Rule::LostBeyondCeiling], open::moves::reconnection_of_a_slow_aggregator_costs_two_samples);
     let draw = |seed| Timeline { standby: true, ..Draft::usual(seed).with_usual_faults() };
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_standbys).assert_mostly_limited();
 }
@@ -155,7 +150,6 @@ fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
 
 #[test]
 fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
-    tolerate_named_producers();
     for seed in 0..3 {
         let mut world = converged_with_standby(seed, generated(12, 4, 1), true);
         world.kill(&name("l1-agg-1"));
@@ -177,6 +171,6 @@ fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
         world.run_for(30 * SECOND_US);
         assert_eq!(world.faults_of_state(), [""; 0]);
         assert_eq!(world.history.violations, []);
-        world.assert_converges_without_failover(open::updaters::failover_after_standbys_are_disabled_loses_nothing);
+        world.assert_converges();
     }
 }

@@ -115,6 +115,7 @@ impl Digest {
         match write {
             CheckpointWrite::Daemon { daemon, record } => self.json(&("daemon", daemon, record)),
             CheckpointWrite::Producers { group, part, producers } => self.json(&("producers", group, part, producers)),
+            CheckpointWrite::Confirm { daemon, .. } => self.json(&("confirm", daemon)),
         }
     }
 

@@ -30,7 +30,7 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 23] = [
+pub(crate) const FINDINGS: [Code; 24] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -40,6 +40,7 @@ pub(crate) const FINDINGS: [Code; 23] = [
     daemon_settings::DuplicateUpdaters::CODE,
     daemon_settings::OptionNeedsRestart::CODE,
     daemon_settings::PluginChangeDeferred::CODE,
+    daemon_settings::ReloadNeedsCheckpoint::CODE,
     daemon_settings::SetDeletionDeferred::CODE,
     daemon_settings::SetNamesWillChange::CODE,
     daemons::ClockSkew::CODE,

@@ -35,7 +35,7 @@ pub(crate) fn replay<S: Scenario>(judge: impl Fn(&S) -> Judgement, text: &str) {
 }
 
 /// Judges a scenario, and takes a panic for a failure.
-pub(super) fn try_judging<S>(scenario: &S, judge: impl Fn(&S) -> Judgement) -> Judgement {
+pub(crate) fn try_judging<S>(scenario: &S, judge: impl Fn(&S) -> Judgement) -> Judgement {
     std::panic::catch_unwind(AssertUnwindSafe(|| judge(scenario))).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
         let failure = Failure { rule: Rule::Panic, text: text.unwrap_or_default().to_owned() };

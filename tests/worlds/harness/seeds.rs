@@ -130,7 +130,7 @@ pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + S
     assert!(failures.is_empty(), "these seeds fail: {failures:#?}");
 }
 
-fn in_parallel<T: Send>(seeds: &[u64], run_seed: impl Fn(u64) -> T + Sync) -> Vec<T> {
+pub(crate) fn in_parallel<T: Send>(seeds: &[u64], run_seed: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let (waiting, results, test) = (Mutex::new(seeds.iter()), Mutex::new(Vec::new()), CurrentTest::get());
     let exceptions = EXCEPTIONS.with_borrow(Vec::clone);
     let next_seed = || waiting.lock().unwrap().next().copied();

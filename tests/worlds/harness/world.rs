@@ -7,6 +7,7 @@ mod control;
 mod disturbances;
 mod exchanges;
 mod files;
+mod interruptions;
 mod topology;
 mod wanted;
 
@@ -16,7 +17,7 @@ use std::sync::Arc;
 
 use maestro::agent::Batch;
 use maestro::config::model::{Cluster, Exemptions};
-use maestro::controller::{CheckpointEntries, Controller, Event, Now, Rebalance, Settings};
+use maestro::controller::{CheckpointEntries, CheckpointWrite, Controller, Event, Now, Rebalance, Settings};
 use maestro::desired::Inventory;
 use maestro::ldmsd::decomposition::Decompositions;
 use maestro::ldmsd::{Command, Numbering, Verb};
@@ -28,6 +29,7 @@ use maestro::util::Name;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+pub(crate) use self::interruptions::Interruption;
 use super::agents::{Agent, HostService};
 use super::costs::Costs;
 use super::digest::Digest;
@@ -76,6 +78,9 @@ pub(crate) struct World {
     controller: Option<Controller>,
     /// The checkpoint, which survives a restart of maestro.
     pub(crate) entries: CheckpointEntries,
+    /// The writes that have not reached the checkpoint; `None` if each arrives at once.
+    unwritten: Option<Vec<CheckpointWrite>>,
+    is_checkpoint_failing: bool,
     conditions: BTreeMap<ConditionId, Condition>,
     /// The objects that daemons may still have from previous configurations, as far as the running maestro can know.
     previous_objects: BTreeMap<Name, Inventory>,
@@ -92,6 +97,8 @@ pub(crate) struct World {
     pub(crate) refusing: BTreeMap<Name, Verb>,
     /// The daemons whose next batch breaks, each with the number that chooses the position.
     breaking: BTreeMap<Name, u64>,
+    /// The planned interruption, and the number of changing commands before it.
+    interruption: Option<(usize, Interruption)>,
     /// The drains and pauses that operators have set.
     exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
@@ -218,6 +225,8 @@ impl World {
             controller: None,
             conditions: BTreeMap::new(),
             entries: CheckpointEntries::default(),
+            unwritten: None,
+            is_checkpoint_failing: false,
             previous_objects: BTreeMap::new(),
             executed: BTreeMap::new(),
             agents: BTreeMap::new(),
@@ -227,6 +236,7 @@ impl World {
             held: BTreeMap::new(),
             refusing: BTreeMap::new(),
             breaking: BTreeMap::new(),
+            interruption: None,
             exemptions: Exemptions::default(),
             slow: BTreeMap::new(),
             costs: Costs::new(),

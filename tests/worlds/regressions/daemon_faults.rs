@@ -395,3 +395,42 @@ fn connections_of_a_returning_aggregator_are_probed() {
         "#,
     );
 }
+
+#[test]
+fn late_stop_on_a_slow_aggregator_loses_no_set() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: two-groups-current }
+        version: V45
+        variant: Sets
+        latencies: 76643794
+        slow: { agg-a-2: 1.063396 }
+        faults:
+          - { at: 20.67112, until: 105.580941, fault: Drained, on: [agg-a-1] }
+          - { at: 43.206794, until: 66.028885, fault: MaestroDown }
+          - { at: 87.590458, fault: Dead, on: [top] }
+        healed: 110.002237
+        "#,
+    );
+}
+
+#[test]
+fn sampler_that_dies_before_a_handover_causes_no_deadlock() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: WithTwoTops
+        version: Main
+        variant: Advertise
+        latencies: 25
+        faults:
+          - { at: 29.424502, until: 30.424502, fault: Dead, on: [node-1] }
+          - { at: 30.829577, until: 31.829577, fault: Dead, on: [node-2] }
+          - { at: 76.734123, until: 77.734123, fault: Dead, on: [agg-2] }
+          - { at: 81.52629, until: 82.52629, fault: Dead, on: [agg-3] }
+          - { at: 85.607128, fault: Dead, on: [node-1] }
+        healed: 115.607128
+        "#,
+    );
+}

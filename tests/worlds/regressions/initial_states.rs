@@ -1,6 +1,6 @@
 //! Daemons with a history of other clients, restarts and edits.
 
-use crate::configuration::initial_states::judge_initial_state;
+use crate::configuration::initial_states::{judge_initial_state, judge_maestros_own_state};
 use crate::harness::replay::replay;
 
 #[test]
@@ -400,6 +400,202 @@ fn advertised_producer_of_a_peer_is_retired_after_a_shorter_history() {
           - null
           - { drained: null, standby: false }
         last_maestro: NewWithoutCheckpoint
+        "#,
+    );
+}
+
+#[test]
+fn interrupted_load_of_a_store_crashes_no_daemon() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: V44
+        latencies: 1
+        first:
+          - peers: 2
+            port: 10003
+            reconnect: "2s"
+            updaters: [{ interval: "1s", offset: "0s", mode: pull, perm: "0770", sets: [["^node", inst], [v, schema]] }]
+            plugins: [[meminfo, "2s", "50ms"], [meminfo, "2s", "50ms"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
+            environment: "A=2"
+          - { drained: aggregator-1, standby: true }
+        steps:
+          - { Pass: { interrupted: null } }
+          - RestartWithCheckpoint:
+              - peers: 3
+                splits_last_peer: true
+                port: 10003
+                reconnect: "2s"
+                rail: 1
+                unreported_option: "perm : '0750'"
+                updaters:
+                  - interval: "2s"
+                    offset: "100ms"
+                    mode: push
+                    producers: "node-[2-3]-ep"
+                    sets: [["^node", inst], [v, schema]]
+                  - { interval: "1s", offset: "0s", mode: auto, perm: "0770", sets: [["^node", inst], [v, schema]] }
+                store: { library: store_sos, container: c1, selection: "schema : meminfo", flush: "5s", path: "/two" }
+                plugins: [[meminfo, "2s", "50ms"]]
+                schema: meminfo
+                config: "{ schema : SCHEMA }"
+                environment: "A=2"
+              - { drained: aggregator-1, standby: false }
+          - { Pass: { interrupted: [aggregator-1, 1] } }
+        last:
+          - null
+          - { drained: aggregator-1, standby: true }
+        last_maestro: NewWithoutCheckpoint
+        "#,
+    );
+}
+
+#[test]
+fn interrupted_first_configuration_crashes_no_daemon() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: V44
+        latencies: 1
+        first:
+          - peers: 3
+            port: 10003
+            reconnect: "2s"
+            updaters:
+              - interval: "1s"
+                offset: "0s"
+                mode: pull
+                producers: ".*-[13]-ep$"
+                perm: "0750"
+                sets: [[".*", inst]]
+            store: { library: store_sos, container: c2, selection: "schema : meminfo", flush: "5s", path: "/two" }
+            plugins: [[meminfo, "1s", "0s"], [meminfo, "1s", "50ms"]]
+            schema: other
+            config: "'schema=SCHEMA'"
+            environment: "A=2"
+          - { drained: aggregator-2, standby: true }
+        steps:
+          - { Pass: { interrupted: [aggregator-1, 5] } }
+        last:
+          - null
+          - { drained: null, standby: false }
+        last_maestro: NewWithCheckpoint
+        "#,
+    );
+}
+
+#[test]
+fn two_restarts_disable_no_policy() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: V45
+        latencies: 1
+        first:
+          - peers: 3
+            port: 10003
+            reconnect: "2s"
+            updaters:
+              - { interval: "1s", offset: "100ms", mode: push, producers: ".*-[13]-ep$", sets: [[meminfo, schema]] }
+            store:
+              library: store_sos
+              selection: "regex : '^m', decomposition : /d.json"
+              flush: "10s"
+              perm: "0750"
+              path: "/two"
+            plugins: [[vmstat, "1s", "50ms"], [vmstat, "2s", "0s"]]
+            schema: meminfo
+            config: "'schema=SCHEMA'"
+          - { drained: aggregator-1, standby: false }
+        steps:
+          - { Pass: { interrupted: null } }
+          - { DaemonRestarts: aggregator-1 }
+          - { Pass: { interrupted: [sampler-1, 4] } }
+          - { DaemonRestarts: aggregator-1 }
+        last:
+          - null
+          - { drained: aggregator-2, standby: false }
+        last_maestro: Same
+        "#,
+    );
+}
+
+#[test]
+fn two_restarts_disable_no_policy_on_4_4() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: V44
+        latencies: 1
+        first:
+          - peers: 3
+            port: 10003
+            reconnect: "1s"
+            updaters: [{ interval: "1s", offset: "0s", mode: pull, producers: "node-[2-3]-ep", sets: [[".*", inst]] }]
+            store: { library: store_sos, selection: "schema : meminfo", flush: "10s", perm: "0750", path: "/one" }
+            plugins: [[vmstat, "2s", "50ms"], [vmstat, "2s", "0s"]]
+            schema: other
+            config: "'schema=SCHEMA'"
+          - { drained: aggregator-1, standby: false }
+        steps:
+          - { Pass: { interrupted: null } }
+          - { DaemonRestarts: aggregator-1 }
+          - { Pass: { interrupted: null } }
+          - { DaemonRestarts: aggregator-1 }
+        last:
+          - null
+          - { drained: aggregator-2, standby: true }
+        last_maestro: Same
+        "#,
+    );
+}
+
+#[test]
+fn config_that_changes_while_maestro_is_down_is_applied() {
+    replay(
+        judge_maestros_own_state,
+        r#"
+        version: V45
+        latencies: 87364555
+        first:
+          - peers: 3
+            port: 10003
+            reconnect: "2s"
+            updaters: [{ interval: "1s", mode: onchange, perm: "0750", sets: [] }]
+            plugins: [[vmstat, "2s", "0s"], [vmstat, "2s", "50ms"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
+          - { drained: aggregator-2, standby: false }
+        steps:
+          - { Pass: { interrupted: null } }
+          - Reconfigure:
+              - peers: 3
+                port: 10003
+                reconnect: "2s"
+                rail: 2
+                updaters:
+                  - { interval: "2s", mode: pull, sets: [["^node", inst], [v, schema]] }
+                  - { interval: "2s", offset: "0s", mode: push, perm: "0750", sets: [] }
+                subscribes: true
+                listener: ""
+                store: { library: store_csv, selection: "schema : meminfo", flush: "5s", path: "/one" }
+                plugins: [[meminfo, "2s", "50ms"]]
+                schema: other
+                config: "{ schema : SCHEMA }"
+                environment: "B=1"
+              - { drained: null, standby: false }
+        last:
+          - peers: 4
+            port: 10002
+            reconnect: "2s"
+            updaters: [{ interval: "1s", mode: pull, sets: [[meminfo, schema]] }]
+            plugins: [[meminfo, "1s", "50ms"]]
+            schema: other
+            config: "'instance=x schema=SCHEMA'"
+          - { drained: aggregator-1, standby: true }
+        last_maestro: NewWithCheckpoint
         "#,
     );
 }

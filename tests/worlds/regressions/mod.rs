@@ -10,3 +10,4 @@ mod oracles;
 mod restarts;
 mod standbys;
 mod status;
+mod updaters;

@@ -1,13 +1,14 @@
 //! Faults under `--standby`.
 
+use super::open;
 use crate::failover::standby::judge_standbys;
-use crate::failover::standby::tolerate_named_producers;
+use crate::harness::judgement::Rule;
+use crate::harness::open_defects::tolerate;
 use crate::harness::replay::replay;
 use crate::harness::timeline::judge_timeline;
 
 #[test]
 fn merge_keeps_the_updaters_that_fetch() {
-    tolerate_named_producers();
     replay(
         judge_standbys,
         r#"
@@ -31,7 +32,6 @@ fn merge_keeps_the_updaters_that_fetch() {
 
 #[test]
 fn drains_after_a_brief_hang_converge() {
-    tolerate_named_producers();
     replay(
         judge_standbys,
         r#"
@@ -60,7 +60,6 @@ fn drains_after_a_brief_hang_converge() {
 
 #[test]
 fn manual_stop_between_a_crash_and_a_hang_is_reverted() {
-    tolerate_named_producers();
     replay(
         judge_standbys,
         r#"
@@ -89,7 +88,6 @@ fn manual_stop_between_a_crash_and_a_hang_is_reverted() {
 
 #[test]
 fn hang_beside_a_slow_aggregator_converges() {
-    tolerate_named_producers();
     replay(
         judge_standbys,
         r#"
@@ -115,35 +113,13 @@ fn hang_beside_a_slow_aggregator_converges() {
 
 #[test]
 fn crashes_of_the_whole_last_level_converge() {
-    tolerate_named_producers();
-    replay(
-        judge_standbys,
-        r#"
-        cluster: { Generated: [24, 5, 2] }
-        version: Main
-        variant: Advertise
-        latencies: 67908909
-        standby: true
-        max_handovers: 2
-        faults:
-          - { at: 4.168139, fault: { SampleEvery: 1 } }
-          - { at: 9.973071, until: 36.776518, fault: Drained, on: [l1-agg-5] }
-          - { at: 10.758285, until: 21.351027, fault: { Refusing: updtr_add }, on: [l1-agg-2] }
-          - { at: 31.698795, fault: { BrokenBatch: 2 }, on: [l1-agg-1] }
-          - { at: 51.313463, until: 76.699287, fault: Dead, on: [l2-agg-2] }
-          - { at: 77.56655, until: 79.01245, fault: Dead, on: [l2-agg-1] }
-        healed: 95.400382
-        afterwards:
-          - { after: 0.0, fault: WithoutPower, on: l1-agg-1 }
-          - { after: 0.008144, fault: Dead, on: l1-agg-5 }
-          - { after: 0.397433, fault: Hanging, on: l2-agg-1 }
-        "#,
-    );
+    let shown_by = open::moves::takeover_by_a_standby_during_a_handover_stops_no_working_producer;
+    tolerate(Rule::NeedlessStop, "agg-5-ep is stopped on l2-agg-1", shown_by);
+    shown_by();
 }
 
 #[test]
 fn crashes_on_two_levels_below_a_hung_store_converge() {
-    tolerate_named_producers();
     replay(
         judge_standbys,
         r#"

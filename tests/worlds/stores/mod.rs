@@ -59,41 +59,37 @@ fn flush_is_not_sent_for_a_store_that_it_would_crash() {
 }
 
 #[test]
-fn store_that_never_got_a_policy_is_not_unloaded_after_a_used_one() {
+fn store_is_not_unloaded_while_its_daemon_refuses_policies() {
     let at = |path: &str| read(&with_store(&format!("name: store_csv, config: {{ path: {path} }}"), ""));
     let mut world = running_world(LdmsVersion::V45, &with_store("name: store_csv, config: { path: /first }", ""));
     let begin_us = world.now_us();
     world.refuse(&name("top"), Verb::StrgpAdd);
     world.configure(at("/second"));
-    world.run_for(10 * SECOND_US);
-
-    world.configure(at("/third"));
-    world.run_for(30 * SECOND_US);
-    assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 1);
+    world.run_for(40 * SECOND_US);
+    assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 0);
+    assert!(rows_in(&mut world, 5, "memory") > 0, "the policy must keep storing meanwhile");
 
     world.accept(&name("top"));
     world.run_for(90 * SECOND_US);
-    // The policy is missing until maestro's next attempt to add it.
-    world.excuse_loss("top", 130);
-    assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 2, "a policy has used the plugin, so the change is safe");
+    assert_eq!(sent_to_top(&world, Verb::Term, begin_us), 1);
     world.assert_converges();
 }
 
 #[test]
-fn removed_store_stays_loaded_if_no_policy_has_used_it_since_its_reload() {
+fn removed_store_is_unloaded_safely_if_no_policy_has_used_it_since_its_reload() {
     let yaml = with_store("name: store_csv, config: { path: /data }", "");
     let mut world = running_world(LdmsVersion::V45, &yaml);
-    world.refuse(&name("top"), Verb::StrgpAdd);
     world.configure(read(&yaml.replace("/data", "/other")));
+    while sent_to_top(&world, Verb::Load, 0) < 2 {
+        world.run_for(10);
+    }
+    world.refuse(&name("top"), Verb::StrgpAdd);
     world.run_for(20 * SECOND_US);
-    assert_eq!(sent_to_top(&world, Verb::Term, 0), 1);
+    assert!(!world.query(&name("top"), Verb::StrgpStatus).unwrap().contains("memory"));
 
     world.configure(read(yaml.split_once("  store:").unwrap().0));
+    world.accept(&name("top"));
     world.run_for(20 * SECOND_US);
-    assert_eq!(sent_to_top(&world, Verb::Term, 0), 1, "a second `term` can crash the daemon");
-    assert_eq!(
-        (world.query(&name("top"), Verb::StrgpStatus).unwrap().contains("memory"), problems(&world)),
-        (false, vec![])
-    );
+    assert_eq!((sent_to_top(&world, Verb::Term, 0), problems(&world)), (2, vec![]));
     world.skip_convergence_check();
 }

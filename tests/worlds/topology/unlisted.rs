@@ -55,3 +55,21 @@ fn status_says_that_the_aggregator_cannot_resolve_the_host_name() {
         assert_eq!(causes(&world), ["host name not resolved"]);
     });
 }
+
+#[test]
+fn unlisted_sampler_that_is_down_holds_up_no_drain() {
+    in_each(&Variant::ADVERTISING, || {
+        let (mut world, producer) = with_unlisted_node();
+        world.kill(&name("node-6"));
+        for aggregator in ["agg-1", "agg-2", "agg-3", "agg-1"].map(name) {
+            world.drain(&aggregator);
+            world.run_for(20 * SECOND_US);
+            assert!(!world.owners().values().any(|owner| *owner == aggregator), "{aggregator} keeps {producer}");
+            world.kill(&aggregator);
+            world.restart(&aggregator);
+            world.run_for(10 * SECOND_US);
+            world.undrain(&aggregator);
+            world.run_for(30 * SECOND_US);
+        }
+    });
+}

@@ -20,11 +20,9 @@ use crate::harness::drift_check::{
 };
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::ldmsd_defects::LdmsdDefect;
-use crate::harness::open_defects::tolerate_in_seed;
 use crate::harness::random_worlds::VERSIONS;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::world::{SECOND_US, World};
-use crate::regressions::open;
 use daemon_history::{InitialState, any_initial_state, maestro_only_state};
 use variants::{AGGREGATOR, SAMPLER};
 
@@ -142,26 +140,18 @@ fn draw(seed: u64, version: LdmsVersion) -> InitialState {
     Dice::new(seed).sample(any_initial_state(version, seed))
 }
 
-fn tolerate_the_disabled_policy() {
-    let rules = [Rule::RowsStayMissing, Rule::WrongState, Rule::FalseAlarm];
-    tolerate_in_seed(14, &rules, open::daemons::two_restarts_disable_no_policy);
-}
-
 #[test]
 fn daemons_of_the_development_branch_converge() {
-    tolerate_the_disabled_policy();
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::Main), judge_initial_state);
 }
 
 #[test]
 fn daemons_of_4_5_converge() {
-    tolerate_the_disabled_policy();
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::V45), judge_initial_state);
 }
 
 #[test]
 fn daemons_of_4_4_converge() {
-    tolerate_the_disabled_policy();
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::V44), judge_initial_state);
 }
 

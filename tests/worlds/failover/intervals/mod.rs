@@ -9,3 +9,4 @@ pub(crate) mod random;
 pub(crate) mod recovery;
 mod slow_aggregators;
 mod takeovers;
+mod unhealthy_clusters;

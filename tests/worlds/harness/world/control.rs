@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use maestro::agent;
 use maestro::config::model::Cluster;
-use maestro::controller::{Action, CheckpointWrite, Controller, Event};
+use maestro::controller::{Action, Controller, Event};
 use maestro::ldmsd::LdmsVersion;
 use maestro::ldmsd::codec::MetricList;
 use maestro::report::{ClusterEvent, MetricUpdate};
@@ -161,7 +161,7 @@ impl World {
                     self.poll_agent(&daemon);
                 }
             }
-            Action::WriteCheckpoint(write) => self.write_checkpoint(write),
+            Action::WriteCheckpoint(write) => self.queue_checkpoint_write(write),
             Action::EndDrain { daemon, .. } => drop(self.exemptions.drained.remove(&daemon)),
             Action::Emit(event) => self.record_event(event),
             Action::SetConditions(all) => {
@@ -185,21 +185,6 @@ impl World {
         if let Some(set) = found.directory_sets(self.now_us()).iter().find(|listed| listed.instance == set) {
             let event = agent::Report::Metrics(MetricList { digest: set.digest(), names: set.metric_names() });
             self.deliver_event(Event::Daemon { daemon, event });
-        }
-    }
-
-    fn write_checkpoint(&mut self, write: CheckpointWrite) {
-        match write {
-            CheckpointWrite::Daemon { daemon, record: Some(record) } => {
-                drop(self.entries.daemons.insert(daemon, *record));
-            }
-            CheckpointWrite::Daemon { daemon, record: None } => drop(self.entries.daemons.remove(&daemon)),
-            CheckpointWrite::Producers { group, part, producers: Some(producers) } => {
-                self.entries.producers.insert((group, part), producers);
-            }
-            CheckpointWrite::Producers { group, part, producers: None } => {
-                drop(self.entries.producers.remove(&(group, part)));
-            }
         }
     }
 

@@ -6,12 +6,10 @@ use maestro::simulation::daemon::{Reply, directory_text};
 use maestro::util::Name;
 
 use super::super::history::FaultCategory;
-use super::{Answer, Exchange, REFUSAL, SECOND_US, SimEvent, World};
+use super::{Answer, Exchange, Interruption, REFUSAL, SECOND_US, SimEvent, World};
 
 /// TCP's initial retransmission timeout, which doubles with each attempt.
 const FIRST_RETRY_US: u64 = SECOND_US / 5;
-/// How long TCP keeps retransmitting after the sender has closed the connection.
-const ORPHANED_US: u64 = 100 * SECOND_US;
 
 /// Returns the time of the next TCP retransmission of data that was first sent at `sent_us`.
 fn next_retry_us(sent_us: u64, now_us: u64) -> u64 {
@@ -43,8 +41,8 @@ impl World {
         let (daemon, connection) = (exchange.daemon.clone(), exchange.connection);
         let host = self.hosts[&daemon].clone();
         if self.network.is_silent(&host) || self.is_unreachable(&daemon) {
-            let is_kept = self.is_current(&daemon, connection) || self.now_us() < exchange.sent_us + ORPHANED_US;
-            if is_kept {
+            // maestro discards the unsent data of a connection that it closes.
+            if self.is_current(&daemon, connection) {
                 self.at(next_retry_us(exchange.sent_us, self.now_us()), SimEvent::Arrival(exchange));
             }
             return;
@@ -68,9 +66,15 @@ impl World {
         let Batch { commands, directory } = exchange.batch;
         let changing = commands.iter().any(|command| !command.verb.is_query());
         let break_position = if changing { self.breaking.remove(&daemon) } else { None };
-        let received = break_position.map_or(commands.len(), |position| position as usize % (commands.len() + 1));
+        let interruption = break_position
+            .map(|position| (position as usize % (commands.len() + 1), Interruption::Cut))
+            .or_else(|| self.interruption_in(&commands));
+        let received = interruption.map_or(commands.len(), |(received, _)| received);
         let replies = commands[..received].iter().map(|command| self.execute(&daemon, command)).collect();
-        if break_position.is_some() {
+        if let Some((_, interruption)) = interruption {
+            if interruption == Interruption::Kill {
+                return self.kill_maestro();
+            }
             self.disturb(&daemon, "loses its connection to maestro");
             self.history.record_momentary_fault(self.network.now_us, Some(&daemon), FaultCategory::OutOfReach);
             if self.is_current(&daemon, connection) {

@@ -2,8 +2,7 @@
 //!
 //! `cargo test --test worlds regressions::open -- --ignored` runs them.
 
-pub(crate) mod daemons;
+mod daemons;
 pub(crate) mod moves;
 mod status;
-mod takeovers;
-pub(crate) mod updaters;
+pub(super) mod takeovers;

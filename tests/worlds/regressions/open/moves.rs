@@ -5,6 +5,7 @@ use crate::dry_run::plan::judge_plans;
 use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::random::judge_two_faults;
 use crate::failover::intervals::recovery;
+use crate::failover::standby::judge_standbys;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::replay::replay;
@@ -12,71 +13,6 @@ use crate::harness::scenarios::{converged_world, name};
 use crate::harness::timeline::judge_timeline;
 use crate::harness::variants::{Variant, as_written, in_each};
 use crate::harness::world::SECOND_US;
-use crate::reporting::status::judge_status;
-
-#[test]
-#[ignore = "a stop that has waited is not checked again for a lookup race"]
-fn late_stop_on_a_slow_aggregator_loses_no_set() {
-    replay(
-        judge_timeline,
-        r#"
-        cluster: { Fixture: two-groups-current }
-        version: V45
-        variant: Sets
-        latencies: 76643794
-        slow: { agg-a-2: 1.063396 }
-        faults:
-          - { at: 20.67112, until: 105.580941, fault: Drained, on: [agg-a-1] }
-          - { at: 43.206794, until: 66.028885, fault: MaestroDown }
-          - { at: 87.590458, fault: Dead, on: [top] }
-        healed: 110.002237
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "a stop that has waited is not checked again for a lookup race"]
-fn stop_that_waits_for_a_tick_loses_no_set() {
-    replay(
-        judge_status,
-        r#"
-        cluster: { Fixture: basic-current }
-        version: Main
-        variant: Sets
-        latencies: 18594478
-        faults:
-          - { at: 78.673684, until: 140.673684, fault: Dead, on: [sampler-3] }
-          - { at: 88.673684, fault: Dead, on: [l1-agg-1] }
-          - { at: 104.673684, fault: Dead, on: [sampler-6] }
-          - { at: 112.673684, fault: Hanging, on: [l2-agg] }
-          - { at: 181.673684, fault: Hanging, on: [l1-agg-3] }
-          - { at: 182.673684, fault: Hanging, on: [sampler-3] }
-          - { at: 198.673684, fault: Dead, on: [sampler-7] }
-        healed: 220.673684
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "the deletion guard lets the stops pass right after a sampler has died"]
-fn sampler_that_dies_before_a_handover_causes_no_deadlock() {
-    replay(
-        judge_timeline,
-        r#"
-        cluster: WithTwoTops
-        version: Main
-        variant: Advertise
-        latencies: 25
-        faults:
-          - { at: 29.424502, until: 30.424502, fault: Dead, on: [node-1] }
-          - { at: 30.829577, until: 31.829577, fault: Dead, on: [node-2] }
-          - { at: 76.734123, until: 77.734123, fault: Dead, on: [agg-2] }
-          - { at: 81.52629, until: 82.52629, fault: Dead, on: [agg-3] }
-          - { at: 85.607128, fault: Dead, on: [node-1] }
-        healed: 115.607128
-        "#,
-    );
-}
 
 #[test]
 #[ignore = "its shares lose two samples on the first level; the mechanism is not traced"]
@@ -296,6 +232,56 @@ pub(crate) fn crash_below_three_levels_at_250_ms_keeps_the_loss_table() {
           - { at: 76.605108, until: 76.615108, fault: Dead, on: [node-1] }
           - { at: 103.326744, until: 116.326744, fault: WithoutPower, on: [top-2] }
         healed: 165.826744
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the standby may have looked the sets up on both owners, so maestro disconnects it from the previous one"]
+pub(crate) fn takeover_by_a_standby_during_a_handover_stops_no_working_producer() {
+    replay(
+        judge_standbys,
+        r#"
+        cluster: { Generated: [24, 5, 2] }
+        version: Main
+        variant: Advertise
+        latencies: 67908909
+        standby: true
+        max_handovers: 2
+        faults:
+          - { at: 4.168139, fault: { SampleEvery: 1 } }
+          - { at: 9.973071, until: 36.776518, fault: Drained, on: [l1-agg-5] }
+          - { at: 10.758285, until: 21.351027, fault: { Refusing: updtr_add }, on: [l1-agg-2] }
+          - { at: 31.698795, fault: { BrokenBatch: 2 }, on: [l1-agg-1] }
+          - { at: 51.313463, until: 76.699287, fault: Dead, on: [l2-agg-2] }
+          - { at: 77.56655, until: 79.01245, fault: Dead, on: [l2-agg-1] }
+        healed: 95.400382
+        afterwards:
+          - { after: 0.0, fault: WithoutPower, on: l1-agg-1 }
+          - { after: 0.008144, fault: Dead, on: l1-agg-5 }
+          - { after: 0.397433, fault: Hanging, on: l2-agg-1 }
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the disconnection that protects a handover lasts for three exchanges with the slow aggregator"]
+pub(crate) fn reconnection_of_a_slow_aggregator_costs_two_samples() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: basic-current }
+        version: Main
+        variant: Advertise
+        latencies: 0
+        slow: { l1-agg-1: 0.155586, l1-agg-3: 0.418568, l2-agg: 1.229986 }
+        faults:
+          - { at: 33.929028, until: 35.208646, fault: { Refusing: updtr_start }, on: [l1-agg-3] }
+          - { at: 51.062885, fault: { BrokenBatch: 947 }, on: [l1-agg-2] }
+          - { at: 74.031308, until: 75.117638, fault: { OutOfReach: { refuses: true } }, on: [sampler-4] }
+          - { at: 77.420111, until: 79.275645, fault: MaestroDown }
+          - { at: 82.570033, fault: Toggled, on: [sampler-3] }
+        healed: 95.0
         "#,
     );
 }

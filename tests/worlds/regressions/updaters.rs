@@ -1,12 +1,15 @@
-//! Updaters that lack an advertised producer, so that the next failover loses its rows.
+//! Changes of updaters and producers on running daemons.
 
+use super::open;
 use crate::configuration::initial_states::judge_initial_state;
 use crate::dry_run::takeover::judge_takeover;
+use crate::harness::judgement::Rule;
+use crate::harness::open_defects::tolerate;
 use crate::harness::replay::replay;
 
 #[test]
-#[ignore = "a changed updater reaches only the aggregators that own a newly selected advertiser"]
 fn new_expression_reaches_every_aggregator_that_ran_from_a_file() {
+    tolerate(Rule::WrongPreview, "Updater", open::takeovers::end_of_the_advertised_producers_is_predicted);
     replay(
         judge_takeover,
         r#"
@@ -21,7 +24,6 @@ fn new_expression_reaches_every_aggregator_that_ran_from_a_file() {
 }
 
 #[test]
-#[ignore = "a changed updater reaches only the aggregators that own a newly selected advertiser"]
 fn new_expression_reaches_every_aggregator_of_an_earlier_maestro() {
     replay(
         judge_takeover,
@@ -37,7 +39,6 @@ fn new_expression_reaches_every_aggregator_of_an_earlier_maestro() {
 }
 
 #[test]
-#[ignore = "a changed updater reaches only the aggregators that own a newly selected advertiser"]
 fn new_expression_reaches_every_aggregator_of_aliased_samplers() {
     replay(
         judge_takeover,
@@ -53,8 +54,7 @@ fn new_expression_reaches_every_aggregator_of_aliased_samplers() {
 }
 
 #[test]
-#[ignore = "the updaters keep naming the advertised producers that their aggregator owned"]
-pub(crate) fn failover_after_standbys_are_disabled_loses_nothing() {
+fn failover_after_standbys_are_disabled_loses_nothing() {
     replay(
         judge_initial_state,
         r#"
@@ -77,6 +77,48 @@ pub(crate) fn failover_after_standbys_are_disabled_loses_nothing() {
           - null
           - { drained: aggregator-1, standby: false }
         last_maestro: NewWithCheckpoint
+        "#,
+    );
+}
+
+#[test]
+fn producer_of_a_store_is_not_stopped_during_a_boost() {
+    replay(
+        judge_takeover,
+        r#"
+        version: V44
+        variant: Peers
+        latencies: 1
+        origin: HandWrittenFiles
+        earlier:
+          Drawn:
+            peers: 4
+            port: 10002
+            reconnect: "2s"
+            updaters:
+              - interval: "2s"
+                offset: "0s"
+                mode: push
+                producers: "node-[2-3]-ep"
+                perm: "0770"
+                sets: [["^node", inst], [v, schema]]
+            store: { library: store_csv, container: c2, selection: "schema : meminfo", perm: "0770", path: "/two" }
+            plugins: [[meminfo, "2s", "50ms"]]
+            schema: other
+            config: "'schema=SCHEMA'"
+        later:
+          Drawn:
+            peers: 3
+            splits_last_peer: true
+            port: 10003
+            reconnect: "1s"
+            updaters:
+              - { interval: "1s", offset: "0s", mode: auto, producers: ".*-[13]-ep$", perm: "0770", sets: [] }
+              - { interval: "2s", offset: "0s", mode: push, perm: "0750", sets: [["^node", inst], [v, schema]] }
+            subscribes: true
+            plugins: [[meminfo, "1s", "50ms"], [vmstat, "1s", "0s"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
         "#,
     );
 }

@@ -1,0 +1,57 @@
+//! While the checkpoint cannot be written, only hazardous reloads wait.
+
+use maestro::ldmsd::Verb;
+use maestro::report::catalog::daemon_settings::ReloadNeedsCheckpoint;
+use maestro::simulation::daemon::LdmsVersion;
+
+use crate::harness::clusters::{TREE, edited, read, with_store};
+use crate::harness::problems::{problem, problems};
+use crate::harness::scenarios::{name, running_world, sent};
+use crate::harness::world::SECOND_US;
+use crate::stores::rows_in;
+
+fn with_listener(tag: &str) -> String {
+    let plugin = format!("plugins:\n  hello_ldms_msg: {{ config: {{ message_tag: {tag} }} }}\n");
+    edited(TREE, &[("plugins:\n", &plugin), ("[ meminfo, loadavg ]", "[ meminfo, loadavg, hello_ldms_msg ]")])
+}
+
+#[test]
+fn hazardous_reload_waits_with_a_condition_and_everything_else_goes_on() {
+    let mut world = running_world(LdmsVersion::V45, &with_listener("old"));
+    world.history.expected_findings.push(ReloadNeedsCheckpoint::CODE);
+    world.set_checkpoint_failing(true);
+    let begin_us = world.now_us();
+    world.configure(read(&with_listener("new").replace("schema: loadavg", "schema: load")));
+    world.run_for(20 * SECOND_US);
+    let unloaded = sent(&world, begin_us, Verb::Term);
+    assert!(unloaded.len() == 6 && unloaded.iter().all(|(_, plugin)| plugin == "loadavg"), "{unloaded:?}");
+    assert_eq!(problems(&world), [problem(ReloadNeedsCheckpoint::CODE, "", "node-[1-6]")]);
+
+    world.kill(&name("agg-1"));
+    world.kill(&name("node-1"));
+    world.restart(&name("node-1"));
+    world.run_for(10 * SECOND_US);
+    assert!(world.sets_on(&name("top")).contains("node-1/meminfo"));
+    assert!(world.plugins_on(&name("node-1")).contains(&"hello_ldms_msg".to_owned()));
+
+    let repaired_us = world.now_us();
+    world.set_checkpoint_failing(false);
+    world.run_for(20 * SECOND_US);
+    assert_eq!(sent(&world, repaired_us, Verb::Term).len(), 5);
+    assert!(world.status().findings.iter().all(|condition| condition.code != ReloadNeedsCheckpoint::CODE));
+    world.assert_converges();
+}
+
+#[test]
+fn policy_of_a_bare_daemon_follows_the_load_that_waits_for_the_checkpoint() {
+    let mut world = running_world(LdmsVersion::V44, &with_store("name: store_sos, config: { path: /data }", ""));
+    world.set_checkpoint_failing(true);
+    world.kill(&name("top"));
+    let begin_us = world.now_us();
+    world.restart(&name("top"));
+    world.run_for(5 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::StrgpAdd).len(), 1);
+    assert!(rows_in(&mut world, 3, "memory") > 0);
+    world.set_checkpoint_failing(false);
+    world.assert_converges();
+}
