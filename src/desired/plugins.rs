@@ -144,7 +144,9 @@ impl<'a> DaemonPlugins<'a> {
             State::Current(found)
         } else if self.can_reload(name, &wanted.plugin, &plugin.set_names()) {
             State::Outdated(found)
-        } else if self.is_surely_configured(name) && !last_applied.is_unknown(entry) {
+        } else if (self.is_surely_configured(name) && !last_applied.is_unknown(entry))
+            || self.may_crash_on_config(plugin)
+        {
             State::Kept(found)
         } else if !last_applied.was_refused(entry)
             && PluginLibrary::named(&wanted.plugin).role() != PluginRole::Store
@@ -251,8 +253,10 @@ impl<'a> DaemonPlugins<'a> {
     /// daemon process, since a sampler may legitimately have no set (no such device on this node).
     fn loaded_sampler_steps(&self, plugin: &Instance<'a>, found: &ObservedPlugin, schedule: &Schedule) -> Vec<Step> {
         let Instance { name, wanted, entry, .. } = plugin;
-        if found.sets.is_empty() && !self.last_applied.holds(entry) {
-            let may_be_idle = found.library().expectation().may_be_idle() && !self.last_applied.was_refused(entry);
+        if found.sets.is_empty() && !self.last_applied.holds(entry) && !self.may_crash_on_config(plugin) {
+            let library = found.library();
+            let may_be_idle = (library.expectation().may_be_idle() || library.has(PluginProperty::CreatesSetLate))
+                && !self.last_applied.was_refused(entry);
             let accept = match self.version.numbering() {
                 _ if may_be_idle => (IDLE_SAMPLER_CONFIGURED, ""),
                 // Only its set shows that a sampler is configured.

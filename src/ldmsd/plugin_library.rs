@@ -60,6 +60,8 @@ pub(crate) enum PluginProperty {
     // Configuration.
     /// Every `config` crashes ldmsd.
     CrashesOnConfig,
+    /// A `config` crashes ldmsd if the plugin already has one.
+    CrashesOnSecondConfig,
     /// A `config` that lacks `option` crashes ldmsd, if it has all words of `given`.
     CrashesWithout {
         option: &'static str,
@@ -87,6 +89,8 @@ pub(crate) enum PluginProperty {
     HasAbout200Metrics,
     /// Messages trigger the samples, so the plugin creates metric sets even without an interval.
     SamplesMessages,
+    /// The metric set appears only with the first sample that succeeds, so its absence does not show a missing `config`.
+    CreatesSetLate,
     /// The plugin skips its samples without an error while its data source is absent.
     SkipsSamples,
     /// A metric set stays, without new samples, after its job has ended.

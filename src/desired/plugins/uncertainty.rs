@@ -54,7 +54,7 @@ impl DaemonPlugins<'_> {
             WriteAhead::No
         } else if change.sends(Verb::Term) && (is_fragile || self.has_job_set_readers(&plugin.name)) {
             WriteAhead::Required
-        } else if is_fragile || may_stay_incomplete {
+        } else if is_fragile || may_stay_incomplete || self.may_crash_on_config(plugin) {
             WriteAhead::IfPossible
         } else {
             WriteAhead::No
@@ -66,6 +66,12 @@ impl DaemonPlugins<'_> {
         self.observed.plugins.get(name).is_some_and(|found| {
             !self.config.job_set_readers(found.plugin.as_deref().unwrap_or(name), &set_names(found)).is_empty()
         })
+    }
+
+    /// Returns whether a loaded plugin may have a configuration, and would not survive another.
+    pub(super) fn may_crash_on_config(&self, plugin: &Instance<'_>) -> bool {
+        PluginLibrary::named(&plugin.wanted.plugin).has_on(self.version, PluginProperty::CrashesOnSecondConfig)
+            && !self.last_applied.was_refused(&plugin.entry)
     }
 
     /// Returns whether another `config` could hang the daemon, because the plugin has refused one, or may have.

@@ -129,7 +129,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin(
         "generic_sampler",
         Periodic,
-        &[Requires(&["mx"]), Reload, Rename, CrashesWithout { option: "producer", given: &[] }],
+        &[Requires(&["mx"]), Reload, Rename, CreatesSetLate, CrashesWithout { option: "producer", given: &[] }],
     ),
     plugin("gpumetrics", Periodic, &[Reload, Rename]),
     plugin("grptest", Periodic, &[]),
@@ -185,7 +185,9 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("meminfo", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema]),
     plugin("msr_interlagos", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("opa2", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("papi_sampler", EventDriven, &[ReadsMessages, KeepsEndedSets, HasSetsPerJob]).on(SINCE_4_5, &[Reload]),
+    plugin("papi_sampler", EventDriven, &[ReadsMessages, KeepsEndedSets, HasSetsPerJob])
+        .on(V4_4, &[CrashesOnSecondConfig])
+        .on(SINCE_4_5, &[Reload]),
     plugin("perfevent", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("perfevent2", Periodic, &[Reload, Rename, LoadTwice]),
     plugin("procdiskstats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
@@ -221,7 +223,6 @@ pub(super) static LIBRARIES: &[Entry] = &[
         Store,
         &[
             Requires(&["path"]),
-            Reload,
             Rename,
             NeedsContainer,
             NeedsExistingPath,

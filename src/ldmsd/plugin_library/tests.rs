@@ -24,6 +24,9 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
     let needs_use = (crashes_unused && can(Reload)).then_some(true);
     // A sampler that took no sample has not reached every state that can break a reload.
     let reloads = works(Trial::Reload).filter(|reloads| !reloads || works(Trial::Sample) != Some(false));
+    // Such a store must be unloaded before its policy returns, and its library must then be gone.
+    let may_reopen = is_fatal(Trial::ReplacePolicy) == Some(true) && (crashes_unused || version != LdmsVersion::V44);
+    let reloads = reloads.map(|reloads| reloads && !may_reopen);
     let claims = [
         ("exists", library.is_standard(), Some(true)),
         ("is a store", library.role() == PluginRole::Store, Some(facts.takes_policies())),
@@ -33,6 +36,7 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
         ("can be renamed", can(Rename), works(Trial::Rename)),
         ("takes a decomposition", can(Decompose), decomposes),
         ("crashes on config", has(CrashesOnConfig), is_fatal(Trial::Config)),
+        ("crashes on a second config", has(CrashesOnSecondConfig), is_fatal(Trial::ConfigTwice)),
         ("hangs after a refusal", has(HangsAfterRefusal), is_fatal(Trial::ConfigAfterRefusal)),
         ("accepts an empty ID", !has(RejectsEmptyComponentId), works(Trial::ConfigWithEmptyId)),
         ("must be used before term", has(UnloadNeedsUse), needs_use),

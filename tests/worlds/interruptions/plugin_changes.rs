@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use maestro::ldmsd::{Attribute, Verb};
+use maestro::report::catalog::daemon_settings::PluginNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
 
@@ -16,10 +17,12 @@ use crate::harness::variants::Variant;
 use crate::harness::world::{Interruption, SECOND_US, World};
 
 /// The plugins of CI. Each has a hazard of its own.
-const HAZARDOUS: [(&str, LdmsVersion); 8] = [
+const HAZARDOUS: [(&str, LdmsVersion); 10] = [
     ("blob_stream_writer", LdmsVersion::V45),
     ("darshan_stream_store", LdmsVersion::V44),
     ("hello_ldms_msg", LdmsVersion::V45),
+    ("papi_sampler", LdmsVersion::V44),
+    ("store_app", LdmsVersion::V45),
     ("store_avro_kafka", LdmsVersion::Main),
     ("store_flatfile", LdmsVersion::V44),
     ("store_kafka", LdmsVersion::V45),
@@ -70,6 +73,23 @@ struct PluginChange {
     meanwhile: Option<String>,
 }
 
+impl PluginChange {
+    /// Follows the advice to restart the sampler, if no command can find out whether its plugin is configured.
+    fn restart_if_undecidable(&self, world: &mut World) {
+        let is_undecidable = |facts: &PluginFacts| {
+            let trials = [Trial::ConfigTwice, Trial::UnloadUnconfigured];
+            self.after.contains(&facts.library)
+                && trials.map(|trial| facts.result(trial)) == [Some(TrialResult::Fatal); 2]
+        };
+        let is_advised = world.status().findings.iter().any(|condition| condition.code == PluginNeedsRestart::CODE);
+        if is_advised && PluginFacts::all(self.version).iter().any(is_undecidable) {
+            world.kill(&name("node"));
+            world.restart(&name("node"));
+            world.run_for(40 * SECOND_US);
+        }
+    }
+}
+
 impl Subject for PluginChange {
     fn name(&self) -> String {
         format!("{} on {:?}", self.label, self.version)
@@ -105,6 +125,7 @@ impl Subject for PluginChange {
 
     /// After a second edit, the result depends on how far the first has come. Only a crash is then a failure.
     fn settle(&self, world: &mut World) -> BTreeSet<String> {
+        self.restart_if_undecidable(world);
         let since_us = world.now_us();
         world.run_for(10 * SECOND_US);
         if self.meanwhile.is_some() {
