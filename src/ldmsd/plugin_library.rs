@@ -60,7 +60,7 @@ pub(crate) enum PluginProperty {
     // Configuration.
     /// Every `config` crashes ldmsd.
     CrashesOnConfig,
-    /// A `config` crashes ldmsd if the plugin already has one.
+    /// The plugin crashes at a second `config`. Only LDMS 4.4 passes one on.
     CrashesOnSecondConfig,
     /// A `config` that lacks `option` crashes ldmsd, if it has all words of `given`.
     CrashesWithout {

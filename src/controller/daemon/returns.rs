@@ -160,6 +160,13 @@ impl Reconciler {
                 // The sets that an upstream aggregator gets later arrive through `on_upstream_sets_returned`.
                 return state != CollectionState::NoSets || aggregators.is_none_or(|all| !all.contains(producer));
             }
+            // A share is offered all sets of its sampler, even if its own are gone.
+            let share =
+                site.group_of(&self.target.daemon).and_then(|group| group.producers.get(producer)?.share.as_ref());
+            let mut offered = self.observed.producers.get(producer).into_iter().flat_map(|found| &found.sets);
+            if share.is_some_and(|share| !offered.any(|set| share.sets.contains_key(&set.instance))) {
+                return true;
+            }
             // A move may have requested such a boost, together with those of the downstream levels.
             let is_needed = self.boosts.start_for(producer).is_none();
             if is_needed {

@@ -69,7 +69,7 @@ impl ProducerSplits {
         for (previous_name, mut splits) in std::mem::take(&mut self.groups) {
             if let Some(name) = successor(configured, state.members(&previous_name))
                 && let Some(group) = configured.groups.get(name)
-                && can_split(group)
+                && can_have_shares(group)
             {
                 splits.retain(|producer, _| group.producers.contains_key(producer));
                 self.groups.insert(name.clone(), splits);
@@ -131,7 +131,7 @@ impl ProducerSplits {
         }
         let known = self.groups.entry(context.name.clone()).or_default();
         found.retain(|producer, _| {
-            can_split(group) && group.producers.contains_key(producer) && !known.contains_key(producer)
+            can_have_shares(group) && group.producers.contains_key(producer) && !known.contains_key(producer)
         });
         let has_found = !found.is_empty();
         known.extend(found);
@@ -167,7 +167,8 @@ impl ProducerSplits {
     /// Splits the producers of a group that are too heavy for one aggregator. Returns whether there was one.
     fn split_heavy(&mut self, context: PlanContext<'_>) -> bool {
         let group = context.group;
-        if !can_split(group) {
+        // A group that has shrunk to one aggregator keeps its shares, because undoing a split loses a sample.
+        if group.aggregators.len() < 2 || !can_have_shares(group) {
             return false;
         }
         let is_split =
@@ -212,8 +213,8 @@ fn add_to_lightest(mut shares: Vec<&mut SchemasBySet>, new: BTreeMap<&String, &s
 }
 
 /// A group with subscriptions cannot split producers, because each message would arrive once for each share.
-fn can_split(group: &AggregatorGroup) -> bool {
-    group.aggregators.len() > 1 && group.subscriptions.is_empty()
+fn can_have_shares(group: &AggregatorGroup) -> bool {
+    group.subscriptions.is_empty()
 }
 
 /// Returns the weight of each set of a producer, or `None` if the producer cannot be split.

@@ -70,7 +70,8 @@ impl DaemonPlugins<'_> {
 
     /// Returns whether a loaded plugin may have a configuration, and would not survive another.
     pub(super) fn may_crash_on_config(&self, plugin: &Instance<'_>) -> bool {
-        PluginLibrary::named(&plugin.wanted.plugin).has_on(self.version, PluginProperty::CrashesOnSecondConfig)
+        PluginLibrary::named(&plugin.wanted.plugin).has(PluginProperty::CrashesOnSecondConfig)
+            && !refuses_second_config(&plugin.wanted.plugin, self.version)
             && !self.last_applied.was_refused(&plugin.entry)
     }
 

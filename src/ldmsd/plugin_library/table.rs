@@ -185,8 +185,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("meminfo", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema]),
     plugin("msr_interlagos", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("opa2", Periodic, &[Rename]).on(V4_4, &[Reload]),
-    plugin("papi_sampler", EventDriven, &[ReadsMessages, KeepsEndedSets, HasSetsPerJob])
-        .on(V4_4, &[CrashesOnSecondConfig])
+    plugin("papi_sampler", EventDriven, &[ReadsMessages, KeepsEndedSets, HasSetsPerJob, CrashesOnSecondConfig])
         .on(SINCE_4_5, &[Reload]),
     plugin("perfevent", Periodic, &[Rename]).on(V4_4, &[Reload]),
     plugin("perfevent2", Periodic, &[Reload, Rename, LoadTwice]),

@@ -36,7 +36,11 @@ fn contradictions(facts: &PluginFacts, version: LdmsVersion) -> Vec<String> {
         ("can be renamed", can(Rename), works(Trial::Rename)),
         ("takes a decomposition", can(Decompose), decomposes),
         ("crashes on config", has(CrashesOnConfig), is_fatal(Trial::Config)),
-        ("crashes on a second config", has(CrashesOnSecondConfig), is_fatal(Trial::ConfigTwice)),
+        (
+            "crashes on a second config",
+            has(CrashesOnSecondConfig) && version == LdmsVersion::V44,
+            is_fatal(Trial::ConfigTwice),
+        ),
         ("hangs after a refusal", has(HangsAfterRefusal), is_fatal(Trial::ConfigAfterRefusal)),
         ("accepts an empty ID", !has(RejectsEmptyComponentId), works(Trial::ConfigWithEmptyId)),
         ("must be used before term", has(UnloadNeedsUse), needs_use),
