@@ -23,8 +23,8 @@ pub(super) use self::unloading::is_used_up;
 use self::steps::{
     IDLE_SAMPLER_CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start, unload,
 };
-use self::uncertainty::{term_needs_config, tolerates_config};
-use self::unloading::{StoreUsers, reload, set_names};
+use self::uncertainty::tolerates_config;
+use self::unloading::{StoreUsers, reload, set_names, term_needs_config};
 use super::applied_key::AppliedKey;
 use super::change::{AppliedEntry, Change, Step};
 use super::comparison::Difference;

@@ -94,5 +94,6 @@ async fn nothing_is_sent_to_daemon_without_munged() {
     let error = munge_error(Client::connect(options(port, method(&nowhere))).await.unwrap_err());
     assert!(matches!(&error, MungeError::Service(text) if text.contains("nobody-listens-here")), "{error:?}");
     let (mut stream, _) = listener.accept().await.unwrap();
-    assert_eq!(stream.read(&mut [0; 16]).await.unwrap(), 0, "the client sent data to the daemon");
+    let read = stream.read(&mut [0; 16]).await.map_err(|error| error.kind());
+    assert_eq!(read, Err(std::io::ErrorKind::ConnectionReset), "the client sent data before its reset");
 }

@@ -77,7 +77,8 @@ fn new_interval_is_applied_to_plugin_without_update_hints() {
 fn refused_configuration_is_retried_without_unloading() {
     let plugin = wanted("stream_csv_store", None, path());
     let mut last_applied = LastApplied::default();
-    assert_eq!(sent(&plugin, 0, &last_applied), [""; 0], "somebody has loaded it, and nothing is known against it");
+    assert_eq!(sent(&plugin, 0, &last_applied), ["config"], "its configuration may have been interrupted");
+    assert_eq!(sent(&plugin, 0, &remembering(&plugin.configs)), [""; 0]);
     let refused = Change::recorded(
         Subject::Plugin("p".into()),
         load_and_start(&"p".into(), &plugin),

@@ -5,7 +5,7 @@
 //! are written ahead.
 
 use super::steps::{CONFIGURED, SAMPLER_CONFIGURED, configure};
-use super::unloading::{set_names, unloaded_entry};
+use super::unloading::{set_names, term_needs_config, unloaded_entry};
 use super::{DaemonPlugins, Instance, entry_of};
 use crate::desired::change::{Change, Step, WriteAhead};
 use crate::desired::config::PluginWanted;
@@ -89,12 +89,6 @@ impl DaemonPlugins<'_> {
             || (self.last_applied.is_unknown(entry)
                 && !options.all(|word| word.split('=').next().is_some_and(|option| library.knows(option))))
     }
-}
-
-/// Returns whether `term` harms the daemon unless the plugin has accepted a configuration.
-pub(super) fn term_needs_config(library: &str, version: LdmsVersion) -> bool {
-    let has = |property| PluginLibrary::named(library).has_on(version, property);
-    has(PluginProperty::UnloadNeedsUse) || has(PluginProperty::HangsAfterRefusal)
 }
 
 /// Returns whether ldmsd itself refuses a second `config`, so that the plugin never sees it.

@@ -5,7 +5,6 @@
 
 use super::DaemonPlugins;
 use super::steps::{load_and_start, stop, unload};
-use super::uncertainty::term_needs_config;
 use crate::desired::applied_key::AppliedKey;
 use crate::desired::change::{AppliedEntry, Change, Step, WriteAhead};
 use crate::desired::config::{DaemonConfig, PluginWanted};
@@ -221,4 +220,10 @@ pub(super) fn reload(name: &Name, wanted: &PluginWanted, users: &StoreUsers<'_>)
     steps.extend(unload(name, is_started));
     steps.extend(load_and_start(name, wanted));
     steps
+}
+
+/// Returns whether `term` harms the daemon unless the plugin has accepted a configuration.
+pub(super) fn term_needs_config(library: &str, version: LdmsVersion) -> bool {
+    let has = |property| PluginLibrary::named(library).has_on(version, property);
+    has(PluginProperty::UnloadNeedsUse) || has(PluginProperty::HangsAfterRefusal)
 }
