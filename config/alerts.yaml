@@ -132,6 +132,18 @@ groups:
             producers back automatically. If the aggregator is meant to stay down, run `maestro_ctrl drain {{
             $labels.aggregator }}`.
 
+      - alert: LdmsSamplesMissed
+        expr: max by (job) (maestro_conditions{code="SAMPLES_MISSED"}) > 0
+        for: 5m
+        labels: { severity: ticket, code: SAMPLES_MISSED }
+        annotations:
+          summary: "Aggregators of {{ $labels.job }} keep missing samples (count: {{ $value }})"
+          runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#samples_missed"
+          description: >-
+            An aggregator is steadily losing a share of its samples, because it is too slow or fetches too early.
+
+            Run `maestro_ctrl status` to see the aggregator, the share and the remedy.
+
       - alert: MaestroPaused
         expr: max by (job) (maestro_paused) == 1
         for: 1h

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     fn envelope(session: u64) -> Envelope {
-        let message = Message::ListSets { session, stores: false, senders: Vec::new() };
+        let message = Message::ListSets { session, stores: false, fetches: false, senders: Vec::new() };
         Envelope { message, lease: LeaseCheck::unlimited(), pending_changes: None }
     }
 

@@ -35,6 +35,8 @@ pub enum Message {
         /// Whether to query the write statistics (`store_time_stats`) of the storage policies too. With 3,000 sets,
         /// that takes the aggregator 0.3 s.
         stores: bool,
+        /// Whether to query the counters of each set's fetches (`update_time_stats`) too.
+        fetches: bool,
         /// The storage policies whose plugins are to report how many rows they have sent (`strgp_pi_stats`).
         senders: Vec<Name>,
     },

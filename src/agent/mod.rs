@@ -39,6 +39,7 @@ mod throttle;
 
 pub use connection_limiter::ConnectionLimiter;
 pub use driver::Agent;
+pub(crate) use driver::CLOCK_ORIGIN;
 pub use lease::LeaseCheck;
 pub use messages::{ApplyRequest, FailureKind, Message, Outcome, Report, Silence};
 pub use observed::{Collected, Observed, Scope};

@@ -9,8 +9,8 @@ use crate::ldmsd::observation::{
     NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PublishedSet,
     StartupSettings,
 };
-use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory};
-use crate::util::Name;
+use crate::ldmsd::status::{CollectedSet, FetchStats, PolicyStats, SenderStats, SetMemory};
+use crate::util::{MonoTime, Name};
 
 /// The parts of a daemon to query. The default scope is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -69,6 +69,8 @@ pub struct Collected {
     /// The write statistics of each storage policy; `None` if it was not requested, or if the query would crash the
     /// daemon.
     pub stored: Option<BTreeMap<Name, PolicyStats>>,
+    /// The counters of each set's fetches; `None` if they were not requested.
+    pub fetches: Option<FetchStats>,
     /// The `strgp_pi_stats` of each queried storage policy whose plugin reports how many rows it has sent.
     pub senders: BTreeMap<Name, SenderStats>,
 }
@@ -95,6 +97,8 @@ pub struct Observed {
     pub published: Option<LiteMap<String, PublishedSet>>,
     /// The newest sample of each plugin that has metric sets.
     pub newest: Option<LiteMap<Name, NewestSample>>,
+    /// When `newest` was requested, if it is the result of a routine query.
+    pub asked_at: Option<MonoTime>,
     pub at_start: Option<StartupSettings>,
     /// The collected metric sets whose timestamps were queried.
     pub samples: Option<Vec<CollectedSet>>,

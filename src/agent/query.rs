@@ -205,9 +205,11 @@ impl StatusQuery {
 
 /// Returns whether a command lists all objects of a kind, which can take seconds on a large aggregator.
 pub(super) fn lists_all_objects(command: &Command) -> bool {
-    use Verb::{PlugnSets, PrdcrSetStatus, PrdcrStatus, StoreTimeStats, UpdtrMatchList, UpdtrStatus};
-    matches!(command.verb, PrdcrStatus | PrdcrSetStatus | UpdtrStatus | UpdtrMatchList | PlugnSets | StoreTimeStats)
-        && command.get(Attribute::Name).is_none()
+    use Verb::{PlugnSets, PrdcrSetStatus, PrdcrStatus, StoreTimeStats, UpdateTimeStats, UpdtrMatchList, UpdtrStatus};
+    matches!(
+        command.verb,
+        PrdcrStatus | PrdcrSetStatus | UpdtrStatus | UpdtrMatchList | PlugnSets | StoreTimeStats | UpdateTimeStats
+    ) && command.get(Attribute::Name).is_none()
         && command.get(Attribute::Instance).is_none()
 }
 

@@ -104,6 +104,7 @@ enum Stage {
 #[derive(Debug)]
 struct SetListing {
     include_stores: bool,
+    include_fetches: bool,
     senders: Vec<Name>,
 }
 
@@ -152,8 +153,12 @@ impl Session {
                     self.schedule.probe_immediately();
                 }
             }
-            Message::ListSets { session, stores, senders } => {
-                self.requested_listing = (session == current).then_some(SetListing { include_stores: stores, senders });
+            Message::ListSets { session, stores, fetches, senders } => {
+                // A slow aggregator, whose counters matter most, may not have been sent the previous request.
+                let include_fetches =
+                    fetches || self.requested_listing.as_ref().is_some_and(|earlier| earlier.include_fetches);
+                self.requested_listing =
+                    (session == current).then_some(SetListing { include_stores: stores, include_fetches, senders });
             }
             Message::ApplyRequest(order) if order.session == current => {
                 self.queued_orders.push_back(QueuedRequest { order, lease, queued_at: now });

@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use super::advertising::advertisers_to_all;
 use super::config::{AdvertiserWanted, ProducerDefinition};
 use super::plugin_config::PerNodeOptions;
-use crate::config::model::{AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations};
+use crate::config::model::{
+    AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations, UpdaterMode,
+};
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 use crate::util::regex::Pattern;
@@ -25,6 +28,8 @@ pub struct IndexedCluster {
     groups: BTreeMap<Name, OnceLock<GroupProducers>>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
+    /// The result of [`Cluster::hint_delay`] for each group that has an `auto` updater.
+    pub(crate) hint_delays: BTreeMap<Name, Duration>,
     pub(super) per_node: PerNodeOptions,
     /// The `sets` patterns that select metric sets by name.
     pub(super) set_patterns: Vec<Pattern>,
@@ -46,7 +51,11 @@ impl IndexedCluster {
         let aggregators_below = aggregators_below(&cluster, &relations);
         let set_patterns = set_patterns(&cluster);
         let advertised_within = advertised_within(&cluster, &relations, &advertisers);
+        let has_auto = |group: &AggregatorGroup| group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
+        let with_auto = cluster.groups.iter().filter(|(_, group)| has_auto(group));
+        let hint_delays = with_auto.map(|(name, group)| (name.clone(), cluster.hint_delay(group))).collect();
         IndexedCluster {
+            hint_delays,
             cluster,
             relations,
             advertisers,
@@ -56,6 +65,13 @@ impl IndexedCluster {
             per_node,
             set_patterns,
         }
+    }
+
+    /// Returns whether an `auto` updater on any later level fetches the metric sets of an aggregator.
+    pub(crate) fn is_upstream_of_auto(&self, aggregator: &Name) -> bool {
+        self.relations.group_of(aggregator).is_some_and(|group| {
+            self.hint_delays.keys().any(|later| self.relations.all_upstream_groups(later).contains(group))
+        })
     }
 
     /// Takes over the plugins of a cluster that differs only in their schedules and options.

@@ -44,7 +44,7 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
     let existing = observed.updaters.keys().map(|on_daemon| {
         let configured = implemented_by(on_daemon, config, last_applied);
         let wanted = config.updaters.iter().find(|wanted| Some(&wanted.name) == configured);
-        (on_daemon, wanted.map(|wanted| WriteOnlyAttributes::of_updater(wanted)))
+        (on_daemon, wanted.map(|wanted| WriteOnlyAttributes::of_updater(wanted, config)))
     });
     let existing: Vec<_> = existing.collect();
     last_applied.updaters.review(existing.into_iter());

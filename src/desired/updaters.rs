@@ -105,7 +105,7 @@ fn replace(
     stops: &PendingStops,
     state: DaemonState<'_>,
 ) -> Change {
-    let entry = AppliedEntry::of_updater(on_daemon, WriteOnlyAttributes::of_updater(wanted));
+    let entry = AppliedEntry::of_updater(on_daemon, WriteOnlyAttributes::of_updater(wanted, state.config));
     let mut change = Change::recorded(subject, commands::add(on_daemon, wanted, state.present_to_delete()), entry);
     // A failover may depend on the new updater, so this change must not have to wait for a stop.
     let unused = retiring::surplus(replaced).into_iter().filter(|(_, found)| stops.served_by(found).is_empty());

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::config::ProducerWanted;
-use crate::config::model::{Producer, Updater};
+use super::config::{DaemonConfig, ProducerWanted};
+use crate::config::model::{Producer, Updater, UpdaterMode, configured_hint_delay};
 use crate::util::HasVariable;
 use crate::util::{Name, NameSet, Permission};
 
@@ -28,6 +28,9 @@ pub(super) struct WriteOnlyAttributes {
     /// A digest of an updater's set expressions, if they contain variables. A daemon reports only the expanded text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) variable_sets: Option<u32>,
+    /// The delay of an `auto` updater, if the environment sets one. A daemon reads it when it starts the updater.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) hint_delay_us: Option<u32>,
     /// Whether a producer was added without `auth`. LDMS 4.4 does not report the domain.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_default_auth: bool,
@@ -71,11 +74,12 @@ impl WriteOnlyAttributes {
             cache_ip: producer.cache_ip,
             limits: LimitFlags::of(producer),
             variable_sets: None,
+            hint_delay_us: None,
             has_default_auth: wanted.auth.is_none(),
         }
     }
 
-    pub(super) fn of_updater(updater: &Updater) -> WriteOnlyAttributes {
+    pub(super) fn of_updater(updater: &Updater, config: &DaemonConfig) -> WriteOnlyAttributes {
         let variable_sets = updater.sets.iter().any(|set| set.regex.has_variable()).then(|| {
             let text: String = updater.sets.iter().flat_map(|set| [set.field.word(), "=", &set.regex, " "]).collect();
             Sha256::digest(text)
@@ -83,9 +87,11 @@ impl WriteOnlyAttributes {
                 .take(size_of::<u32>())
                 .fold(0, |digest, byte| digest << 8 | u32::from(byte))
         });
+        let hint_delay = configured_hint_delay(&config.environment).filter(|_| updater.mode == UpdaterMode::Auto);
         WriteOnlyAttributes {
             perm: updater.perm.map(|Permission(bits)| bits),
             variable_sets,
+            hint_delay_us: hint_delay.and_then(|delay| u32::try_from(delay.as_micros()).ok()),
             ..WriteOnlyAttributes::default()
         }
     }

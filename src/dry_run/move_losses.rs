@@ -21,6 +21,8 @@ pub struct MoveLosses {
     pub handover: u64,
     pub crash: u64,
     pub hang: u64,
+    /// The part of each number that only metric sets with `set_array_card` lose.
+    pub buffered: u64,
 }
 
 impl From<Pace> for MoveLosses {
@@ -30,10 +32,13 @@ impl From<Pace> for MoveLosses {
         // Both owners collect during a handover, so only the downstream levels have a gap. maestro places it between
         // two samples, which is enough if they are a second apart.
         let has_gap = pace.has_downstream && pace.interval() < SETTLING_TIME;
+        // A new copy gets the samples from the first place of the buffer on, wherever the newest is.
+        let buffered = pace.buffered_samples;
         MoveLosses {
-            handover: if has_gap { lost_in(HANDOVER_GAP) } else { 0 },
-            crash: lost_in(CRASH_GAP),
-            hang: lost_in(if pace.has_downstream { HANG_GAP } else { UNWITNESSED_HANG_GAP }),
+            handover: buffered + if has_gap { lost_in(HANDOVER_GAP) } else { 0 },
+            crash: buffered + lost_in(CRASH_GAP),
+            hang: buffered + lost_in(if pace.has_downstream { HANG_GAP } else { UNWITNESSED_HANG_GAP }),
+            buffered,
         }
     }
 }
@@ -50,7 +55,8 @@ mod tests {
             row.split('|').filter_map(|cell| cell.split_once('/')?.0.trim().parse().ok()).collect()
         };
         let predicted = |has_downstream, cause: fn(MoveLosses) -> u64| {
-            [250, 1_000, 2_000, 5_000, 10_000].map(|ms| cause(Pace { interval_us: ms * 1_000, has_downstream }.into()))
+            [250, 1_000, 2_000, 5_000, 10_000]
+                .map(|ms| cause(Pace { interval_us: ms * 1_000, has_downstream, buffered_samples: 0 }.into()))
         };
         assert_eq!(lost("Drain, return or rebalancing, below"), predicted(true, |losses| losses.handover));
         assert_eq!(lost("Drain, return or rebalancing, on the last"), predicted(false, |losses| losses.handover));

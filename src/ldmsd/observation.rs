@@ -11,8 +11,8 @@ use litemap::LiteMap;
 use serde::{Deserialize, Deserializer};
 
 use super::status::field::{flag, is_running, number, number_or_zero, optional_text};
+use super::status::{SET_GROUP_SCHEMA, SetInfo, SetOrigin};
 pub use super::status::{SetAccess, SetState, UpdateHint};
-use super::status::{SetInfo, SetOrigin};
 use super::{LdmsVersion, Numbering};
 use crate::ldmsd::plugin_library::PluginLibrary;
 use crate::util::shared::ShrinkToFit;
@@ -78,8 +78,15 @@ pub struct ObservedProducer {
     pub kind: String,
     #[serde(default)]
     pub state: ProducerState,
-    #[serde(default)]
+    /// The sets of set groups are left out.
+    #[serde(default, deserialize_with = "without_set_groups")]
     pub sets: Vec<ObservedProducerSet>,
+}
+
+fn without_set_groups<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<ObservedProducerSet>, D::Error> {
+    let mut sets = Vec::<ObservedProducerSet>::deserialize(deserializer)?;
+    sets.retain(|set| *set.schema != *SET_GROUP_SCHEMA);
+    Ok(sets)
 }
 
 impl ObservedProducer {
@@ -403,7 +410,7 @@ impl Observation {
 
     /// Returns the sets in a directory that the daemon publishes itself.
     pub(crate) fn published_from(directory: &[SetInfo]) -> LiteMap<String, PublishedSet> {
-        let own = directory.iter().filter(|set| set.origin != SetOrigin::Remote);
+        let own = directory.iter().filter(|set| set.origin != SetOrigin::Remote && set.schema != SET_GROUP_SCHEMA);
         own.map(|set| {
             let published = PublishedSet {
                 schema: set.schema.clone(),

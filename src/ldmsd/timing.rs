@@ -20,3 +20,5 @@ pub(crate) const TIME_PER_SET: Duration = Duration::from_micros(10);
 pub(crate) const TIME_PER_ENTRY: Duration = Duration::from_micros(3);
 /// The CPU time for testing the name of one set against an alternation of a few hundred names.
 pub(crate) const TIME_PER_MATCH: Duration = Duration::from_nanos(250);
+/// The clock error that the default offsets and the margins of a move tolerate at any interval from 1 s on.
+pub(crate) const CLOCK_TOLERANCE: Duration = Duration::from_millis(100);

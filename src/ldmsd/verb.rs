@@ -202,6 +202,7 @@ impl Verb {
                 | Verb::StrgpPiStats
                 | Verb::UpdtrStatus
                 | Verb::UpdtrTask
+                | Verb::UpdateTimeStats
                 | Verb::UpdtrMatchList
                 | Verb::PlugnStatus
                 | Verb::PlugnSets

@@ -25,6 +25,8 @@ pub type Reports = Flatten<array::IntoIter<Option<Report>, 2>>;
 pub struct VirtualAgent {
     target: Shared<Target>,
     settings: Arc<AgentSettings>,
+    /// The time that is [`MonoTime::ORIGIN`] for the controller.
+    origin_us: u64,
     /// `None` while disconnected.
     session: Option<Session>,
     is_up: bool,
@@ -34,10 +36,11 @@ pub struct VirtualAgent {
 }
 
 impl VirtualAgent {
-    pub fn new(target: Shared<Target>, settings: Arc<AgentSettings>) -> VirtualAgent {
+    pub fn new(target: Shared<Target>, settings: Arc<AgentSettings>, origin_us: u64) -> VirtualAgent {
         VirtualAgent {
             target,
             settings,
+            origin_us,
             session: None,
             is_up: false,
             backoff: ReconnectBackoff::default(),
@@ -64,7 +67,7 @@ impl VirtualAgent {
             Arc::clone(&self.settings),
             self.target.sections,
             connected,
-            MonoTime::from_micros(now_us),
+            MonoTime::from_micros(now_us - self.origin_us),
         ));
         self.scheduled_wake_us = None;
     }
@@ -74,14 +77,14 @@ impl VirtualAgent {
             self.target.sections = *sections;
         }
         if let Some(session) = &mut self.session {
-            session.on_message(message, lease, MonoTime::from_micros(now_us));
+            session.on_message(message, lease, MonoTime::from_micros(now_us - self.origin_us));
         }
     }
 
     /// Returns the next commands to send, if any. Call this again after every input.
     pub fn next_batch(&mut self, now_us: u64) -> Option<Batch> {
         let session = self.session.as_mut()?;
-        let now = MonoTime::from_micros(now_us);
+        let now = MonoTime::from_micros(now_us - self.origin_us);
         let mut batch = session.next_batch(now);
         while session.awaits_read_back() {
             session.allow_read_back();
@@ -92,7 +95,7 @@ impl VirtualAgent {
 
     /// Returns the latest time at which to poll for the next batch, or `None` while disconnected.
     pub fn deadline_us(&self) -> Option<u64> {
-        self.session.as_ref()?.next_deadline().map(MonoTime::as_micros)
+        self.session.as_ref()?.next_deadline().map(|deadline| deadline.as_micros() + self.origin_us)
     }
 
     /// Returns when to call [`VirtualAgent::wake`], unless a call is already scheduled by then.
@@ -105,7 +108,7 @@ impl VirtualAgent {
     pub fn wake(&mut self, now_us: u64) -> Reports {
         let is_due = self.scheduled_wake_us.take_if(|at_us| *at_us <= now_us).is_some();
         let report = match &mut self.session {
-            Some(session) if is_due => session.on_timeout(MonoTime::from_micros(now_us)),
+            Some(session) if is_due => session.on_timeout(MonoTime::from_micros(now_us - self.origin_us)),
             _ => None,
         };
         self.reports(report)
@@ -113,7 +116,7 @@ impl VirtualAgent {
 
     /// Handles the daemon's replies to a batch.
     pub fn on_replies(&mut self, replies: &[Reply], directory: Option<&str>, now_us: u64) -> Reports {
-        let now = MonoTime::from_micros(now_us);
+        let now = MonoTime::from_micros(now_us - self.origin_us);
         let mut report = None;
         if let Some(session) = &mut self.session {
             for reply in replies {

@@ -22,12 +22,20 @@ pub(super) fn parse_sets<'r>(responses: impl Iterator<Item = &'r Response>) -> V
     responses.filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect()
 }
 
-/// Returns the queries for all collected metric sets, and optionally for the write statistics of the storage policies.
-pub(in crate::agent) fn commands_for_all(include_stores: bool, senders: &[Name]) -> Vec<Command> {
+/// Returns the queries for all collected metric sets, and optionally for the statistics of their writes and fetches.
+pub(in crate::agent) fn commands_for_all(
+    include_stores: bool,
+    include_fetches: bool,
+    senders: &[Name],
+) -> Vec<Command> {
     // `daemon_status` comes first because its timeout is short, so a daemon that hangs is noticed sooner.
     let mut commands = vec![Command::new(Verb::DaemonStatus), set_memory_command(), Command::new(Verb::PrdcrSetStatus)];
     if include_stores {
         commands.push(Command::new(Verb::StoreTimeStats));
+    }
+    if include_fetches {
+        // Without `summary`, the development branch can respond with invalid JSON. With `name`, ldmsd leaks the updater.
+        commands.push(Command::new(Verb::UpdateTimeStats).with(Attribute::Summary, "true"));
     }
     commands.extend(senders.iter().map(|policy| Command::new(Verb::StrgpPiStats).with(Attribute::Name, policy)));
     commands
@@ -48,6 +56,7 @@ pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) 
         is_too_large: false,
         memory: parse_json(memory),
         stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
+        fetches: responses_to(Verb::UpdateTimeStats).find_map(|(_, response)| parse_json(response)),
         senders: senders.collect(),
     })
 }

@@ -139,7 +139,11 @@ impl Session {
 
     fn set_listing_request(&self, listing: &SetListing) -> Request {
         let is_store_query_safe = self.hazards.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
-        let commands = metric_sets::commands_for_all(listing.include_stores && is_store_query_safe, &listing.senders);
+        let commands = metric_sets::commands_for_all(
+            listing.include_stores && is_store_query_safe,
+            listing.include_fetches,
+            &listing.senders,
+        );
         Request { purpose: Purpose::SetListing, commands }
     }
 }

@@ -109,7 +109,8 @@ impl Session {
         duration: Duration,
         now: MonoTime,
     ) -> Report {
-        let (observed, mut fingerprint) = query.parse(responses, directory);
+        let (mut observed, mut fingerprint) = query.parse(responses, directory);
+        observed.asked_at = observed.newest.is_some().then(|| now - duration);
         self.is_version_known |= observed.version.is_some();
         if !query.is_full() {
             // Commands since the last full query may have changed parts that this query did not cover. Keeping the old

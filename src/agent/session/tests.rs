@@ -470,7 +470,7 @@ fn busy_daemon_refuses_nothing_and_is_queried_in_full_afterwards() {
 #[test]
 fn listing_beyond_the_limit_is_reported_without_sets() {
     let mut fixture = Fixture::up();
-    let request = Message::ListSets { session: SESSION, stores: false, senders: Vec::new() };
+    let request = Message::ListSets { session: SESSION, stores: false, fetches: false, senders: Vec::new() };
     fixture.session.on_message(request, LeaseCheck::unlimited(), fixture.now);
     fixture.send_batch();
     while fixture.in_flight[0].verb != Verb::PrdcrSetStatus {

@@ -160,13 +160,14 @@ record! {
     pub struct Updater: "an updater" {
         /// The name `updtr_N`, where N counts the updaters of the whole YAML.
         name: Name as External;
-        /// `pull` fetches at every `interval`. `auto` fetches each metric set at the interval that its sampler hints.
+        /// `pull` fetches at every `interval`. `auto` fetches each metric set on the schedule that its producer hints.
         /// With `onchange`, the producer sends each new sample. With `push`, it sends only what its owner pushes:
         /// aggregators do that, and the sampler plugins of LDMS do not. On the LDMS development branch, maestro
         /// replaces these two modes with `pull`.
         /// Type: `pull`, `auto`, `push`, `onchange`. Default: `pull`.
         mode: UpdaterMode = "mode", "updtr_add auto_interval=", "updtr_add push=";
-        /// Time between two fetches, at least 1 ms.
+        /// Time between two fetches, at least 1 ms. With `onchange` and `push`, the time between two requests for new
+        /// metric sets.
         /// Type: duration. Required.
         interval: Interval = "interval", "updtr_add interval=";
         /// Delay of each fetch from the start of the interval, at most half of the interval. By default, a `pull`

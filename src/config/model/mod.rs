@@ -38,7 +38,7 @@ pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};
 pub(crate) use exemptions::{ExemptionMap, UNTIL_UP_LIMIT};
 pub use lookup::{UnknownNames, find_daemons};
 pub use offsets::Collision;
-pub(crate) use offsets::Fetch;
+pub(crate) use offsets::{Fetch, HINT_DELAY_VARIABLE, configured_hint_delay};
 pub use pace::Pace;
 pub(crate) use plugin::may_be_same_set;
 pub use plugin::{Advertiser, AdvertiserTarget, Plugin, PluginConfig, SamplerGroup};

@@ -21,8 +21,8 @@ const LEVEL_DELAY_US: u64 = MIN_DELAY_US + FETCH_DURATION_US;
 const MIN_DELAY_US: u64 = micros(TICK_TIME);
 /// A fetch that begins less than this long before the tick of a source may still be running at that tick.
 const FETCH_DURATION_US: u64 = micros(FETCH_TIME);
-/// The delay after the hinted offset of a metric set at which an `auto` updater fetches the set.
-const AFTER_HINT_US: u64 = micros(HINT_DELAY);
+/// The environment variable of ldmsd that replaces [`HINT_DELAY`], in microseconds.
+pub(crate) const HINT_DELAY_VARIABLE: &str = "LDMSD_UPDTR_OFFSET_INCR";
 /// How long after a tick its sample must still be on offer, so that a copy that the tick looks up can fetch it.
 const FIRST_FETCH_WINDOW_US: u64 = micros(SETTLING_TIME) + 2 * LEVEL_DELAY_US;
 /// The intervals at which moves wait for a tick. Below them, a new copy takes longer than an interval. Above them, a
@@ -37,7 +37,7 @@ pub(crate) struct Fetch {
     pub(crate) on_offer_for: Duration,
 }
 
-/// An updater whose configured offset is too close to that of its sources.
+/// An updater whose offset is too close to that of its sources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Collision {
     /// The group of aggregators that has the updater.
@@ -45,6 +45,8 @@ pub struct Collision {
     pub updater: Name,
     /// The time from the tick of the source to the fetch, in microseconds. Negative if the updater ticks first.
     pub after_us: i64,
+    /// maestro has chosen the offset, and the sources leave no room for a better one.
+    pub is_chosen: bool,
 }
 
 impl Collision {
@@ -55,6 +57,14 @@ impl Collision {
     /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
     pub const SIMULTANEOUS: &str =
         "pulls at the same instant as its producers update, and misses up to 29% of the samples";
+
+    pub(crate) fn help(&self) -> &'static str {
+        if self.is_chosen {
+            "give the sampler plugins fewer different offsets, so that they leave a gap"
+        } else {
+            Collision::HELP
+        }
+    }
 
     /// Describes the collision and its effect, as a sentence without its subject, the updater.
     pub(crate) fn describe(&self) -> String {
@@ -75,8 +85,9 @@ impl Cluster {
             plugin.offset.get_or_insert_with(|| Interval::from_us(0));
         }
         for updater in self.groups.values_mut().flat_map(|group| &mut group.updaters) {
-            if let Some(offset_us) = offsets.get(&updater.name).and_then(|us| i64::try_from(*us).ok()) {
-                updater.offset = Some(Interval::from_us(offset_us));
+            if let Some(Ticks { offset_us, interval_us }) = offsets.get(&updater.name) {
+                let earlier_us = if *offset_us > interval_us / 2 { *interval_us } else { 0 };
+                updater.offset = Some(Interval::from_us(offset_us.cast_signed() - earlier_us.cast_signed()));
             }
         }
     }
@@ -95,15 +106,33 @@ impl Cluster {
     pub(crate) fn fetches(&self, relations: &Relations) -> BTreeMap<Name, Vec<Fetch>> {
         OffsetPass::through(self, relations).fetches
     }
+
+    /// Returns when the fastest sources of each push updater send their samples.
+    pub(crate) fn pushes(&self, relations: &Relations) -> BTreeMap<Name, Ticks> {
+        OffsetPass::through(self, relations).pushes
+    }
+
+    /// Returns how long after the hinted offset of a metric set the `auto` updaters of a group fetch it, at the earliest.
+    pub(crate) fn hint_delay(&self, group: &AggregatorGroup) -> Duration {
+        let daemons = group.aggregators.iter().filter_map(|name| self.daemons.get(name));
+        daemons
+            .map(|daemon| configured_hint_delay(&daemon.environment).unwrap_or(HINT_DELAY))
+            .min()
+            .unwrap_or(HINT_DELAY)
+    }
+}
+
+pub(crate) fn configured_hint_delay(environment: &BTreeMap<String, String>) -> Option<Duration> {
+    environment.get(HINT_DELAY_VARIABLE)?.parse::<u32>().ok().map(|us| Duration::from_micros(us.into()))
 }
 
 impl Updater {
     /// Returns how long after the start of a sample the updater has its last chance to fetch that sample. Returns
     /// `None` if the updater has no known schedule.
-    pub(crate) fn fetch_delay(&self, samples: Ticks) -> Option<Duration> {
+    pub(crate) fn fetch_delay(&self, samples: Ticks, hint_delay: Duration) -> Option<Duration> {
         let delay_us = match self.mode {
             UpdaterMode::Push | UpdaterMode::OnChange => return None,
-            UpdaterMode::Auto => AFTER_HINT_US,
+            UpdaterMode::Auto => micros(hint_delay),
             UpdaterMode::Pull => {
                 let fetches = Ticks::of(Some(&self.interval), self.offset.as_ref())?;
                 let (shorter_us, longer_us) =
@@ -120,20 +149,20 @@ impl Updater {
     }
 }
 
-/// Returns whether maestro has to choose the offset. Only a `pull` updater has its own schedule.
-fn lacks_offset(updater: &Updater) -> bool {
-    updater.offset.is_none() && updater.mode == UpdaterMode::Pull
+fn delayed(ticks: Ticks, delay: Duration) -> Ticks {
+    Ticks { offset_us: (ticks.offset_us + micros(delay)) % ticks.interval_us, ..ticks }
 }
 
 /// Chooses omitted updater offsets and finds collisions, in one pass through the aggregator levels from the samplers
 /// up.
 #[derive(Default)]
 struct OffsetPass {
-    /// The chosen offsets of the updaters that have no configured offset, in microseconds.
-    offsets: BTreeMap<Name, u64>,
+    /// The chosen schedules of the updaters that have no configured offset.
+    offsets: BTreeMap<Name, Ticks>,
     collisions: Vec<Collision>,
     in_step: BTreeMap<Name, Ticks>,
     fetches: BTreeMap<Name, Vec<Fetch>>,
+    pushes: BTreeMap<Name, Ticks>,
 }
 
 /// The position of a group among the aggregator levels.
@@ -166,7 +195,15 @@ impl OffsetPass {
             let mut own = plugin_ticks(cluster, &group.plugins);
             let level = Level { count: levels.into(), remaining: u64::from(levels - relations.level_of(name)) + 1 };
             for updater in &group.updaters {
-                let fetches = pass.schedule_updater(name, updater, &below, level);
+                let fetches = match updater.mode {
+                    UpdaterMode::Pull => pass.schedule_updater(name, updater, &below, level),
+                    UpdaterMode::Auto => below.iter().map(|ticks| delayed(*ticks, cluster.hint_delay(group))).collect(),
+                    UpdaterMode::Push | UpdaterMode::OnChange => {
+                        let fastest = below.iter().min_by_key(|ticks| ticks.interval_us);
+                        pass.pushes.extend(fastest.map(|ticks| (updater.name.clone(), *ticks)));
+                        below.clone()
+                    }
+                };
                 if matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto) && !fetches.is_empty() {
                     let fetch = |ticks: &Ticks| Fetch { ticks: *ticks, on_offer_for: on_offer_for(*ticks, &below) };
                     pass.fetches.insert(updater.name.clone(), fetches.iter().map(fetch).collect());
@@ -182,7 +219,7 @@ impl OffsetPass {
         pass
     }
 
-    /// Returns the schedules on which an updater of `group` receives new samples from sources with the schedules
+    /// Returns the schedules on which a `pull` updater of `group` receives new samples from sources with the schedules
     /// `below`. Records the chosen offset or a collision.
     fn schedule_updater(
         &mut self,
@@ -191,20 +228,21 @@ impl OffsetPass {
         below: &BTreeSet<Ticks>,
         level: Level,
     ) -> BTreeSet<Ticks> {
-        let late = |ticks: &Ticks, us: u64| Ticks { offset_us: (ticks.offset_us + us) % ticks.interval_us, ..*ticks };
-        match updater.mode {
-            UpdaterMode::Push | UpdaterMode::OnChange => return below.clone(),
-            UpdaterMode::Auto => return below.iter().map(|ticks| late(ticks, AFTER_HINT_US)).collect(),
-            UpdaterMode::Pull => {}
-        }
         let Some(mut ticks) = Ticks::of(Some(&updater.interval), updater.offset.as_ref()) else {
             return BTreeSet::new();
         };
-        if lacks_offset(updater) {
+        let is_chosen = updater.offset.is_none();
+        if is_chosen {
             ticks.offset_us = offset_after_sources(below, ticks.interval_us, level);
-            self.offsets.insert(updater.name.clone(), ticks.offset_us);
-        } else if let Some(after_us) = below.iter().find_map(|below| collision_delay_us(ticks, *below)) {
-            self.collisions.push(Collision { group: group.clone(), updater: updater.name.clone(), after_us });
+            self.offsets.insert(updater.name.clone(), ticks);
+        }
+        if let Some(after_us) = below.iter().find_map(|below| collision_delay_us(ticks, *below)) {
+            self.collisions.push(Collision {
+                group: group.clone(),
+                updater: updater.name.clone(),
+                after_us,
+                is_chosen,
+            });
         }
         BTreeSet::from([ticks])
     }
@@ -253,10 +291,25 @@ fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, level: Level)
             Some(source_us + gap_us.min(max_us.checked_sub(source_us)? / levels))
         })
     };
-    let next_interval = below.iter().all(|source| collision_delay_us(ticks(0), *source).is_none()).then_some(0);
+    let is_clear =
+        |offset_us: &u64| below.iter().all(|source| collision_delay_us(ticks(*offset_us), *source).is_none());
+    let next_interval = Some(0).filter(is_clear);
     let mut candidates = after_sources(level.remaining).chain(next_interval).chain(after_sources(1)).chain([0]);
     let is_free = |offset_us: &u64| below.iter().all(|source| after_us(ticks(*offset_us), *source) >= min_gap_us);
-    candidates.find(is_free).unwrap_or(min_gap_us)
+    let usual =
+        candidates.find(|offset_us| is_free(offset_us) && is_clear(offset_us)).or(Some(min_gap_us).filter(is_clear));
+    usual.or_else(|| offset_in_largest_gap(below, interval_us, gap_us)).unwrap_or(min_gap_us)
+}
+
+/// Returns an offset in the longest time without a tick of a source of this interval, at most `delay_us` after its start.
+fn offset_in_largest_gap(below: &BTreeSet<Ticks>, interval_us: u64, delay_us: u64) -> Option<u64> {
+    let offsets: Vec<u64> =
+        below.iter().filter(|source| source.interval_us == interval_us).map(|source| source.offset_us).collect();
+    let ends = offsets.iter().skip(1).copied().chain([offsets.first()? + interval_us]);
+    let (length_us, start_us) =
+        offsets.iter().zip(ends).map(|(start_us, end_us)| (end_us - start_us, start_us)).max()?;
+    // A sample needs twice as much room before a fetch as the fetch needs before the next sample.
+    Some((start_us + delay_us.min(length_us / 3 * 2 + 1)) % interval_us)
 }
 
 /// Returns the microseconds from a tick of the source to the next tick of the updater.
@@ -352,6 +405,26 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         assert_eq!(collisions(&at("110ms"), &at("210ms")), []);
         assert_eq!(collisions("interval: 1s", "interval: 1s"), []);
         assert_eq!(collisions("interval: 5s, offset: 0", "interval: 1s, offset: 0"), [], "nothing is lost by it");
+    }
+
+    #[test]
+    fn staggered_plugins_get_a_fetch_in_their_largest_gap_or_a_warning() {
+        let staggered = |offsets_ms: &[i64]| {
+            let mut cluster = cluster("interval: 1s", "interval: 1s", "interval: 1s");
+            for offset_ms in offsets_ms {
+                let (key, mut plugin) =
+                    (Name::from(format!("m{offset_ms}")), cluster.plugins[&Name::from("m")].clone());
+                plugin.offset = Some(Interval::from_us(offset_ms * 1_000));
+                cluster.samplers.values_mut().for_each(|group| group.plugins.push(key.clone()));
+                cluster.plugins.insert(key, plugin);
+            }
+            let collisions = cluster.collisions(&Relations::of(&cluster));
+            cluster.fill_in_omitted_offsets();
+            let offset_us = cluster.groups[&Name::from("a")].updaters[0].offset.as_ref().and_then(Interval::us);
+            (offset_us, Vec::from_iter(collisions.iter().map(|collision| collision.is_chosen)))
+        };
+        assert_eq!(staggered(&[150, 300, 450]), (Some(-400_000), vec![]));
+        assert_eq!(staggered(&[100, 200, 300, 400, 500, -400, -300, -200, -100]).1, [true]);
     }
 
     #[test]

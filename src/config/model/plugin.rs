@@ -50,6 +50,12 @@ impl Plugin {
         self.config.iter().flat_map(PluginConfig::words).find(|(other, _)| *other == key).map(|(_, value)| value)
     }
 
+    /// Returns how many of its latest samples the plugin's metric set holds (`set_array_card`).
+    pub(crate) fn buffered_samples(&self) -> u64 {
+        let cards = self.config.iter().flat_map(|config| config.values_of("set_array_card"));
+        cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
+    }
+
     pub(crate) fn makes_sets(&self) -> bool {
         self.interval.is_some() || self.samples_messages()
     }

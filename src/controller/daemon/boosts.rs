@@ -7,9 +7,10 @@
 //! runs until its sets have a sample, or make no more progress. A silence of the daemon restarts its timeouts.
 //!
 //! A regular updater that starts between a multiple of its interval and its offset skips that tick. A boost that ends
-//! before the skipped tick is repeated then.
+//! before the skipped tick is repeated then. For push updaters, see [`bridges`].
 
 mod boost;
+mod bridges;
 mod pace;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use self::boost::{Boost, RegularUpdater};
+use self::bridges::Bridges;
 use self::pace::{JUST_MORE_THAN_A_SECOND, interval_for};
 use crate::agent::Scope;
 use crate::config::model::Updater;
@@ -26,8 +28,9 @@ use crate::controller::facts::update_schedule::ExactTiming;
 use crate::controller::facts::view::offered_sets;
 use crate::desired::BoostConfig;
 use crate::ldmsd::Observation;
+use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::status::CollectedSet;
-use crate::util::time::{earlier, times};
+use crate::util::time::times;
 use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// The time between two queries for the samples of a few boosted sets.
@@ -50,6 +53,7 @@ pub(in crate::controller) struct BoostSources {
 #[derive(Debug, Default)]
 pub(in crate::controller) struct Boosts {
     active: Vec<Boost>,
+    bridges: Bridges,
     /// The number of boosts so far, which makes their names unique.
     created: u64,
     next_poll_at: MonoTime,
@@ -127,6 +131,34 @@ impl Boosts {
         self.regular_started_at
     }
 
+    /// Bridges the pushes that the stop of an updater will cancel. Returns whether that takes new temporary updaters.
+    pub(super) fn prepare_stop(&mut self, stopped: &ObservedUpdater, observed: &Observation, now: Now) -> bool {
+        let new_name = || {
+            self.created += 1;
+            boost_name(self.created, now)
+        };
+        self.bridges.prepare_stop(stopped, observed, new_name, now.mono)
+    }
+
+    /// `hints_matter` says whether an `auto` updater downstream follows this daemon's update hints.
+    pub(super) fn poll_bridges(&mut self, observed: &Observation, hints_matter: bool, now: Now) {
+        let new_name = || {
+            self.created += 1;
+            boost_name(self.created, now)
+        };
+        self.bridges.poll(observed, hints_matter, new_name, now);
+    }
+
+    /// Returns until when the stop of an updater waits for the temporary updaters of [`Self::prepare_stop`].
+    pub(super) fn bridge_awaited_until(
+        &self,
+        stopped: &Name,
+        observed: &Observation,
+        now: MonoTime,
+    ) -> Option<MonoTime> {
+        self.bridges.awaited_until(stopped, observed, now)
+    }
+
     /// Ends the boosts that have timed out or would gain nothing, and paces the others. Returns whether one has ended.
     pub(super) fn poll(&mut self, observed: &Observation, sources: &BoostSources, now: Now) -> bool {
         let count = self.active.len();
@@ -158,7 +190,8 @@ impl Boosts {
 
     /// Returns the boosts that the daemon should run now.
     pub(super) fn due(&self, now: MonoTime) -> Vec<BoostConfig> {
-        self.active.iter().filter(|boost| boost.is_due(now)).map(|boost| boost.config().clone()).collect()
+        let due = self.active.iter().filter(|boost| boost.is_due(now)).map(Boost::config);
+        due.chain(self.bridges.configs()).cloned().collect()
     }
 
     /// Returns the query for the samples of the boosted sets, if it is due.
@@ -195,6 +228,9 @@ impl Boosts {
                 producers.extend(boost.config().producers.iter().cloned());
             }
             let skipped = self.regular_started_at.and_then(|started_at| boost.skipped_tick(started_at, now.wall));
+            if skipped.is_none() && boost.kind != BoostKind::Probe && boost.stands_in_for_push() {
+                self.bridges.extend_boost(boost.config().clone());
+            }
             skipped.inspect(|tick| boost.repeat_at(now.mono + (*tick - now.wall))).is_some()
         });
         producers
@@ -208,7 +244,7 @@ impl Boosts {
     /// Returns when a boost starts or times out.
     pub(super) fn next_deadline(&self, now: MonoTime) -> Option<MonoTime> {
         let starts = self.active.iter().map(Boost::starts_at).filter(|starts_at| now < *starts_at);
-        earlier(starts.min(), self.active.iter().map(Boost::deadline).min())
+        starts.chain(self.active.iter().map(Boost::deadline)).chain(self.bridges.next_deadline()).min()
     }
 
     /// Returns when a boost for all sets of a producer starts, or has started.
@@ -268,6 +304,7 @@ impl Boosts {
 
     pub(super) fn clear(&mut self) {
         self.active.clear();
+        self.bridges = Bridges::default();
     }
 
     fn of_new_copies(&self, producer: &Name) -> impl Iterator<Item = &Boost> {

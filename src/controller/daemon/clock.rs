@@ -1,8 +1,11 @@
 //! Detects a wrong clock on a daemon's host. Samples carry the host's time, so a wrong clock distorts any comparison
 //! between hosts.
 
+mod small_errors;
+
 use std::time::Duration;
 
+use self::small_errors::SmallError;
 use crate::controller::facts::finding::Finding;
 use crate::report::catalog::daemons::ClockSkew;
 use crate::util::Name;
@@ -61,6 +64,9 @@ pub(super) struct HostClock {
     suspected: Skew,
     /// The skew that two consecutive samples have shown.
     confirmed: Skew,
+    /// When the last poll was sent, if that is known.
+    asked_at: Option<MonoTime>,
+    small_error: SmallError,
 }
 
 impl HostClock {
@@ -72,6 +78,25 @@ impl HostClock {
     /// Forgets the time of the last poll, because the daemon may have responded much earlier.
     pub(super) fn forget_poll_time(&mut self) {
         self.polled_at = None;
+    }
+
+    /// Looks for a small error in a poll, before [`Self::record_newest_sample`] gets it. `max_age` is how old the
+    /// sample can be, if that is known. Returns whether the finding has changed.
+    pub(super) fn record_poll(
+        &mut self,
+        newest: Option<WallTime>,
+        max_age: Option<Duration>,
+        asked_at: Option<MonoTime>,
+        now: Now,
+    ) -> bool {
+        let previous_poll = std::mem::replace(&mut self.asked_at, asked_at);
+        let is_new = self.newest.is_some() && newest > self.newest;
+        let Some(((newest, max_age), asked_at)) = newest.zip(max_age).zip(asked_at).filter(|_| is_new) else {
+            return false;
+        };
+        let earliest =
+            (now.wall_at(asked_at) - max_age).max(previous_poll.map_or(WallTime::ORIGIN, |time| now.wall_at(time)));
+        self.small_error.record(newest, earliest..now.wall)
     }
 
     /// Records the timestamp of the daemon's newest sample. Returns whether the confirmed skew has changed.
@@ -93,14 +118,14 @@ impl HostClock {
         self.suspected = skew;
         let has_changed = is_confirmed && skew.distance(self.confirmed) >= MIN_REPORTED_SKEW;
         if has_changed {
-            self.confirmed = skew;
+            (self.confirmed, self.small_error) = (skew, SmallError::default());
         }
         has_changed
     }
 
     pub(super) fn finding(&self, daemon: &Name) -> Option<Finding> {
         let is_ahead = match self.confirmed {
-            Skew::None => return None,
+            Skew::None => return self.small_error.finding(daemon),
             Skew::Ahead(_) => true,
             Skew::Behind(_) => false,
         };

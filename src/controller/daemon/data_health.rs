@@ -10,7 +10,7 @@ use crate::controller::facts::view::{CollectionState, Flow, ProducerView};
 use crate::controller::sampling::{OverduePlugin, PluginStats, SamplingFault, SamplingTracker};
 use crate::desired::Subject;
 use crate::report::status::Refusal;
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// A plugin that should be sampling and is not.
 #[derive(Debug)]
@@ -75,6 +75,11 @@ impl Reconciler {
             self.copies.is_too_large = is_too_large;
         }
         has_changed
+    }
+
+    /// Returns whether maestro has started a regular updater on the daemon since then.
+    pub(in crate::controller) fn has_started_updater_since(&self, time: WallTime) -> bool {
+        self.boosts.regular_started_at() >= Some(time)
     }
 
     /// Returns whether a one-off query is waiting for the next reconciliation.

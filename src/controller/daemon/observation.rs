@@ -9,9 +9,9 @@ use crate::agent::Observed;
 use crate::controller::facts::update_schedule::interval_of;
 use crate::controller::facts::view::{Flow, ProducerView, SetsView};
 use crate::desired::{BoostConfig, IndexedCluster};
-use crate::ldmsd::Observation;
-use crate::ldmsd::observation::{ObservedProducer, ProducerState, PublishedSet};
+use crate::ldmsd::observation::{NewestSample, ObservedProducer, ProducerState, PublishedSet};
 use crate::ldmsd::status::CollectedSet;
+use crate::ldmsd::{Expectation, Observation};
 use crate::placement::{Load, Weight};
 use crate::util::sorted_lookup::SortedLookup;
 use crate::util::time::micros;
@@ -42,8 +42,11 @@ impl Reconciler {
             let durations = self.sampling.sample_durations();
             outcome.samples = Some(self.sampling.record_poll(samples, now.mono));
             has_changed |= durations != self.sampling.sample_durations();
-            let newest_us = samples.values().map(|sample| sample.time_us).max().unwrap_or_default();
-            has_changed |= self.clock.record_newest_sample(WallTime::from_timestamp(newest_us), now);
+            let newest = samples.iter().max_by_key(|(_, sample)| sample.time_us);
+            let sampled_at = newest.and_then(|(_, sample)| WallTime::from_timestamp(sample.time_us));
+            let max_age = newest.and_then(|(plugin, sample)| self.max_sample_age(plugin, sample));
+            has_changed |= self.clock.record_poll(sampled_at, max_age, observed.asked_at, now);
+            has_changed |= self.clock.record_newest_sample(sampled_at, now);
             // A hung plugin may have recovered, which releases its changes.
             has_changed |= self.gate.hung_plugins.has_hung_plugins();
         }
@@ -72,6 +75,14 @@ impl Reconciler {
             self.record_collected_samples(&sets, &mut outcome, now);
         }
         outcome
+    }
+
+    /// Returns how old the newest sample can be, if the plugin is known to sample at each of its ticks.
+    fn max_sample_age(&self, plugin: &Name, sample: &NewestSample) -> Option<Duration> {
+        let is_periodic = self.observed.plugins.get(plugin)?.library().expectation() == Expectation::Periodic;
+        let duration = Duration::from_micros(sample.duration_us);
+        let keeps_up = |interval: &Duration| !sample.is_unfinished && duration < *interval;
+        Some(self.sampling.interval(plugin).filter(|interval| is_periodic && keeps_up(interval))? + duration)
     }
 
     /// Ends the boosts whose metric sets have a sample.

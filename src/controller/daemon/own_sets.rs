@@ -40,7 +40,7 @@ impl Reconciler {
                 };
                 set.plugin = Some(plugin.clone());
                 set.interval = self.interval_of_set(plugin, name).filter(|_| follows_timer);
-                set.is_too_slow = self.missed_fetch_delay(site, plugin, name).is_some();
+                set.is_too_slow = self.early_fetch(site, plugin, name).is_some();
                 set.is_overdue = is_overdue;
             }
         }

@@ -72,6 +72,7 @@ impl Reconciler {
         self.advance_reconnections(&assignment);
         self.recover_abandoned_sets(site, schedule, &assignment);
         self.boost_returned_sets(site, schedule, &assignment, outcome, now);
+        self.boosts.poll_bridges(&self.observed, site.is_upstream_of_auto(self.name()), now);
         outcome.has_ended_boosts = self.boosts.poll(&self.observed, &context.boost_sources, now);
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
 
@@ -85,6 +86,12 @@ impl Reconciler {
             outcome.events.extend(self.log_edits(&config));
             self.needs(&config, plugin_stats, now)
         };
+        let stopped = needs.changes.iter().flat_map(Change::stopped_updaters);
+        for updater in stopped.filter_map(|name| self.observed.updaters.get(&name)) {
+            if self.boosts.prepare_stop(updater, &self.observed, now) {
+                outcome.requeue_by(now.mono);
+            }
+        }
         let (gate, gate_context) = self.gate(site, schedule, now);
         let changes = gate.review(needs, &config, context.other_levels, gate_context);
         outcome.writes_ahead = self.gate.intents.take_request(now.mono);

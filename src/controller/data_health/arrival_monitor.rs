@@ -3,9 +3,11 @@
 //! A survey asks every aggregator to list its sets. Once all have responded, each level is compared with its upstream
 //! level by the rules in [`crate::controller::data_health`].
 
+mod alerts;
 mod comparison;
 mod file_columns;
 mod hidden_sets;
+mod missed_fetches;
 mod policy_facts;
 mod undelivered_sets;
 mod unfetched_sets;
@@ -14,28 +16,29 @@ mod unstored_samples;
 pub(in crate::controller) use comparison::{ArrivedSets, surveyed_copies};
 pub(in crate::controller) use policy_facts::Inquiry;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::alerts::Alert;
 use self::comparison::{Comparison, compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
 use self::file_columns::FileColumns;
 use self::hidden_sets::HiddenSets;
+use self::missed_fetches::MissedFetches;
 use self::policy_facts::PolicyFacts;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
-use crate::config::model::{Routes, Ticks};
+use crate::config::model::Routes;
 use crate::controller::daemon::Reconciler;
-use crate::controller::data_health::{Cause, GapEstimate, Missing, MissingSets, group_by_cause, producer_limits};
+use crate::controller::data_health::{Cause, Missing, MissingSets, group_by_cause, producer_limits};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
-use crate::controller::facts::update_schedule::slowest_ticks;
 use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::controller::state::{ClusterState, Connection};
 use crate::ldmsd::Observation;
 use crate::ldmsd::codec::MetricList;
-use crate::report::catalog::events::daemons::PluginSamplesLost;
+use crate::ldmsd::status::FetchStats;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, Now};
@@ -83,6 +86,7 @@ pub(in crate::controller) struct ArrivalMonitor {
     policy_facts: PolicyFacts,
     file_columns: FileColumns,
     hidden_sets: HiddenSets,
+    missed_fetches: MissedFetches,
     undelivered_sets: UndeliveredSets,
     unfetched_sets: UnfetchedSets,
     unstored_samples: UnstoredSamples,
@@ -93,19 +97,6 @@ pub(in crate::controller) struct ArrivalMonitor {
 }
 
 type Suspects = BTreeMap<(Cause, Arc<str>), MonoTime>;
-
-#[derive(Debug)]
-struct Alert {
-    problem: MissingSets,
-    /// The group that lacks the sets, or `None` if they are not sampled at all.
-    group: Option<Name>,
-    /// The samples lost from those sets of the alert that have since recovered.
-    lost: GapEstimate,
-    /// The samples lost up to this time are counted by the event of a takeover, and not again by this alert.
-    loss_counted_until: MonoTime,
-    /// Whether samples may have been lost before this maestro instance watched the daemons.
-    began_unseen: bool,
-}
 
 /// What [`ArrivalMonitor::poll`] has started or finished.
 #[derive(Debug)]
@@ -122,6 +113,7 @@ pub(in crate::controller) struct SurveyRequest {
     pub(in crate::controller) aggregator: Name,
     pub(in crate::controller) session: u64,
     pub(in crate::controller) include_stores: bool,
+    pub(in crate::controller) include_fetches: bool,
     pub(in crate::controller) senders: Vec<Name>,
 }
 
@@ -177,10 +169,13 @@ impl ArrivalMonitor {
         if aggregators.is_empty() {
             return Some(Survey::Finished(self.evaluate(state, now)));
         }
+        let include_fetches = self.missed_fetches.start_reading(state, &aggregators, now.mono);
         let requests = aggregators.into_iter().map(|(name, daemon)| SurveyRequest {
             aggregator: name.clone(),
             session: daemon.session(),
             include_stores: self.start_store_query(name, daemon.observed(), now.mono),
+            // LDMS 4.4 has only sums, which cannot prove a loss.
+            include_fetches: include_fetches && !daemon.view().is_v44,
             senders: daemon.reporting_senders(),
         });
         Some(Survey::Started(requests.collect()))
@@ -203,6 +198,10 @@ impl ArrivalMonitor {
         if was_pending && self.pending.is_empty() { Some(self.evaluate(state, now)) } else { None }
     }
 
+    pub(in crate::controller) fn on_fetches_read(&mut self, aggregator: &Name, stats: FetchStats, now: MonoTime) {
+        self.missed_fetches.record(aggregator, stats, now);
+    }
+
     pub(in crate::controller) fn on_metrics_read(&mut self, list: MetricList, now: MonoTime) {
         self.policy_facts.on_metrics_read(list);
         self.request_survey(now);
@@ -216,7 +215,7 @@ impl ArrivalMonitor {
 
     /// Returns the active alerts about missing metric sets.
     pub(in crate::controller) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
-        self.alerts.values().map(|alert| &alert.problem)
+        self.alerts.values().map(|alert| &alert.problem).chain(self.missed_fetches.alerts())
     }
 
     /// Records that this maestro instance has connected to a daemon that an earlier one had configured.
@@ -249,7 +248,7 @@ impl ArrivalMonitor {
     #[must_use]
     pub(in crate::controller) fn reset(&mut self) -> bool {
         let has_adopted = self.has_adopted || self.surveys_started > 0;
-        !std::mem::replace(self, ArrivalMonitor { has_adopted, ..ArrivalMonitor::default() }).alerts.is_empty()
+        std::mem::replace(self, ArrivalMonitor { has_adopted, ..ArrivalMonitor::default() }).alerts().next().is_some()
     }
 
     fn survey_interval(&self, aggregators: &[(&Name, &Reconciler)], sets: usize) -> Duration {
@@ -330,8 +329,11 @@ impl ArrivalMonitor {
         let unsampled = group_by_cause(&Name::from("samplers"), unsampled_sets(state), &[]);
         alerts.extend(unsampled.into_iter().map(|found| Alert::new(found, None)));
 
-        let alerts_changed = !alerts.is_empty() || !self.alerts.is_empty();
-        let (endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
+        let had_alerts = self.alerts().next().is_some();
+        let (mut endings, mut events) = self.replace_alerts(state, alerts, &arrived, now);
+        let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets).map(|each| &*each.set).collect();
+        endings.extend(self.missed_fetches.update(state, &arrived, &missing, self.unseen_until, now));
+        let alerts_changed = had_alerts || self.alerts().next().is_some();
         let recovered_at = self.last_evaluated_at.midpoint(now.mono);
         events.extend(self.file_columns.update(state, &intakes));
         let inquiries = self.policy_facts.inquiries(state, &intakes, now.mono);
@@ -370,74 +372,6 @@ impl ArrivalMonitor {
         first_since.is_some()
     }
 
-    /// Replaces the active alerts. Returns how the others ended, and the losses of plugins that have not recovered.
-    fn replace_alerts(
-        &mut self,
-        state: &ClusterState,
-        alerts: Vec<Alert>,
-        arrived: &BTreeMap<&Name, ArrivedSets>,
-        now: Now,
-    ) -> (Endings, Vec<ClusterEvent>) {
-        let previous_alerts = std::mem::take(&mut self.alerts);
-        let mut unstored_since = HashMap::new();
-        for missing in previous_alerts.values().flat_map(|alert| &alert.problem.sets) {
-            if matches!(missing.cause, Cause::NotStored { .. }) {
-                unstored_since.insert(&missing.set, missing.since);
-            }
-        }
-        for mut alert in alerts {
-            // The copy of an unstored set keeps advancing, so it does not show when the loss began.
-            for missing in &mut alert.problem.sets {
-                missing.since = unstored_since.get(&missing.set).copied().unwrap_or(missing.since);
-            }
-            let is_unseen = |missing: &Missing| missing.sampled.is_some() && missing.since <= self.unseen_until;
-            alert.began_unseen = alert.problem.sets.iter().any(is_unseen);
-            let condition = &mut alert.problem.condition;
-            condition.since_ms = match previous_alerts.get(&condition.id()) {
-                Some(previous) => previous.problem.condition.since_ms,
-                None => Some(now.wall.as_millis()),
-            };
-            self.alerts.insert(condition.id(), alert);
-        }
-
-        let missing = self.alerts.values().flat_map(|alert| &alert.problem.sets);
-        let still_missing: HashSet<Arc<str>> = missing.map(|missing| Arc::clone(&missing.set)).collect();
-        // The sets recovered at some time between the last two surveys.
-        let estimated_recovery = self.last_evaluated_at.midpoint(now.mono);
-        let (mut endings, mut losses) = (Endings::new(), Vec::new());
-        for (id, mut previous) in previous_alerts {
-            let idle_plugin = plugin_without_new_samples(state, &previous.problem.sets, self.last_evaluated_at);
-            let is_replaced = self.alerts.values().any(|alert| alert.group == previous.group);
-            let arrives = |set: &Arc<str>| {
-                !still_missing.contains(set)
-                    && previous
-                        .group
-                        .as_ref()
-                        .is_none_or(|group| arrived.get(group).is_some_and(|sets| sets.contains_key(set)))
-            };
-            let sets = &previous.problem.sets;
-            let has_recovered =
-                if sets.is_empty() { !is_replaced } else { sets.iter().any(|missing| arrives(&missing.set)) };
-            previous.problem.sets.retain(|missing| !still_missing.contains(&missing.set));
-            previous.count_lost_samples(state, estimated_recovery, now);
-            if let Some(ongoing) = self.alerts.get_mut(&id) {
-                ongoing.lost = previous.lost;
-                ongoing.loss_counted_until = previous.loss_counted_until;
-                ongoing.began_unseen = previous.began_unseen;
-                continue;
-            }
-            let gap = previous.lost.gap();
-            let condition = &previous.problem.condition;
-            let with_loss = |event: ClusterEvent| event.with(gap.clone()).with_unknown_loss(previous.began_unseen);
-            if let Some(plugin) = idle_plugin {
-                losses.extend(gap.is_some().then(|| with_loss(PluginSamplesLost { plugin }.into())));
-            } else {
-                endings.insert(id, with_loss(if has_recovered { condition.resolved() } else { condition.withdrawn() }));
-            }
-        }
-        (endings, losses)
-    }
-
     /// Replaces the producer limits. Returns the groups in which a limit has changed.
     fn replace_limits(&mut self, state: &ClusterState, limits: BTreeMap<Name, u32>) -> BTreeSet<Name> {
         let previous = std::mem::replace(&mut self.producer_limits, limits);
@@ -449,55 +383,6 @@ impl ArrivalMonitor {
             .cloned()
             .collect()
     }
-}
-
-impl Alert {
-    fn new(problem: MissingSets, group: Option<&Name>) -> Alert {
-        Alert {
-            problem,
-            group: group.cloned(),
-            lost: GapEstimate::default(),
-            loss_counted_until: MonoTime::ORIGIN,
-            began_unseen: false,
-        }
-    }
-
-    /// Adds the samples that the sets of this alert lost until they recovered.
-    fn count_lost_samples(&mut self, state: &ClusterState, estimated_recovery: MonoTime, now: Now) {
-        let Some(fetch_ticks) = self.fetch_ticks(state) else { return };
-        for set in &self.problem.sets {
-            if let Some(sample_ticks) = set.sampled {
-                let recovered_at = plugin_resumed_at(state, set).unwrap_or(estimated_recovery);
-                let interruption = now.wall_at(set.since.max(self.loss_counted_until))..now.wall_at(recovered_at);
-                self.lost.add(&set.sampler, sample_ticks, fetch_ticks, interruption);
-            }
-        }
-    }
-
-    /// Returns the fetch schedule of the alert's group or, if the alert has no group, of the first group that collects
-    /// the first missing set.
-    fn fetch_ticks(&self, state: &ClusterState) -> Option<Ticks> {
-        let group = match &self.group {
-            Some(group) => group,
-            None => state.site.relations.groups_above(&self.problem.sets.first()?.sampler).next()?,
-        };
-        slowest_ticks(state.group(group)?)
-    }
-}
-
-/// Returns the plugin that is the cause of these missing sets, if it has not sampled on any of their daemons since
-/// `since`. An alert also ends because the daemon is down, the plugin was removed, or the diagnosis changed.
-fn plugin_without_new_samples(state: &ClusterState, sets: &[Missing], since: MonoTime) -> Option<Name> {
-    let Cause::Plugin { plugin, .. } = &sets.first()?.cause else { return None };
-    let mut samplers = sets.iter().filter_map(|missing| state.daemons.get(&missing.sampler));
-    let has_sampled = samplers.any(|sampler| sampler.sampling().has_sampled_since(plugin, since));
-    if has_sampled { None } else { Some(plugin.clone()) }
-}
-
-/// Returns when the plugin of a set resumed sampling, if a stopped plugin is why the set was missing.
-fn plugin_resumed_at(state: &ClusterState, missing: &Missing) -> Option<MonoTime> {
-    let Cause::Plugin { plugin, .. } = &missing.cause else { return None };
-    state.daemons.get(&missing.sampler)?.sampling().resumed_at(plugin, missing.since)
 }
 
 #[cfg(test)]

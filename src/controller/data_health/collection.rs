@@ -3,7 +3,7 @@
 //! Every set that a sampler has created, and that an updater of the group matches, must be ready in the group. It must
 //! also have at least the sample that the upstream group had one poll ago.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use super::{Arrived, Cause, Level, Missing};
 use crate::config::model::SetIdentity;
 use crate::controller::facts::copies::is_late;
 use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::ldmsd::status::SET_GROUP_SCHEMA;
 use crate::util::Name;
 
 /// The time that an aggregator may take to look up a set.
@@ -24,14 +25,24 @@ const LOW_MEMORY_FRACTION: f64 = 1.0 / 8.0;
 pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc<str>, Arrived>) {
     let mut missing = Vec::new();
     let mut arrived = Vec::new();
-    for copies in copies_sorted_by_set(level).chunk_by(|left, right| left.set == right.set) {
+    let mut all = copies_sorted_by_set(level);
+    let set_groups = all.extract_if(.., |located| *located.copy.schema == *SET_GROUP_SCHEMA);
+    let with_set_group: HashSet<(&Name, &Name)> = set_groups
+        .filter(|located| located.copy.is_ready && is_pulled(level, located.set, located.copy) != Some(false))
+        .map(|located| (located.aggregator, &located.copy.producer))
+        .collect();
+    for copies in all.chunk_by(|left, right| left.set == right.set) {
         let Some(&LocatedCopy { set, .. }) = copies.first() else { continue };
         let check = SetCheck { level, set, copies, upstream: level.upstream_sets.get(set) };
         // A copy that was fetched once stays ready, so only the updaters show that it is no longer pulled.
-        if copies
+        let is_unselected = copies
             .iter()
-            .all(|located| check.is_pulled(located.copy) == Some(false) && !check.has_foreign_updater(located))
-        {
+            .all(|located| check.is_pulled(located.copy) == Some(false) && !check.has_foreign_updater(located));
+        // No daemon lists the members of a set group. An updater that selects the group looks them up.
+        let may_be_member = |located: &LocatedCopy<'_>| {
+            located.copy.is_ready && with_set_group.contains(&(located.aggregator, &located.copy.producer))
+        };
+        if is_unselected && !copies.iter().any(may_be_member) {
             missing.extend(check.diagnose_unpulled());
             continue;
         }
@@ -49,9 +60,16 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
             continue;
         }
         let previous_sampled_at = if newest.copy.is_known { newest.copy.previous_sampled_at } else { None };
-        arrived.push((Arc::clone(set), Arrived { sampler: sampler.clone(), previous_sampled_at }));
+        arrived.push((
+            Arc::clone(set),
+            Arrived { sampler: sampler.clone(), previous_sampled_at, is_by_set_group: is_unselected },
+        ));
     }
     (missing, arrived.into_iter().collect())
+}
+
+fn is_pulled(level: &Level<'_>, set: &str, copy: &SetCopy) -> Option<bool> {
+    level.routes.is_pulled(level.name, &copy.producer, SetIdentity { name: set, schema: &copy.schema })
 }
 
 /// An aggregator's copy of a metric set, together with that aggregator.
@@ -106,11 +124,7 @@ impl SetCheck<'_> {
     }
 
     fn is_pulled(&self, copy: &SetCopy) -> Option<bool> {
-        self.level.routes.is_pulled(
-            self.level.name,
-            &copy.producer,
-            SetIdentity { name: self.set, schema: &copy.schema },
-        )
+        is_pulled(self.level, self.set, copy)
     }
 
     fn has_foreign_updater(&self, located: &LocatedCopy<'_>) -> bool {

@@ -18,7 +18,7 @@ use crate::controller::data_health::arrival_monitor::{ArrivedSets, surveyed_copi
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
-use crate::report::catalog::metric_sets::{BlindSpot, UpdaterOffsetConflict};
+use crate::report::catalog::metric_sets::{BlindSpot, SelectedBySetGroup, UpdaterOffsetConflict};
 use crate::report::catalog::plugins::SamplersNotListed;
 use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::regex::matches_any;
@@ -113,6 +113,13 @@ impl GroupAudit {
         if let Some(samplers) = self.unidentified.get(name) {
             let finding = Finding::new(|all| RowsUnidentified { groups: all.places, samplers: all.objects });
             findings.push(finding.with_objects(samplers.clone()));
+        }
+        let members = arrived_here.values().filter(|set| set.is_by_set_group);
+        let samplers: NameSet = members.map(|set| set.sampler.clone()).collect();
+        if !samplers.is_empty() {
+            let group = name.clone();
+            let finding = Finding::new(move |all| SelectedBySetGroup { group: group.clone(), samplers: all.objects });
+            findings.push(finding.with_objects(samplers).without_delay());
         }
         let undescribed = undescribed_samplers(state, name);
         if !undescribed.is_empty() {

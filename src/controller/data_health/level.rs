@@ -76,6 +76,8 @@ pub(crate) struct Arrived {
     pub sampler: Name,
     /// The timestamp of the sample that the group had one poll ago. Downstream groups must have at least this sample.
     pub previous_sampled_at: Option<WallTime>,
+    /// The updaters select the set only through its set group.
+    pub is_by_set_group: bool,
 }
 
 /// A metric set that is absent where it is expected, receives no new samples there, or is not stored.

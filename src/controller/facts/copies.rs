@@ -291,6 +291,11 @@ impl SetCopies {
         })
     }
 
+    /// Returns the shared form of a set's name.
+    pub(crate) fn name_of(&self, set: &str) -> Option<&Arc<str>> {
+        Some(self.sets.get_key_value(set)?.0)
+    }
+
     /// Returns the copy of a set that has the newest sample.
     pub(crate) fn newest(&self, set: &str) -> Option<&SetCopy> {
         self.sets.get(set)?.iter().max_by_key(|copy| copy.sampled_at)

@@ -51,13 +51,16 @@ impl UpdateSchedule {
     pub(in crate::controller) fn of(site: &IndexedCluster) -> UpdateSchedule {
         let in_step = site.cluster.updaters_in_step(&site.relations);
         let fetches = site.cluster.fetches(&site.relations);
+        let pushes = site.cluster.pushes(&site.relations);
         let mut schedule = UpdateSchedule::default();
         for (name, group) in &site.cluster.groups {
             let mut downstream = site.groups_downstream_of(&group.aggregators);
             downstream.remove(name);
             let groups = downstream.iter().copied().chain([name]).filter_map(|group| site.cluster.groups.get(group));
             let updaters = groups.flat_map(|group| &group.updaters);
-            let ticks = updaters.flat_map(|updater| [ticks_of(updater), in_step.get(&updater.name).copied()]);
+            let ticks = updaters.flat_map(|updater| {
+                [ticks_of(updater), in_step.get(&updater.name).or(pushes.get(&updater.name)).copied()]
+            });
             schedule.groups.insert(name.clone(), ticks.flatten().collect());
             schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &downstream, &in_step));
             let own: Option<Vec<_>> =

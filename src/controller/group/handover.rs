@@ -136,13 +136,14 @@ pub(super) fn change_owners(
 }
 
 /// Returns whether a new owner first fetches the sets with a boost. That is necessary if the group's
-/// updaters are slow. It also shortens the period in which both owners receive the streams and messages of a producer.
+/// updaters are slow, or wait for a push. It also shortens the period in which both owners receive the streams and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
     // On the development branch, a storing aggregator can crash if it stops another producer during a boost.
     let is_fragile = |(name, _)| context.views.observed(name).is_some_and(|observed| observed.is_development_branch);
     let is_safe = || context.group.stores.is_empty() || !context.up().any(is_fragile);
+    let pushes = context.group.updaters.iter().any(|updater| updater.mode.push().is_some());
     slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL
-        || (!context.group.subscriptions.is_empty() && is_safe())
+        || ((pushes || !context.group.subscriptions.is_empty()) && is_safe())
 }
 
 /// Returns until when a move is not worth trying, because `to` has recently failed to collect a producer. A drain, and

@@ -14,7 +14,7 @@ use crate::util::{Name, Now};
 impl Controller {
     /// Handles an aggregator's response to a probe (of some metric sets) or a survey (of all): updates the `Flow` of
     /// its producers, which the failure detector and the connection repair read.
-    pub(super) fn on_sets_listed(&mut self, aggregator: &Name, session: u64, collected: Collected, now: Now) {
+    pub(super) fn on_sets_listed(&mut self, aggregator: &Name, session: u64, mut collected: Collected, now: Now) {
         let Some(reconciler) = self.state.daemons.get_mut(aggregator) else { return };
         if reconciler.session() != session {
             return;
@@ -23,6 +23,9 @@ impl Controller {
         let ends_survey = queried.is_none() || collected.is_too_large;
         if ends_survey && reconciler.set_listing_too_large(collected.is_too_large) {
             self.scheduler.reconcile_by(aggregator, now.mono, "its findings have changed");
+        }
+        if let Some(stats) = collected.fetches.take() {
+            self.arrival_monitor.on_fetches_read(aggregator, stats, now.mono);
         }
         let progress = reconciler.record_collected(collected, now);
         if reconciler.needs_producer_poll() {
@@ -46,8 +49,9 @@ impl Controller {
         self.state.plugin_stats.set_plugins_with_sets(sets.filter_map(|set| set.plugin.clone()).collect());
         match survey {
             Survey::Started(requests) => {
-                for SurveyRequest { aggregator, session, include_stores, senders } in requests {
-                    let message = Message::ListSets { session, stores: include_stores, senders };
+                for SurveyRequest { aggregator, session, include_stores, include_fetches, senders } in requests {
+                    let message =
+                        Message::ListSets { session, stores: include_stores, fetches: include_fetches, senders };
                     self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }

@@ -57,8 +57,10 @@ pub(super) fn remove_unwanted(wanted: &[&BoostConfig], observed: &Observation, c
 }
 
 fn add_and_start_steps(boost: &BoostConfig) -> Vec<Step> {
-    let add =
-        Command::new(Verb::UpdtrAdd).with(Attribute::Name, &boost.name).with(Attribute::Interval, boost.interval_us);
+    let add = Command::new(Verb::UpdtrAdd)
+        .with(Attribute::Name, &boost.name)
+        .with(Attribute::Interval, boost.interval_us)
+        .with_some(Attribute::AutoInterval, boost.follows_hints.then_some(true));
     let producers = alternations(boost.producers.iter().map(Name::as_str)).into_iter().map(|regex| {
         Command::new(Verb::UpdtrPrdcrAdd).with(Attribute::Name, &boost.name).with(Attribute::Regex, regex)
     });

@@ -50,7 +50,7 @@ pub(super) struct Match<'a> {
 /// Chooses the pieces of a part among `candidates`.
 pub(super) fn match_part<'a>(wanted: &'a UpdaterWanted, candidates: &Pieces<'a>, state: DaemonState<'a>) -> Match<'a> {
     let DaemonState { config, last_applied, to_delete, .. } = state;
-    let given = WriteOnlyAttributes::of_updater(wanted);
+    let given = WriteOnlyAttributes::of_updater(wanted, config);
     let is_for = producer_matcher(config, wanted);
     let mut pieces = candidates.clone();
     pieces.retain(|name, found| {

@@ -59,10 +59,7 @@ impl fmt::Display for Loss {
 
 /// Returns the shortest time for which any sampler buffers its samples. A slower updater misses some.
 pub(super) fn buffered_us(site: &IndexedCluster) -> u64 {
-    shortest_us(site, |plugin| {
-        let cards = plugin.config.iter().flat_map(|config| config.values_of("set_array_card"));
-        cards.filter_map(|card| card.parse().ok()).min().unwrap_or(1)
-    })
+    shortest_us(site, Plugin::buffered_samples)
 }
 
 /// Returns the first updater on the way of a daemon's metric set that fetches less often than every `buffered_us`, and
@@ -111,8 +108,10 @@ pub(super) fn of_takeover(site: &IndexedCluster, group: &Name) -> Loss {
 
 /// Returns the loss when aggregators of a group hand over producers.
 pub(super) fn of_handover(site: &IndexedCluster, group: &AggregatorGroup) -> Loss {
-    match Pace::of(&site.cluster, &site.relations, group).map(|pace| MoveLosses::from(pace).handover) {
-        Some(count @ 1..) => Loss::SamplesAbove(usize::try_from(count).unwrap_or(usize::MAX)),
+    let count = |samples: u64| usize::try_from(samples).unwrap_or(usize::MAX);
+    match Pace::of(&site.cluster, &site.relations, group).map(MoveLosses::from) {
+        Some(MoveLosses { handover, buffered: 1.., .. }) => Loss::Samples(count(handover)),
+        Some(MoveLosses { handover: handover @ 1.., .. }) => Loss::SamplesAbove(count(handover)),
         _ => Loss::Nothing,
     }
 }

@@ -13,6 +13,7 @@
 //! | `prdcr_stats` | [`ProducerCounts`] |
 //! | `set_stats` | [`SetMemory`] |
 //! | `store_time_stats` | a [`PolicyStats`] for each storage policy |
+//! | `update_time_stats` | [`FetchStats`] |
 //! | `prdcr_listen_status` | `Vec<`[`ObservedListener`](super::observation::ObservedListener)`>` |
 //! | `updtr_status` | `Vec<`[`ObservedUpdater`](super::observation::ObservedUpdater)`>` |
 //! | `updtr_match_list` | `Vec<`[`UpdaterMatches`](super::observation::UpdaterMatches)`>` |
@@ -24,6 +25,7 @@
 //! | directory | [`SetInfo`] |
 
 mod daemon;
+mod fetches;
 pub(super) mod field;
 mod json;
 mod producer;
@@ -31,8 +33,9 @@ mod set;
 mod stored;
 
 pub use daemon::DaemonVersion;
+pub use fetches::{CountedSet, FetchCounts, FetchStats};
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};
 pub(crate) use set::short_digest;
-pub use set::{SetAccess, SetInfo, SetOrigin, UpdateHint};
+pub use set::{SET_GROUP_SCHEMA, SetAccess, SetInfo, SetOrigin, UpdateHint};
 pub use stored::{PolicyStats, SenderStats, StoredSet};

@@ -6,6 +6,10 @@ use super::field::optional_text;
 use super::json::{StatusError, parse};
 use crate::ldmsd::codec::request::decode_text;
 
+/// The schema of the set that represents a set group. That set has no samples, and an aggregator can look it up only
+/// once in its life.
+pub const SET_GROUP_SCHEMA: &str = "ldmsd_grp_schema";
+
 /// A metric set of a daemon, its own or one that it collects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SetInfo {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::declare::conditions;
 use super::wording::{list, plural};
+use crate::ldmsd::timing::CLOCK_TOLERANCE;
 use crate::report::{Cases, Condition, Impact, MessageTemplate};
 use crate::report::{DownReason, StatusReason};
 use crate::util::time::millis;
@@ -280,6 +281,20 @@ conditions! {
         let advice = "maestro sends no commands, so failover is disabled. Run `maestro_ctrl resume` to end the pause.";
         Condition { since_ms: *since_ms, ..Condition::warning("all daemons are paused") }
             .advice(format!("{advice} {terms}").trim_end())
+    }
+
+    /// The clocks of daemons differ from that of maestro's host by more than the offsets tolerate.
+    CLOCK_INEXACT = ClockInexact { daemons: NameSet, example: Name, is_ahead: bool, error: Duration } => {
+        let relation = if *is_ahead { "ahead of" } else { "behind" };
+        Condition::new(Impact::None, format!("the clock is inexact on {}", list(daemons)))
+            .advice(format!(
+                "{example} is at least {} ms {relation} maestro's host. With an error above {} ms, a fetch or a drain can \
+                 miss a sample. Check the time synchronization with `timedatectl`.",
+                millis(*error),
+                millis(CLOCK_TOLERANCE)
+            ))
+            .resolution("the clocks are exact again")
+            .affecting(daemons)
     }
 
     /// The clocks of daemons differ from that of maestro's host.

@@ -90,7 +90,59 @@ pub enum BlindSpot {
     MetricList,
 }
 
+/// Why most of the missed fetches have brought no sample.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MissedFetch {
+    /// The previous fetch was outstanding.
+    Skipped,
+    /// The sample was not there yet.
+    Early,
+}
+
 conditions! {
+    /// An aggregator keeps missing some samples of metric sets that it collects.
+    SAMPLES_MISSED = SamplesMissed {
+        group: Name,
+        aggregator: Name,
+        /// The producers to whose samples `share` refers; empty for all samples of the aggregator.
+        producers: NameSet,
+        samplers: NameSet,
+        share: f64,
+        cause: MissedFetch,
+    } => {
+        let of = if producers.is_empty() { "its samples".to_owned() } else { format!("the samples of {}", list(producers)) };
+        let remedy = match cause {
+            MissedFetch::Skipped => {
+                "It skips fetches because the previous ones have not finished. Check the speed of its stores, its CPU \
+                 load and the links to its producers. Add aggregators, or choose a longer `interval`."
+            }
+            MissedFetch::Early => {
+                "It fetches before its producers have the new sample. Remove the `offset` of its updaters, or make it \
+                 later. If that does not help, check the clocks and the load of the producers."
+            }
+        };
+        Condition::warning(format!("{aggregator} is losing about {:.0}% of {of}", (share * 100.0).max(1.0)))
+            .advice(format!("The loss begins on {aggregator}, and affects {}. {remedy}", list(samplers)))
+            .resolution(format!("{aggregator} no longer misses fetches"))
+            .affecting(samplers)
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(aggregator)
+    }
+
+    /// The updaters of a group select metric sets only through their set group.
+    SELECTED_BY_SET_GROUP = SelectedBySetGroup { group: Name, samplers: NameSet } => {
+        Condition::new(Impact::None, format!("{group} collects metric sets of {} only through set groups", list(samplers)))
+            .advice(
+                "ldmsd can look up a set group only once, so these sets can stop arriving after a drain or a failover. \
+                 Add the members of the set groups to `sets` of the updaters, or remove `sets`.",
+            )
+            .resolution(format!("the updaters of {group} select their metric sets directly"))
+            .affecting(samplers)
+            .in_group(group)
+            .object(group)
+    }
+
     /// maestro cannot tell whether a storage policy or an updater takes the metric sets that it should.
     NOT_VERIFIED = NotVerified { groups: NameSet, subject: String, reason: BlindSpot, samplers: NameSet } => {
         let condition = Condition::new(Impact::None, format!("{subject} of {} is not verified", list(groups)));

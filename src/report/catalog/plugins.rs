@@ -78,6 +78,8 @@ conditions! {
         duration: Duration,
         /// How long after the start of a sample the aggregator fetches.
         fetch_delay: Duration,
+        /// Whether the updater has `mode: auto`, and so ignores its `offset`.
+        is_auto: bool,
         /// The plugins that run in the same thread.
         delayed: NameSet,
     } => {
@@ -90,11 +92,17 @@ conditions! {
                 list(delayed)
             )
         };
+        let remedy = if *is_auto {
+            "The updater has `mode: auto`, so its `offset` does not apply. Set `LDMSD_UPDTR_OFFSET_INCR` in the \
+             aggregators' `environment` to a longer delay in microseconds, or use `mode: pull` with an `offset`."
+        } else {
+            "Give the updater an `offset` after the end of the sample. An offset can be at most half of the \
+             `interval`, so you may need a longer interval."
+        };
         let what = format!("plugin {plugin} samples too slowly on {}", list(samplers));
         let condition = Condition::critical(*lost_sets, what).advice(format!(
-            "A sample takes {} ms, but the aggregator fetches after {} ms and discards the unfinished sample. Give the \
-             updater an `offset` after the end of the sample. An offset can be at most half of the `interval`, so you \
-             may need a longer interval.{others}",
+            "A sample takes {} ms, but the aggregator fetches after {} ms and discards the unfinished sample. \
+             {remedy}{others}",
             duration.as_millis(),
             fetch_delay.as_millis()
         ));

@@ -7,6 +7,7 @@ use super::request::Reply;
 use super::sets::MetricSet;
 use super::updaters::Updater;
 use super::{Action, Daemon, LdmsVersion};
+use crate::ldmsd::status::{FetchCounts, SET_GROUP_SCHEMA};
 
 /// A set directory or a directory update from a producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,7 +111,14 @@ impl Daemon {
         let Some(producer) = self.producers.get_mut(producer_name) else { return };
         let Some(set) = producer.sets.get_mut(&listed.instance) else {
             let hint = listed.hint.clone();
-            let set = ProducerSet { state: SetState::Start, source_hint: hint, copy: listed, lost_lookup_race: false };
+            let set = ProducerSet {
+                state: SetState::Start,
+                source_hint: hint,
+                copy: listed,
+                lost_lookup_race: false,
+                is_pushed: false,
+                counts: FetchCounts::default(),
+            };
             self.offered.insert((set.copy.instance.clone(), producer_name.to_owned()));
             producer.sets.insert(set.copy.instance.clone(), set);
             return;
@@ -129,6 +137,8 @@ impl Daemon {
                 // The timestamp of a finished sample is equal to or later than the time at which it began.
                 let is_newer = listed.sampled_us > set.copy.sampled_us || set.copy.in_transaction;
                 let is_new = is_newer && !listed.in_transaction;
+                set.counts.completed += 1;
+                set.counts.oversampled += u32::from(!is_newer && !listed.in_transaction && listed.sampled_us > 0);
                 // The copy's hint is this daemon's update schedule, which the downstream aggregator follows (measured).
                 let hint_changed = set.copy.hint.as_deref() != Some(hint.as_str());
                 set.copy = MetricSet { hint: Some(hint.clone()), ..listed };
@@ -160,6 +170,7 @@ impl Daemon {
             self.leak_set_name(instance);
         }
         if set.state.is_exported() {
+            self.leak_if_set_group(&set.copy);
             self.actions.push(Action::Withdraw { instance: instance.to_owned() });
         }
     }
@@ -199,6 +210,7 @@ impl Daemon {
                 self.looked_up.remove(&instance);
             }
             if set.state.is_exported() {
+                self.leak_if_set_group(&set.copy);
                 self.actions.push(Action::Withdraw { instance });
             }
         }
@@ -223,6 +235,13 @@ impl Daemon {
         self.leaked_names.insert(instance.to_owned());
     }
 
+    /// An aggregator never releases its copy of the set of a set group (measured).
+    fn leak_if_set_group(&mut self, copy: &MetricSet) {
+        if copy.schema == SET_GROUP_SCHEMA {
+            self.leak_set_name(&copy.instance);
+        }
+    }
+
     /// Returns the daemon's directory entries as JSON: its own sets and its copies.
     pub fn directory(&self, now_us: u64) -> Vec<String> {
         let own = self.own_current_sets(now_us).map(|set| set.to_json('L'));
@@ -235,7 +254,17 @@ impl Daemon {
     }
 
     fn own_current_sets(&self, now_us: u64) -> impl Iterator<Item = MetricSet> {
-        self.plugins.values().flat_map(move |plugin| plugin.current_sets(now_us))
+        let sets = move || self.plugins.values().flat_map(move |plugin| plugin.current_sets(now_us));
+        let group = self.conditions.set_group.clone().and_then(|instance| {
+            Some(MetricSet {
+                instance,
+                schema: SET_GROUP_SCHEMA.to_owned(),
+                hint: None,
+                sampled_us: 0,
+                ..sets().next()?
+            })
+        });
+        sets().chain(group)
     }
 
     fn copied_sets(&self) -> impl Iterator<Item = &MetricSet> {

@@ -29,6 +29,8 @@ pub struct Conditions {
     pub plugins_failing_until_reload: BTreeSet<String>,
     /// How long a sample takes, by plugin library name. Other plugins take no time.
     pub sample_durations_us: BTreeMap<String, u64>,
+    /// The name of a set group that the daemon publishes. Its members are the sets whose names have the same first part.
+    pub set_group: Option<String>,
     /// The daemon runs as a different user than its producers, so it sees only their world-readable metric sets.
     pub is_other_user: bool,
     /// Files that the daemon cannot open: the `path` of a store plugin, a decomposition or a secret.

@@ -16,6 +16,7 @@ use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::MetricSet;
 use super::{Action, Daemon, LdmsVersion, SECOND_US};
 use crate::ldmsd::Attribute;
+use crate::ldmsd::status::FetchCounts;
 use crate::simulation::posix_regex::PosixRegex;
 
 /// How long a connected producer takes from `prdcr_stop` to STOPPED (measured: 0.6 to 1.4 ms).
@@ -99,6 +100,9 @@ pub(super) struct ProducerSet {
     pub(super) copy: MetricSet,
     /// The lookup failed because a lookup of another producer's set of the same name was in progress.
     pub(super) lost_lookup_race: bool,
+    /// A push updater has asked the producer to send each new sample.
+    pub(super) is_pushed: bool,
+    pub(super) counts: FetchCounts,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! Updaters: which sets an aggregator pulls, and when ([`crate::ldmsd::protocol::updaters`]).
 
+mod statistics;
 mod ticks;
 
 use std::collections::BTreeSet;
@@ -14,7 +15,7 @@ use crate::ldmsd::Attribute;
 use crate::simulation::posix_regex::PosixRegex;
 use crate::util::UpdaterMode;
 
-/// How long after the offset in a set's update hint an updater with `auto_interval` ticks (measured).
+/// How long after the offset in a set's update hint an updater with `auto_interval` ticks by default (measured).
 const AUTO_DELAY_US: i64 = 100_000;
 
 #[derive(Debug, Clone)]
@@ -25,6 +26,10 @@ struct SetMatch {
 }
 
 impl SetMatch {
+    fn selects(&self, instance: &str, schema: &str) -> bool {
+        self.regex.is_match(if self.by_schema { schema } else { instance })
+    }
+
     fn selector(&self) -> &'static str {
         if self.by_schema { "schema" } else { "inst" }
     }
@@ -35,6 +40,8 @@ pub(super) struct Updater {
     schedule: Schedule,
     mode: UpdaterMode,
     running: bool,
+    /// The value of `LDMSD_UPDTR_OFFSET_INCR` when the updater was started.
+    auto_delay_us: i64,
     /// The time up to which ticks have been processed.
     ticked_us: u64,
     pub(super) producers: BTreeSet<String>,
@@ -93,8 +100,7 @@ impl Schedule {
 impl Updater {
     /// Returns whether the updater's match list selects the set.
     fn selects(&self, instance: &str, schema: &str) -> bool {
-        self.matches.is_empty()
-            || self.matches.iter().any(|entry| entry.regex.is_match(if entry.by_schema { schema } else { instance }))
+        self.matches.is_empty() || self.matches.iter().any(|entry| entry.selects(instance, schema))
     }
 
     /// Returns whether the updater is running and derives additional schedules from update hints.
@@ -115,7 +121,7 @@ impl Updater {
         };
         match self.mode {
             UpdaterMode::Pull => self.schedule,
-            UpdaterMode::Auto => of_hint(AUTO_DELAY_US).unwrap_or(self.schedule),
+            UpdaterMode::Auto => of_hint(self.auto_delay_us).unwrap_or(self.schedule),
             UpdaterMode::Push | UpdaterMode::OnChange => of_hint(0).unwrap_or(self.schedule),
         }
     }
@@ -198,6 +204,7 @@ impl Daemon {
             schedule,
             mode,
             running: false,
+            auto_delay_us: AUTO_DELAY_US,
             ticked_us: 0,
             producers: BTreeSet::new(),
             producer_regexes: Vec::new(),
@@ -221,6 +228,7 @@ impl Daemon {
 
     pub(super) fn updtr_start(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The updater name must be specified.")?;
+        let auto_delay_us = self.services.environment.get("LDMSD_UPDTR_OFFSET_INCR").and_then(|us| us.parse().ok());
         let updater = self.updater_mut(name)?;
         if updater.running {
             return Err(Reply::error(errno::EBUSY, "The updater is already running."));
@@ -247,6 +255,7 @@ impl Daemon {
             (mode, _) => mode,
         };
         updater.running = true;
+        updater.auto_delay_us = auto_delay_us.unwrap_or(AUTO_DELAY_US);
         updater.ticked_us = now_us;
         self.next_tick_us = self.next_tick_us.min(now_us);
         Ok(Reply::ok())
@@ -254,7 +263,14 @@ impl Daemon {
 
     pub(super) fn updtr_stop(&mut self, attributes: &Attributes) -> Outcome {
         let name = attributes.require(Attribute::Name, "The updater name must be specified.")?;
-        self.updater_mut(name)?.running = false;
+        let was_running = std::mem::take(&mut self.updater_mut(name)?.running);
+        // The stop cancels the pushes of all its sets, whichever updater has asked for them (measured).
+        let updater = &self.updaters[name];
+        for producer in updater.producers.iter().filter(|_| was_running && updater.mode.push().is_some()) {
+            for (instance, set) in self.producers.get_mut(producer).into_iter().flat_map(|found| &mut found.sets) {
+                set.is_pushed &= !updater.selects(instance, &set.copy.schema);
+            }
+        }
         Ok(Reply::ok())
     }
 

@@ -115,6 +115,10 @@ impl Examples {
             ClockSkew { daemons: nodes(), is_ahead: true, example: "n1".into(), skew: Duration::from_secs(9) },
             "found the clock of n[1-2] is ahead",
         );
+        self.add(
+            ClockInexact { daemons: nodes(), example: "n1".into(), is_ahead: true, error: Duration::from_millis(380) },
+            "found CLOCK_INEXACT",
+        );
         let reason = DownReason::Unreachable(DownCause::ResolveFailed { error: "temporary failure".into() });
         self.add(LocalFailure { daemons: nodes(), service: LocalService::Names, reason }, "found LOCAL_FAILURE names");
     }
@@ -260,6 +264,7 @@ impl Examples {
                 lost_sets: 2,
                 duration,
                 fetch_delay,
+                is_auto: false,
                 delayed: only("vmstat"),
             },
             &key("is too slow"),
@@ -295,6 +300,20 @@ impl Examples {
             },
             "found NOT_VERIFIED storage policy mem",
         );
+        for (producers, cause) in [(NameSet::default(), MissedFetch::Skipped), (only("n1-ep"), MissedFetch::Early)] {
+            self.add(
+                SamplesMissed {
+                    group: group(),
+                    aggregator: "agg-1".into(),
+                    producers,
+                    samplers: nodes(),
+                    share: 0.37,
+                    cause,
+                },
+                "found SAMPLES_MISSED agg-1",
+            );
+        }
+        self.add(SelectedBySetGroup { group: group(), samplers: nodes() }, "found SELECTED_BY_SET_GROUP agg-[1-3]");
         self.add(TooManySets { aggregators: only("top") }, "found TOO_MANY_SETS");
         self.add(
             SetsNotPulled { group: group(), policy: "policy mem of top".into(), sets: sets() },

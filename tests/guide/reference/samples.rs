@@ -283,7 +283,7 @@ pub(crate) fn placement_input() -> PlacementInput {
         advertised: [("node-2:411".into(), Reach::new([0].into(), [0].into()))].into(),
         advertisers: [("node-2".into(), "node-2:411".into())].into(),
         is_placed: true,
-        pace: Some(maestro::config::model::Pace { interval_us: 1_000_000, has_downstream: true }),
+        pace: Some(maestro::config::model::Pace { interval_us: 1_000_000, has_downstream: true, buffered_samples: 0 }),
     }
 }
 

@@ -25,7 +25,7 @@ use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
 use crate::harness::timeline::VersionText;
 use crate::harness::variants::{Variant, as_written};
-use crate::harness::world::{SECOND_US, World};
+use crate::harness::world::{BEGIN_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 7;
 
@@ -103,7 +103,7 @@ fn preview(world: &mut World) -> impact::Takeover {
     let (now, now_us, numbering) = (world.now(), world.now_us(), world.numbering());
     let mut rehearsal = Rehearsal::new(Arc::clone(&world.cluster), now);
     for target in rehearsal.targets() {
-        let mut agent = VirtualAgent::new(target.clone(), Arc::default());
+        let mut agent = VirtualAgent::new(target.clone(), Arc::default(), BEGIN_US);
         agent.connect(ConnectionInfo { session: 1, pid: None, addresses: Vec::new(), numbering, phase: 0.0 }, now_us);
         while !agent.is_up() {
             let batch = agent.next_batch(now_us).unwrap();

@@ -5,6 +5,7 @@ mod hangs;
 pub(crate) mod intervals;
 pub(crate) mod loss_estimates;
 mod partitions;
+mod pushes;
 mod random_faults;
 mod readiness;
 mod restarts;

@@ -13,7 +13,7 @@ use maestro::simulation::daemon::Reply;
 use maestro::util::{Name, Shared};
 use serde::{Deserialize, Serialize};
 
-use super::world::{SimEvent, World};
+use super::world::{BEGIN_US, SimEvent, World};
 
 /// How long a daemon may take to respond before it counts as down.
 pub(crate) const PROBE_DEADLINE_US: u64 = 3_000_000;
@@ -48,7 +48,7 @@ pub(crate) struct Agent {
 
 impl Agent {
     pub(crate) fn new(target: Shared<Target>, connection: u64) -> Agent {
-        let inner = VirtualAgent::new(target, Arc::default());
+        let inner = VirtualAgent::new(target, Arc::default(), BEGIN_US);
         Agent { inner, connection, process: 0, may_send: Arc::default() }
     }
 

@@ -30,7 +30,7 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 24] = [
+pub(crate) const FINDINGS: [Code; 26] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -43,7 +43,9 @@ pub(crate) const FINDINGS: [Code; 24] = [
     daemon_settings::ReloadNeedsCheckpoint::CODE,
     daemon_settings::SetDeletionDeferred::CODE,
     daemon_settings::SetNamesWillChange::CODE,
+    daemons::ClockInexact::CODE,
     daemons::ClockSkew::CODE,
+    metric_sets::SamplesMissed::CODE,
     metric_sets::SetsNotPermitted::CODE,
     metric_sets::UpdaterMatchesNothing::CODE,
     metric_sets::UpdaterOffsetConflict::CODE,

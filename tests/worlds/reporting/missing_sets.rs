@@ -12,6 +12,7 @@ use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::name;
 use crate::harness::world::{MS_US, SECOND_US, World};
+use crate::stores::rows_in;
 
 fn readable(yaml: &str, schema: &str) -> String {
     yaml.replace(&format!("[ {{ schema: {schema} }}"), &format!("[ {{ schema: {schema}, perm: '0444' }}"))
@@ -132,4 +133,23 @@ fn level_is_not_blamed_for_the_time_in_which_the_level_before_it_had_no_sets() {
     }
     assert!(!tones.is_empty() && !tones.contains(&Severity::Alarm), "{tones:?}");
     world.assert_converges();
+}
+
+#[test]
+fn advice_for_a_slow_plugin_under_an_auto_updater_works() {
+    let mut world = with_slow_meminfo(LdmsVersion::V45, 300);
+    let auto = TREE.replace("offset: 200ms", "mode: auto").replace(", offset: 400ms", "");
+    world.configure(read(&auto));
+    world.run_for(30 * SECOND_US);
+    let advised =
+        world.status().findings.iter().find_map(|condition| condition.details.get::<PluginTooSlow>().cloned());
+    assert!(advised.is_some_and(|report| report.is_auto));
+
+    let with_variable = r#"hosts: "a-[1-3]", environment: { LDMSD_UPDTR_OFFSET_INCR: 350000 },"#;
+    world.configure(read(&auto.replace(r#"hosts: "a-[1-3]","#, with_variable)));
+    world.run_for(30 * SECOND_US);
+    assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+    assert_eq!(rows_in(&mut world, 10, "memory"), 60);
+    world.history.excuse_findings(&PluginTooSlow::CODE);
+    world.skip_convergence_check();
 }

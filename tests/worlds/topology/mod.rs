@@ -3,6 +3,7 @@
 
 mod delivery;
 mod life_cycle;
+mod set_groups;
 mod unlisted;
 
 use std::collections::BTreeMap;

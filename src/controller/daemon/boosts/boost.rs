@@ -11,7 +11,7 @@ use crate::controller::facts::update_schedule::{slowest_interval, ticks_of, unti
 use crate::controller::facts::workload::move_work;
 use crate::desired::{BoostConfig, sets_by_name};
 use crate::ldmsd::Observation;
-use crate::ldmsd::status::CollectedSet;
+use crate::ldmsd::status::{CollectedSet, SET_GROUP_SCHEMA};
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME, TICK_TIME};
 use crate::util::time::micros;
 use crate::util::{MonoTime, Name, WallTime};
@@ -105,7 +105,7 @@ impl Boost {
         let mut boost = Boost {
             offered: sets.len(),
             is_issued: false,
-            config: BoostConfig { name, producers, sets: Vec::new(), interval_us: 0 },
+            config: BoostConfig { name, producers, sets: Vec::new(), interval_us: 0, follows_hints: false },
             kind: request.kind,
             updaters,
             sets,
@@ -271,6 +271,10 @@ impl Boost {
         (self.running_since, self.progress, self.is_deferred) = (None, 0, false);
     }
 
+    pub(super) fn stands_in_for_push(&self) -> bool {
+        self.updaters.iter().any(|regular| regular.updater.mode.push().is_some())
+    }
+
     pub(super) fn is_for_all_sets(&self) -> bool {
         self.sets.is_empty()
     }
@@ -346,7 +350,8 @@ impl Boost {
 
     fn selects(&self, set: &CollectedSet) -> bool {
         if self.is_for_all_sets() {
-            self.updaters.iter().any(|updater| updater.may_fetch(&set.instance, &set.schema))
+            set.schema != SET_GROUP_SCHEMA
+                && self.updaters.iter().any(|updater| updater.may_fetch(&set.instance, &set.schema))
         } else {
             self.sets.contains(&set.instance)
         }

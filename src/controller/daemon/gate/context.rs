@@ -1,5 +1,6 @@
 //! The input of the gate.
 
+use crate::controller::daemon::boosts::Boosts;
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::facts::view::DaemonView;
 use crate::controller::sampling::SamplingTracker;
@@ -16,6 +17,7 @@ pub(in crate::controller::daemon) struct GateContext<'a> {
     pub(in crate::controller::daemon) last_applied: &'a LastApplied,
     pub(in crate::controller::daemon) numbering: Numbering,
     pub(in crate::controller::daemon) sampling: &'a SamplingTracker,
+    pub(in crate::controller::daemon) boosts: &'a Boosts,
     pub(in crate::controller::daemon) up_since: MonoTime,
     /// Since when all regular updaters are known to have been running.
     pub(in crate::controller::daemon) updaters_running_since: WallTime,

@@ -10,7 +10,7 @@
 //! | Stops or starts a sampler plugin | A report that shows no hang | [`hung_plugins`] |
 //! | Would leave a plugin in a state that the next maestro cannot see | A write of the checkpoint | [`intents`] |
 //! | Was refused, or had no effect | Its retry | [`retries`] |
-//! | Removes an updater that is being replaced | The first tick of its successor | [`succession`] |
+//! | Removes an updater that is being replaced | The first tick of its successor, or a bridge for its pushes | [`succession`] |
 //! | Deletes metric sets | A gap between ticks, or the end of a store's updates | [`ticks`] |
 //! | Stops something during a conflict with another writer | The end of the backoff | [`conflicts`] |
 //!

@@ -39,6 +39,9 @@ pub(super) fn wait_of(
 ) -> Option<Wait> {
     let stop = change.steps.first().filter(|step| step.command.verb == Verb::UpdtrStop)?;
     let removed = Name::from(stop.command.get(Attribute::Name)?);
+    if let Some(until) = context.boosts.bridge_awaited_until(&removed, context.observed, context.now.mono) {
+        return Some(Wait::new(Reason::Bridge, Span::Brief, until));
+    }
     let configured = implemented_by(&removed, config, context.last_applied);
     let successors = config.updaters.iter().filter(|wanted| Some(&wanted.name) == configured);
     let delays = successors.map(|successor| {

@@ -18,6 +18,8 @@ pub(in crate::controller) enum Reason {
     Retry,
     /// The successor of an updater misses a tick.
     SuccessorTick,
+    /// The stop of a push updater cancels the pushes of the others.
+    Bridge,
     TickGap,
     /// A storing aggregator is still fetching.
     EndOfUpdates,
@@ -44,6 +46,7 @@ impl fmt::Display for Reason {
             Reason::Checkpoint => "a write of the checkpoint",
             Reason::Retry => "its retry",
             Reason::SuccessorTick => "the first tick of the new updater",
+            Reason::Bridge => "a temporary updater that pulls its metric sets",
             Reason::TickGap => "a gap between updater ticks",
             Reason::EndOfUpdates => "the end of the running updates",
             Reason::Boost => "the end of a temporary updater downstream",

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Schedule, Updater};
+use crate::ldmsd::status::SET_GROUP_SCHEMA;
 use crate::simulation::daemon::producers::{ProducerSet, ProducerState, SetState};
 use crate::simulation::daemon::{Action, Daemon, LdmsVersion, SECOND_US, SetCosts};
-use crate::util::UpdaterMode;
 
 /// A set is not updated during the first second after its lookup (measured: a constant on all versions).
 const SETTLING_US: u64 = SECOND_US;
@@ -18,10 +18,15 @@ impl Daemon {
             .filter(|(name, producer)| {
                 producer.state == ProducerState::Connected && updater.producers.contains(name.as_str())
             })
-            .flat_map(|(name, producer)| {
-                producer.sets.iter().map(move |(instance, set)| (name.as_str(), instance.as_str(), set))
+            .flat_map(move |(name, producer)| {
+                let is_selected = |instance: &str, set: &ProducerSet| updater.selects(instance, &set.copy.schema);
+                let groups = producer.sets.iter().filter(|(_, set)| set.copy.schema == SET_GROUP_SCHEMA);
+                let groups = groups.filter(|(instance, set)| set.state.is_exported() && is_selected(instance, set));
+                let members: Vec<&str> = groups.map(|(instance, _)| stem(instance)).collect();
+                let sets = producer.sets.iter();
+                sets.filter(move |(instance, set)| is_selected(instance, set) || members.contains(&stem(instance)))
+                    .map(move |(instance, set)| (name.as_str(), instance.as_str(), set))
             })
-            .filter(|(_, instance, set)| updater.selects(instance, &set.copy.schema))
     }
 
     /// Returns an updater's schedules: its own first, then those of the update hints that it follows.
@@ -61,25 +66,25 @@ impl Daemon {
             if due.is_empty() {
                 continue;
             }
-            let work: Vec<PendingFetch> = self
+            let work: Vec<(String, String, Task)> = self
                 .selected_sets(updater)
                 .filter_map(|(producer, instance, set)| {
-                    let schedule = updater.schedule_for_set(set);
-                    let update = match set.state {
-                        SetState::Start if due.contains(&updater.schedule) => None,
-                        SetState::Ready { since_us } if due.contains(&schedule) && is_settled(since_us, now_us) => {
-                            Some(schedule.hint())
-                        }
-                        _ => return None,
-                    };
-                    Some(PendingFetch { producer: producer.to_owned(), instance: instance.to_owned(), update })
+                    Some((producer.to_owned(), instance.to_owned(), updater.task_for(set, &due, now_us)?))
                 })
                 .collect();
             let listed = self.running_producers().filter(|(name, _)| updater.producers.contains(name.as_str()));
             let matches = listed.map(|(_, producer)| producer.sets.len()).sum::<usize>() * updater.matches.len();
-            let pushed = matches!(updater.mode, UpdaterMode::Push | UpdaterMode::OnChange);
-            for work in work {
-                self.fetch(&name, work, pushed, &mut tickets);
+            let pushed = updater.mode.push().is_some();
+            for (producer, instance, task) in work {
+                let set = self.producers.get_mut(&producer).and_then(|producer| producer.sets.get_mut(&instance));
+                match (task, set) {
+                    (Task::Fetch(update), _) => {
+                        self.fetch(&name, PendingFetch { producer, instance, update }, pushed, &mut tickets);
+                    }
+                    (Task::Skip, Some(set)) => set.counts.skipped += 1,
+                    (Task::AskForPushes, Some(set)) => set.is_pushed = true,
+                    (_, None) => {}
+                }
             }
             if let Some(updater) = self.updaters.get_mut(&name) {
                 updater.ticked_us = now_us;
@@ -135,6 +140,36 @@ impl Daemon {
         let set = self.producers.get_mut(&work.producer).and_then(|producer| producer.sets.get_mut(&work.instance));
         set.into_iter().for_each(|set| set.lost_lookup_race |= lost_lookup_race);
     }
+}
+
+/// What a tick does with one metric set.
+enum Task {
+    /// As in [`PendingFetch::update`].
+    Fetch(Option<String>),
+    /// The previous update is outstanding.
+    Skip,
+    AskForPushes,
+}
+
+impl Updater {
+    /// A push is simulated as an update on the schedule of the set's hint.
+    fn task_for(&self, set: &ProducerSet, due: &[Schedule], now_us: u64) -> Option<Task> {
+        let schedule = self.schedule_for_set(set);
+        let (is_own_tick, pushes) = (due.contains(&self.schedule), self.mode.push().is_some());
+        match set.state {
+            SetState::Start => is_own_tick.then_some(Task::Fetch(None)),
+            _ if set.copy.schema == SET_GROUP_SCHEMA => None,
+            SetState::Ready { since_us } if !is_settled(since_us, now_us) => None,
+            SetState::Ready { .. } if pushes && !set.is_pushed => is_own_tick.then_some(Task::AskForPushes),
+            SetState::Ready { .. } => due.contains(&schedule).then(|| Task::Fetch(Some(schedule.hint()))),
+            SetState::Updating { .. } => (due.contains(&schedule) && !pushes).then_some(Task::Skip),
+            SetState::Lookup { .. } => None,
+        }
+    }
+}
+
+fn stem(instance: &str) -> &str {
+    instance.split('/').next().unwrap_or(instance)
 }
 
 /// The lookup or update of one metric set that is due at an updater's tick.

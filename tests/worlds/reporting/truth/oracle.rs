@@ -126,7 +126,7 @@ impl Site {
         lost
     }
 
-    fn reported_loss(&self, since_us: u64) -> usize {
+    pub(super) fn reported_loss(&self, since_us: u64) -> usize {
         let events = self.world.history.events.iter().filter(|(at_us, _)| *at_us >= since_us);
         events.filter_map(|(_, event)| Some(event.gap.as_ref()?.samples as usize)).sum()
     }

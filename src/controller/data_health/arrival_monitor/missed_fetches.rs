@@ -1,0 +1,282 @@
+//! Finds a steady loss of samples from ldmsd's own counters of each metric set's fetches.
+//!
+//! The other checks look for a set that stands still, and so pass one that gets every second sample. This one judges
+//! only the sets that those find healthy, so no sample is counted twice. A loss is reported on the level where it begins.
+//!
+//! [`selection`] chooses the sets, [`ledger`] turns the counters of each into lost samples, and [`trend`] decides whether
+//! the losses are lasting.
+
+mod ledger;
+mod selection;
+mod trend;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use self::ledger::{Gap, Ledger, Misses};
+use self::selection::{JudgedSet, judged_sets};
+use self::trend::Trend;
+use super::comparison::ArrivedSets;
+use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::Reconciler;
+use crate::controller::data_health::MissingSets;
+use crate::controller::facts::update_schedule::interval_of;
+use crate::controller::state::ClusterState;
+use crate::ldmsd::status::{CountedSet, FetchStats};
+use crate::report::catalog::metric_sets::{MissedFetch, SamplesMissed};
+use crate::report::{self, ClusterEvent, Condition, ConditionId, Endings};
+use crate::util::time::times;
+use crate::util::{MonoTime, Name, NameSet, Now};
+
+/// The smallest reported loss, as a share of an aggregator's samples.
+const SHARE_OF_AGGREGATOR: f64 = 0.01;
+/// The same for the samples of one producer.
+const SHARE_OF_PRODUCER: f64 = 0.1;
+/// The time between two readings of the counters, for each set of an aggregator.
+const PERIOD_PER_SET: Duration = Duration::from_millis(50);
+/// A reading costs an aggregator about a third of a tick, so this many intervals between two readings are always enough.
+const MAX_INTERVALS_PER_PERIOD: u32 = 5;
+/// Slightly less than the usual time between two surveys.
+const MIN_PERIOD: Duration = Duration::from_millis(4_500);
+/// A producer's losses are forgotten after this number of its intervals and readings without another.
+const MEMORY: u32 = 20;
+
+#[derive(Debug, Default)]
+pub(super) struct MissedFetches {
+    /// When a survey last asked for the counters. All aggregators are asked together, so that their levels compare.
+    asked_at: Option<MonoTime>,
+    /// The responses that have not been evaluated, each with its time.
+    readings: BTreeMap<Name, (FetchStats, MonoTime)>,
+    aggregators: BTreeMap<Name, Account>,
+}
+
+/// What is known about the fetches of one aggregator.
+#[derive(Debug, Default)]
+struct Account {
+    read_at: MonoTime,
+    /// The time between the last two readings.
+    period: Duration,
+    /// The longest interval of the sets that were last judged.
+    slowest_interval: Duration,
+    sets: HashMap<Arc<str>, Ledger>,
+    all: Trend,
+    /// Only the producers that have recently missed a fetch.
+    producers: BTreeMap<Name, Trend>,
+    loss: Option<Loss>,
+}
+
+/// A reported loss.
+#[derive(Debug)]
+struct Loss {
+    alert: MissingSets,
+    gap: report::Gap,
+    began_unseen: bool,
+}
+
+impl MissedFetches {
+    /// Returns whether the survey that starts now asks for the counters.
+    pub(super) fn start_reading(
+        &mut self,
+        state: &ClusterState,
+        aggregators: &[(&Name, &Reconciler)],
+        now: MonoTime,
+    ) -> bool {
+        let period_of = |(name, daemon): &(&Name, &Reconciler)| {
+            let interval = state.site.group_of(name)?.updaters.iter().filter_map(interval_of).min()?;
+            Some(
+                times(PERIOD_PER_SET, daemon.view().offered_sets())
+                    .min(interval.saturating_mul(MAX_INTERVALS_PER_PERIOD)),
+            )
+        };
+        let period = aggregators.iter().filter_map(period_of).fold(MIN_PERIOD, Duration::max);
+        let is_due = self.asked_at.is_none_or(|asked_at| now >= asked_at + period);
+        if is_due {
+            self.asked_at = Some(now);
+        }
+        is_due
+    }
+
+    pub(super) fn record(&mut self, aggregator: &Name, stats: FetchStats, now: MonoTime) {
+        self.readings.insert(aggregator.clone(), (stats, now));
+    }
+
+    pub(super) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
+        self.aggregators.values().filter_map(|account| Some(&account.loss.as_ref()?.alert))
+    }
+
+    /// Takes in a survey, and returns how the losses have ended. One from before `unseen_until` may be older than it seems.
+    /// `missing` has the sets whose loss another check is counting.
+    pub(super) fn update(
+        &mut self,
+        state: &ClusterState,
+        arrived: &BTreeMap<&Name, ArrivedSets>,
+        missing: &HashSet<&str>,
+        unseen_until: MonoTime,
+        now: Now,
+    ) -> Endings {
+        let mut names: Vec<Name> = self.readings.keys().chain(self.aggregators.keys()).cloned().collect();
+        let group_of = |name: &Name| state.site.relations.group_of(name);
+        names.sort_by_cached_key(|name| {
+            (group_of(name).map(|group| state.site.relations.level_of(group)), name.clone())
+        });
+        names.dedup();
+        let mut endings = Endings::new();
+        for name in names {
+            let mut account = self.aggregators.remove(&name).unwrap_or_default();
+            let reading = self.readings.remove(&name);
+            let Some(group) = group_of(&name).filter(|group| arrived.contains_key(group)) else {
+                endings.extend(account.loss.map(Loss::end));
+                continue;
+            };
+            // Such an outage can begin and end between two readings.
+            let is_down = |producer: &Name| {
+                let source = state.site.cluster.daemon_behind(group, producer);
+                source.and_then(|source| state.daemons.report(source)).is_some_and(|report| !report.is_up())
+            };
+            account.sets.retain(|set, ledger| !missing.contains(&**set) && !is_down(&ledger.producer));
+            if let Some((stats, read_at)) = reading {
+                let sets = judged_sets(state, &name, arrived, &stats, account.read_at, now);
+                let upstream =
+                    |producer: &Name| self.aggregators.get(state.site.cluster.daemon_behind(group, producer)?);
+                account.record(&sets, upstream, read_at, now);
+            }
+            account.forget_idle(now.mono);
+            endings.extend(account.review(group, &name, unseen_until, now).map(Loss::end));
+            self.aggregators.insert(name, account);
+        }
+        endings
+    }
+}
+
+impl Account {
+    /// Takes in a reading. `upstream` returns the account of the aggregator behind a producer.
+    fn record<'a>(
+        &mut self,
+        sets: &[JudgedSet<'_>],
+        upstream: impl Fn(&Name) -> Option<&'a Account>,
+        read_at: MonoTime,
+        now: Now,
+    ) {
+        let mut previous = std::mem::take(&mut self.sets);
+        let elapsed = read_at - std::mem::replace(&mut self.read_at, read_at);
+        if !previous.is_empty() {
+            self.period = elapsed;
+        }
+        self.slowest_interval = sets.iter().map(|set| set.interval).max().unwrap_or(self.slowest_interval);
+        let mut by_producer: BTreeMap<&Name, (u64, u64)> = BTreeMap::new();
+        for set in sets {
+            let CountedSet { producer, counts, .. } = set.counted;
+            let known = previous
+                .remove(set.name)
+                .filter(|known| known.producer == *producer && known.interval == set.interval && !set.was_disturbed);
+            let recorded = known.and_then(|mut ledger| Some((ledger.record(*counts, elapsed, now.mono)?, ledger)));
+            let Some((entry, ledger)) = recorded else {
+                self.sets.insert(Arc::clone(set.name), Ledger::new(producer.clone(), set.interval, *counts, now.mono));
+                continue;
+            };
+            self.sets.insert(Arc::clone(set.name), ledger);
+            let (due, suspected) = by_producer.entry(producer).or_default();
+            *due += entry.due;
+            *suspected += entry.suspected;
+            if let Some(gap) = entry.confirmed.filter(|gap| begins_here(gap, set, upstream(producer))) {
+                self.confirm(&gap, set, now);
+            }
+        }
+        let (due, suspected) = by_producer.values().fold((0, 0), |sum, own| (sum.0 + own.0, sum.1 + own.1));
+        self.all.add(due, suspected, SHARE_OF_AGGREGATOR, now.mono);
+        for (producer, (due, suspected)) in by_producer {
+            if suspected > 0 || self.producers.contains_key(producer) {
+                self.producers.entry(producer.clone()).or_default().add(due, suspected, SHARE_OF_PRODUCER, now.mono);
+            }
+        }
+        let was_lasting = self.all.is_lasting();
+        self.all.review(SHARE_OF_AGGREGATOR, now.mono);
+        if was_lasting && !self.all.is_lasting() {
+            // With its fewer samples, each producer would take longer to show the same end.
+            self.producers.clear();
+        }
+        self.producers.values_mut().for_each(|trend| trend.review(SHARE_OF_PRODUCER, now.mono));
+    }
+
+    fn confirm(&mut self, gap: &Gap, set: &JudgedSet<'_>, now: Now) {
+        self.all.confirm(gap, set.sampler);
+        if let Some(trend) = self.producers.get_mut(&set.counted.producer) {
+            trend.confirm(gap, set.sampler);
+        }
+        if let Some(Loss { gap: total, .. }) = &mut self.loss {
+            total.samples += gap.misses.total();
+            total.until_ms = total.until_ms.max(now.wall_at(gap.seen_at).as_millis());
+            total.samplers.insert(set.sampler.clone());
+        }
+    }
+
+    /// Forgets the trends whose sets have left, or are no longer judged, and those of the producers that have recovered.
+    fn forget_idle(&mut self, now: MonoTime) {
+        let step = self.slowest_interval.max(self.period).max(MIN_PERIOD);
+        let is_judged = |trend: &Trend| now <= trend.due_at + step * 4;
+        if !is_judged(&self.all) {
+            self.all = Trend::default();
+        }
+        let is_recent = |trend: &Trend| trend.suspected_at().is_some_and(|time| now <= time + step * MEMORY);
+        self.producers.retain(|_, trend| is_judged(trend) && (trend.is_lasting() || is_recent(trend)));
+    }
+
+    /// Starts or updates the alert. Returns the loss if it has ended.
+    fn review(&mut self, group: &Name, aggregator: &Name, unseen_until: MonoTime, now: Now) -> Option<Loss> {
+        let lasting = self.producers.iter().filter(|(_, trend)| trend.is_lasting());
+        let (producers, trends): (NameSet, Vec<&Trend>) = if self.all.is_lasting() {
+            (NameSet::default(), vec![&self.all])
+        } else {
+            (lasting.clone().map(|(name, _)| name.clone()).collect(), lasting.map(|(_, trend)| trend).collect())
+        };
+        let occasions = || trends.iter().flat_map(|trend| trend.recent());
+        let Some(since) = occasions().map(|occasion| occasion.after).min() else {
+            // Its samples are counted, and must not begin another loss.
+            return self.loss.take().inspect(|_| (self.all, self.producers) = Default::default());
+        };
+        let mut lost = Misses::default();
+        occasions().for_each(|occasion| lost += occasion.lost);
+        let samplers: NameSet = occasions().flat_map(|occasion| occasion.samplers.iter().cloned()).collect();
+        let (gap, began_unseen) = match self.loss.take() {
+            Some(Loss { gap, began_unseen, .. }) => (gap, began_unseen),
+            None => {
+                let (from_ms, until_ms) = (now.wall_at(since).as_millis(), now.wall.as_millis());
+                (
+                    report::Gap { samples: lost.total(), from_ms, until_ms, samplers: samplers.clone() },
+                    since <= unseen_until,
+                )
+            }
+        };
+        let missed = SamplesMissed {
+            group: group.clone(),
+            aggregator: aggregator.clone(),
+            producers,
+            samplers,
+            share: trends.iter().map(|trend| trend.share()).fold(1.0, f64::min),
+            cause: if lost.skipped >= lost.early { MissedFetch::Skipped } else { MissedFetch::Early },
+        };
+        let condition = Condition { since_ms: Some(gap.from_ms), ..missed.into() };
+        self.loss = Some(Loss { alert: MissingSets { condition, sets: Vec::new() }, gap, began_unseen });
+        None
+    }
+}
+
+impl Loss {
+    fn end(self) -> (ConditionId, ClusterEvent) {
+        let condition = self.alert.condition;
+        (condition.id(), condition.resolved().with(Some(self.gap)).with_unknown_loss(self.began_unseen))
+    }
+}
+
+/// Returns whether the source had each sample that a gap has missed, and was not in trouble itself.
+fn begins_here(gap: &Gap, set: &JudgedSet<'_>, upstream: Option<&Account>) -> bool {
+    // An overloaded aggregator is also late with the sets of which it misses nothing.
+    let is_losing = |account: &Account| {
+        account.all.share() >= SHARE_OF_AGGREGATOR
+            && account.all.suspected_at().is_some_and(|time| time + set.interval >= gap.after)
+    };
+    let was_complete = upstream.and_then(|account| account.sets.get(set.name)?.was_complete_during(gap));
+    // If nothing else is known, the source has shown its samples by never offering one twice.
+    !upstream.is_some_and(is_losing) && was_complete.unwrap_or(set.is_periodic || gap.misses.early == 0)
+}

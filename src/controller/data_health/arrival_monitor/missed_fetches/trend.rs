@@ -1,0 +1,126 @@
+//! Decides whether the losses of some metric sets are lasting, and how large their share is.
+
+use std::collections::VecDeque;
+
+use super::ledger::{Gap, Misses};
+use crate::util::{MonoTime, Name, NameSet};
+
+/// A loss is lasting once it has shown in this many readings. A single interruption shows in at most two.
+const OCCASIONS: usize = 3;
+/// Some of the newest readings with misses may never be confirmed.
+const MAX_READINGS: usize = 3 * OCCASIONS;
+/// A loss has ended if it would have cost this many more samples by now, and would have shown in [`OCCASIONS`] readings.
+const MIN_SPARED_SAMPLES: f64 = 5.0;
+
+/// A reading in which a gap began.
+#[derive(Debug)]
+pub(super) struct Occasion {
+    /// The time of the previous reading.
+    pub(super) after: MonoTime,
+    pub(super) seen_at: MonoTime,
+    /// The value of [`Trend::due`] after this reading.
+    due: u64,
+    pub(super) lost: Misses,
+    pub(super) samplers: NameSet,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Trend {
+    /// The number of all fetches that were due.
+    due: u64,
+    /// When that number last rose.
+    pub(super) due_at: MonoTime,
+    occasions: VecDeque<Occasion>,
+    is_lasting: bool,
+}
+
+impl Trend {
+    /// Takes in the fetches of a reading, and the misses with which gaps have begun in it. Misses far below `threshold` are
+    /// no occasion: among many sets, they would make every single interruption look lasting.
+    #[expect(clippy::cast_precision_loss, reason = "an estimate")]
+    pub(super) fn add(&mut self, due: u64, suspected: u64, threshold: f64, now: MonoTime) {
+        if due > 0 {
+            (self.due, self.due_at) = (self.due + due, now);
+        }
+        if suspected as f64 > due as f64 * threshold / 2.0 {
+            if self.occasions.len() == MAX_READINGS {
+                self.occasions.pop_front();
+            }
+            let (lost, samplers) = (Misses::default(), NameSet::default());
+            self.occasions.push_back(Occasion { after: now, seen_at: now, due: self.due, lost, samplers });
+        }
+    }
+
+    pub(super) fn confirm(&mut self, gap: &Gap, sampler: &Name) {
+        if let Some(occasion) = self.occasions.iter_mut().find(|occasion| occasion.seen_at == gap.seen_at) {
+            occasion.after = gap.after;
+            occasion.lost += gap.misses;
+            occasion.samplers.insert(sampler.clone());
+        }
+    }
+
+    /// Decides anew whether at least this share of the samples is being lost. A loss lasts until it is half as large.
+    pub(super) fn review(&mut self, threshold: f64, now: MonoTime) {
+        let goes_on = self.occasions.back().is_some_and(|newest| newest.seen_at == now);
+        let has_recurred = self.recent().count() + usize::from(goes_on) >= OCCASIONS;
+        let least = if self.is_lasting { threshold / 2.0 } else { threshold };
+        self.is_lasting = (self.is_lasting || has_recurred) && self.share() >= least && !self.has_ended();
+    }
+
+    pub(super) fn is_lasting(&self) -> bool {
+        self.is_lasting
+    }
+
+    /// Returns when the latest gap was seen.
+    pub(super) fn suspected_at(&self) -> Option<MonoTime> {
+        self.occasions.back().map(|newest| newest.seen_at)
+    }
+
+    /// Returns the latest occasions on which samples were lost, the newest first.
+    pub(super) fn recent(&self) -> impl Iterator<Item = &Occasion> {
+        self.occasions.iter().rev().filter(|occasion| occasion.lost.total() > 0).take(OCCASIONS)
+    }
+
+    /// Returns the share of the samples that were lost after the oldest recent occasion, up to the newest.
+    #[expect(clippy::cast_precision_loss, reason = "an estimate")]
+    pub(super) fn share(&self) -> f64 {
+        let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return 0.0 };
+        let lost = self.recent().map(|occasion| occasion.lost.total()).sum::<u64>() - oldest.lost.total();
+        (lost as f64 / (newest.due - oldest.due).max(1) as f64).min(1.0)
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "an estimate")]
+    fn has_ended(&self) -> bool {
+        let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return true };
+        let usual = (newest.due - oldest.due) as f64 / (self.recent().count() - 1).max(1) as f64;
+        let quiet = (self.due - newest.due) as f64;
+        quiet > usual * OCCASIONS as f64 && quiet * self.share() >= MIN_SPARED_SAMPLES
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name};
+
+    /// Returns whether these misses in successive readings of 250,000 fetches are ever a lasting loss of 1%.
+    fn becomes_lasting(misses: &[u64]) -> bool {
+        let mut trend = Trend::default();
+        let mut unconfirmed = None;
+        (1..).zip(misses).any(|(number, &skipped)| {
+            let (after, seen_at) = (at(100 * (number - 1)).mono, at(100 * number).mono);
+            if let Some(gap) = unconfirmed.replace(Gap { after, seen_at, misses: Misses { skipped, early: 0 } }) {
+                trend.confirm(&gap, &name("s-1"));
+            }
+            trend.add(250_000, skipped, 0.01, seen_at);
+            trend.review(0.01, seen_at);
+            trend.is_lasting()
+        })
+    }
+
+    #[test]
+    fn single_interruption_among_stray_misses_is_not_lasting() {
+        assert!(!becomes_lasting(&[1, 2, 1, 30_000, 20_000, 1, 1, 3]));
+        assert!(becomes_lasting(&[1, 3_000, 3_000, 3_000]));
+    }
+}
