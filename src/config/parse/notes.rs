@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::config::model::{Cluster, Relations, Updater};
+use crate::config::model::{Cluster, HINT_DELAY_VARIABLE, Relations, Updater, UpdaterMode};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::{Name, hostlist};
@@ -16,6 +16,21 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     note_inexact_moves(cluster, &relations, report);
     note_many_connections(cluster, &relations, report);
     note_daemons_without_plugins(cluster, &relations, report);
+    note_ignored_offsets(cluster, report);
+}
+
+fn note_ignored_offsets(cluster: &Cluster, report: &Report) {
+    for updater in cluster.groups.values().flat_map(|group| &group.updaters) {
+        if updater.mode == UpdaterMode::Auto && updater.offset.as_ref().is_some_and(|offset| offset.us() != Some(0)) {
+            report.note_at(
+                &ClusterPart::Offset(updater.name.clone()),
+                "with `mode: auto`, this `offset` applies only to metric sets without an update hint".to_owned(),
+                format!(
+                    "to fetch the others later, use `mode: pull`, or set `{HINT_DELAY_VARIABLE}` under `environment`"
+                ),
+            );
+        }
+    }
 }
 
 /// Notes the daemons that maestro configures and a group collects, although they get no plugin.

@@ -176,3 +176,18 @@ fn separate_header_without_rollover() {
     };
     assert_eq!(["altheader=1", "altheader=0", "altheader=1 rolltype=2 rollover=0"].map(warns), [true, false, false]);
 }
+
+#[test]
+fn updater_that_slows_down_the_next_level() {
+    let top = "  - { names: top, hosts: top, endpoints: [ { ports: 1, maestro_comm: true } ] }\naggregators:\n  \
+               - { daemons: top, peers: [ { daemons: *aggs, updaters: [ { interval: 10s, mode: auto } ] } ] }\n";
+    let with_updaters = |first: &str, second: &str| {
+        let updaters = format!("- interval: {first}\n          - interval: {second}\n");
+        diagnostics_of(&CLUSTER.replace("aggregators:\n", top).replace("- interval: 1s\n", &updaters))
+    };
+    assert_eq!(with_updaters("10s", "1s"), []);
+    super::assert_cases(
+        "doubts/hints",
+        &[(with_updaters("1s", "10s"), "23:13: warning", &["`meminfo`", "`top`", "10s"])],
+    );
+}

@@ -207,3 +207,13 @@ aggregators: [ { daemons: d-2, peers: [ { daemons: d-1, updaters: [ { interval: 
 "#;
     check_strictly(yaml).assert(0, &["c.yaml:4:", "note: ", "`mode: onchange`"]);
 }
+
+#[test]
+fn offset_that_auto_mode_ignores_gets_a_note() {
+    let yaml = r#"
+daemons: [ { names: "d-[1-2]", hosts: "h-[1-2]", endpoints: [ { ports: 411, maestro_comm: true } ] } ]
+samplers: [ { daemons: d-1, plugins: [ { name: meminfo, interval: 2s } ] } ]
+aggregators: [ { daemons: d-2, peers: [ { daemons: d-1, updaters: [ { interval: 2s, mode: auto, offset: 1s } ] } ] } ]
+"#;
+    check_strictly(yaml).assert(0, &["c.yaml:4:", "note: ", "LDMSD_UPDTR_OFFSET_INCR"]);
+}

@@ -7,6 +7,7 @@
 mod authentication;
 mod configuration;
 mod data;
+mod hints;
 mod instances;
 mod offsets;
 mod placement;
@@ -40,6 +41,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     unstored::check(cluster, &relations, &data, report);
     let resolved = Arc::new(cluster.clone()).resolved_for_daemons();
     updaters::check_push(&resolved, &relations, report);
+    hints::check(&resolved, &relations, report);
     placement::check(&resolved, &relations, report);
     if !has_useless_updater {
         unpulled::check(&resolved, &relations, report);
