@@ -210,6 +210,9 @@ fn describe_loss(why: MoveReason, losses: MoveLosses) -> String {
         (MoveReason::Down, MoveLosses { crash: crash @ 1.., hang, .. }) => {
             format!("a crash loses up to {} per metric set, a hang up to {hang}", samples(crash))
         }
+        (_, MoveLosses { handover, buffered: 1.., .. }) => {
+            format!("each metric set with `set_array_card` can lose up to {}", samples(handover))
+        }
         (_, MoveLosses { handover: count @ 1.., .. }) => format!("each metric set loses about {}", samples(count)),
         _ => "no samples are lost".to_owned(),
     }
@@ -279,7 +282,11 @@ mod tests {
             producers: (1..=4 * aggregators).map(|number| Name::from(format!("node-{number}"))).collect(),
             units: (0..4 * aggregators).map(|number| unit(number / 4)).collect(),
             is_placed: true,
-            pace: Some(crate::config::model::Pace { interval_us: 1_000_000, has_downstream: true }),
+            pace: Some(crate::config::model::Pace {
+                interval_us: 1_000_000,
+                has_downstream: true,
+                buffered_samples: 0,
+            }),
             ..PlacementInput::default()
         })
     }

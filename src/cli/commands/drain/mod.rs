@@ -2,8 +2,10 @@
 //! without losing samples, and a drained sampler raises no alerts.
 //!
 //! The commands only store which daemons are drained. Every maestro instance watches that state, so a drain survives
-//! restarts and configuration changes. [`takeover`] checks that a drain is safe, and [`wait`] implements `--wait`.
+//! restarts and configuration changes. [`takeover`] and [`costs`] check that a drain is safe, and
+//! [`wait`] implements `--wait`.
 
+mod costs;
 mod takeover;
 mod wait;
 
@@ -121,6 +123,11 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     let is_guarded = !arguments.force && !aggregators.is_empty();
     // If maestro does not respond, all aggregators count as up.
     let status = if is_guarded { target.maestro.query("/status").await.ok() } else { None };
+    if let Some(risk) =
+        status.as_ref().and_then(|status| costs::set_group_at_risk(&target.cluster, &aggregators, status))
+    {
+        bail!("{}. {} Nothing was drained. To drain anyway, add --force", risk.what, risk.doing);
+    }
     let mut readiness = status.as_ref().map(readiness_by_name).unwrap_or_default();
     if is_guarded {
         for paused in target.entries(StateKind::Paused).await?.into_keys() {
@@ -173,6 +180,9 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
             );
         }
     }
+    if let Some(cost) = costs::of_buffered_samples(&target.cluster, &aggregators) {
+        errln!("warning: {cost}");
+    }
     if !unstored.is_empty() {
         errln!("warning: {}", describe_unstored(&unstored));
     }
@@ -224,6 +234,9 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         );
     }
     let names = aggregators_of(&target.cluster, &names);
+    if let Some(cost) = costs::of_buffered_samples(&target.cluster, &names) {
+        errln!("warning: {cost}");
+    }
     if arguments.wait && !names.is_empty() {
         poll_until_done("undrain", async || {
             let status = status_with_leader(&target.maestro).await;
