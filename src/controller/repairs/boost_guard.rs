@@ -17,7 +17,7 @@ use crate::util::{MonoTime, Name};
 
 /// How often the waiting stop of a producer is checked again.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The same for a plugin. One edit can make all samplers wait.
+/// How often the waiting change of a plugin is checked again. One edit can make all samplers wait.
 const PLUGIN_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Holds the changes of `daemon` that delete boosted sets.

@@ -24,7 +24,7 @@ pub(super) fn of_buffered_samples(cluster: &Cluster, aggregators: &BTreeSet<Name
     ))
 }
 
-/// Returns the condition of a group that can lose metric sets for good if the producers of these aggregators move.
+/// Returns the condition of a group that can lose metric sets permanently if the producers of these aggregators move.
 pub(super) fn set_group_at_risk<'s>(
     cluster: &Cluster,
     aggregators: &BTreeSet<Name>,

@@ -2,7 +2,7 @@
 //!
 //! Each filter returns a [`Wait`] for the changes that it holds. A change that must follow others names them in
 //! [`Change::after`], and [`GatedChanges::resolve`] applies that order after the last filter. No filter therefore knows
-//! of another. Nothing is queued: each reconciliation derives the changes anew, and passes them through all filters.
+//! of another. Nothing is queued: each reconciliation derives the changes again, and passes them through all filters.
 //!
 //! | Change | Waits for | Filter |
 //! |---|---|---|

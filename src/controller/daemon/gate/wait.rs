@@ -5,7 +5,7 @@ use std::fmt;
 use crate::desired::Subject;
 use crate::util::MonoTime;
 
-/// What a change waits for.
+/// The reason why a change is not sent yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Reason {
     /// The plugin of a storage policy has not accepted its configuration.

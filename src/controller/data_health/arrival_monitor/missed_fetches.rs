@@ -31,7 +31,7 @@ use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// The smallest reported loss, as a share of an aggregator's samples.
 const SHARE_OF_AGGREGATOR: f64 = 0.01;
-/// The same for the samples of one producer.
+/// The smallest reported loss, as a share of one producer's samples.
 const SHARE_OF_PRODUCER: f64 = 0.1;
 /// The time between two readings of the counters, for each set of an aggregator.
 const PERIOD_PER_SET: Duration = Duration::from_millis(50);

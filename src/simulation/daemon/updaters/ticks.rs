@@ -142,7 +142,7 @@ impl Daemon {
     }
 }
 
-/// What a tick does with one metric set.
+/// The action of an updater's tick on one metric set.
 enum Task {
     /// As in [`PendingFetch::update`].
     Fetch(Option<String>),

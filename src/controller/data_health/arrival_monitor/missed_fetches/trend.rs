@@ -59,7 +59,7 @@ impl Trend {
         }
     }
 
-    /// Decides anew whether at least this share of the samples is being lost. A loss lasts until it is half as large.
+    /// Updates whether the loss is lasting. It begins at a share of `threshold`, and ends below half of that.
     pub(super) fn review(&mut self, threshold: f64, now: MonoTime) {
         let goes_on = self.occasions.back().is_some_and(|newest| newest.seen_at == now);
         let has_recurred = self.recent().count() + usize::from(goes_on) >= OCCASIONS;
