@@ -45,8 +45,8 @@ pub use messages::{ApplyRequest, FailureKind, Message, Outcome, Report, Silence}
 pub use observed::{Collected, Observed, Scope};
 pub use reconnect_backoff::ReconnectBackoff;
 pub use report_queue::{ReportReceiver, ReportSender, report_queue};
-pub(crate) use session::LATE_REPLY_AGE;
 pub use session::{Batch, ConnectionInfo, Session};
+pub(crate) use session::{LATE_REPLY_AGE, MAX_PATIENCE};
 pub use settings::AgentSettings;
 pub use target::{Sections, Target};
 pub use throttle::Throttle;

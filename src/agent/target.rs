@@ -45,4 +45,6 @@ pub struct Sections {
     pub listens: bool,
     /// The configuration specifies how much memory or how many threads the daemon must start with.
     pub starts_with: bool,
+    /// The daemon is the only aggregator of its group, so giving up on it gains nothing.
+    pub is_sole: bool,
 }

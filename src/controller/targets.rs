@@ -58,6 +58,7 @@ fn target_of(state: &ClusterState, checkpoint: &Checkpoint, name: &Name) -> Opti
         advertises: site.advertisers.contains_key(name) || !to_prune.advertisers.is_empty(),
         listens: group.is_some_and(|group| !group.listeners.is_empty()) || !to_prune.listeners.is_empty(),
         starts_with: STARTUP_OPTIONS.iter().any(|option| daemon.options.contains_key(*option)),
+        is_sole: site.is_sole_aggregator(name),
     };
     Some(Target {
         daemon: name.clone(),

@@ -111,6 +111,11 @@ impl IndexedCluster {
         self.cluster.groups.get(self.relations.group_of(aggregator)?)
     }
 
+    /// Returns whether a daemon is the only aggregator of its group.
+    pub(crate) fn is_sole_aggregator(&self, daemon: &Name) -> bool {
+        self.group_of(daemon).is_some_and(|group| group.aggregators.len() == 1)
+    }
+
     /// Returns the groups that the metric sets of some daemons may reach, directly or through any member of a group.
     pub(crate) fn groups_downstream_of<'a>(
         &'a self,

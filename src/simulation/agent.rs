@@ -145,6 +145,11 @@ impl VirtualAgent {
         self.reports(report)
     }
 
+    /// Handles a daemon that has not completed the handshake of this connection in time.
+    pub fn time_out_handshake(&mut self) -> Reports {
+        self.reports(Some(Report::down(DownReason::Unreachable(DownCause::HandshakeTimeout))))
+    }
+
     /// Returns the backoff before the next connection attempt. `jitter` is a random factor around 1.
     pub fn pause_us(&mut self, jitter: f64) -> u64 {
         micros(self.backoff.next_delay(self.target.sections, jitter))

@@ -100,7 +100,8 @@ impl PollSchedule {
         let interval = if sections.aggregates {
             settings.resync_interval
         } else {
-            self.plugin_query_interval(settings).max(settings.resync_interval_for(self.sets))
+            // Only a query that comes close to a sample shows a small clock error, so the queries must not keep their phase.
+            self.plugin_query_interval(settings).max(settings.resync_interval_for(self.sets)).saturating_sub(TICK)
         };
         self.next_resync = round_down_to_tick(now + interval.mul_f64(fraction));
     }

@@ -22,6 +22,9 @@ const GRACE_PERIOD: Duration = Duration::from_millis(250);
 /// find out whether the aggregator still works.
 pub(crate) const LATE_REPLY_AGE: Duration = Duration::from_secs(1);
 
+/// The longest wait for an aggregator that may only be busy.
+pub(crate) const MAX_PATIENCE: Duration = Duration::from_secs(60);
+
 /// Which delay of the outstanding response has been reported to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReportedDelay {
@@ -45,7 +48,8 @@ impl Session {
     /// | 3 s, or 15 s for a slow command | `probe_deadline` or `timeout` | [`Silence::Overdue`] |
     /// | 15 s | `timeout` | [`Report::Down`] with [`DownReason::Silent`] |
     ///
-    /// The controller usually reaches its verdict before the third report, and then replaces the agent.
+    /// The controller usually reaches its verdict before the third report, and then replaces the agent. For the only
+    /// aggregator of a group, the third report waits for [`MAX_PATIENCE`]: a slow store can delay every response.
     ///
     /// A response before the last step leads to [`Silence::Recovered`]; see [`Session::take_end_of_silence`]. After
     /// `Report::Down`, the agent closes the connection and reconnects with backoff. While the aggregator still hangs,
@@ -120,13 +124,14 @@ impl Session {
     /// Returns the total wait for the outstanding response after which the next report is due.
     fn current_timeout(&self, exchange: &Exchange) -> Duration {
         let response_timeout = self.response_timeout(exchange);
+        let at_least = if self.sections.is_sole { MAX_PATIENCE } else { Duration::ZERO };
         if self.stage != Stage::Up || !self.sections.aggregates {
-            return response_timeout;
+            return response_timeout.max(at_least);
         }
         match self.reported_delay {
             ReportedDelay::OnTime => LATE_REPLY_AGE.min(response_timeout),
             ReportedDelay::Late => response_timeout,
-            ReportedDelay::Overdue => self.settings.timeout,
+            ReportedDelay::Overdue => self.settings.timeout.max(at_least),
         }
     }
 

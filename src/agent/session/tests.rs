@@ -8,8 +8,14 @@ use crate::ldmsd::{Attribute, Command, Response, Verb};
 use crate::util::Name;
 
 const SECOND: Duration = Duration::from_secs(1);
-const AGGREGATES: Sections =
-    Sections { aggregates: true, samples: false, advertises: false, listens: false, starts_with: false };
+const AGGREGATES: Sections = Sections {
+    aggregates: true,
+    samples: false,
+    advertises: false,
+    listens: false,
+    starts_with: false,
+    is_sole: false,
+};
 const SESSION: u64 = 7;
 
 /// A session and a scripted daemon.
@@ -218,7 +224,7 @@ fn hung_sampler_is_down_after_one_timeout() {
     let mut fixture = Fixture::connected(Sections { aggregates: false, ..AGGREGATES });
     fixture.until_report();
     let reports = reports_until_down(fixture);
-    assert!(matches!(&reports[..], [(5, Report::Down { reason: DownReason::Silent(_), .. })]), "{reports:?}");
+    assert!(matches!(&reports[..], [(4, Report::Down { reason: DownReason::Silent(_), .. })]), "{reports:?}");
 }
 
 #[test]

@@ -300,7 +300,7 @@ fn matching_paths(pattern: &Path) -> Vec<PathBuf> {
 
 /// The status sections that an import queries.
 const IMPORTED_SECTIONS: Sections =
-    Sections { aggregates: true, samples: true, advertises: true, listens: true, starts_with: false };
+    Sections { aggregates: true, samples: true, advertises: true, listens: true, starts_with: false, is_sole: false };
 
 async fn observe(options: ConnectOptions) -> anyhow::Result<Observation> {
     let mut client = Client::connect(options).await?;

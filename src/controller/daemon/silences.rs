@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Reconciler;
 use super::returns::Returns;
+use crate::agent::MAX_PATIENCE;
 use crate::controller::facts::responsiveness::Responsiveness;
 use crate::controller::facts::update_schedule::slowest_interval;
 use crate::desired::IndexedCluster;
@@ -12,16 +13,23 @@ use crate::util::{MonoTime, Name};
 /// The least [`silence_limit`] on the last level, where nothing shows whether a silent aggregator fetches.
 const MIN_LAST_LEVEL_LIMIT: Duration = Duration::from_secs(15);
 
-/// Returns the longest silence that can be the work of a healthy aggregator. One that stands still for more than an
-/// interval loses samples.
+/// Returns the longest silence that counts as the work of an aggregator. One that stands still for more than an interval
+/// loses samples, so it is replaced if its group has another member.
 pub(in crate::controller) fn silence_limit(site: &IndexedCluster, aggregator: &Name) -> Duration {
     let interval = site.group_of(aggregator).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters));
-    if site.relations.collected_by(aggregator).is_empty() { interval.max(MIN_LAST_LEVEL_LIMIT) } else { interval }
+    if site.is_sole_aggregator(aggregator) {
+        interval.max(MAX_PATIENCE)
+    } else if site.relations.collected_by(aggregator).is_empty() {
+        interval.max(MIN_LAST_LEVEL_LIMIT)
+    } else {
+        interval
+    }
 }
 
 impl Reconciler {
     /// Records that an aggregator has responded to the first probe of a connection.
-    pub(in crate::controller) fn on_first_response(&mut self) {
+    pub(in crate::controller) fn on_first_response(&mut self, now: MonoTime) {
+        self.view.responsiveness.on_first_response(now);
         self.view.is_being_queried = true;
     }
 

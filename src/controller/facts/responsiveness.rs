@@ -27,6 +27,8 @@ pub(in crate::controller) struct Responsiveness {
     pub(in crate::controller) stood_still_at: Option<MonoTime>,
     /// When maestro last connected, sent a change, or saw a boost running.
     pub(in crate::controller) given_work_at: MonoTime,
+    /// When the current silence was first broken on a new connection. The full query that follows can take much longer.
+    answered_at: Option<MonoTime>,
     /// Each entry is newer and shorter than the one before it.
     silences: Vec<PastSilence>,
 }
@@ -38,11 +40,17 @@ struct PastSilence {
 }
 
 impl Responsiveness {
+    pub(in crate::controller) fn on_first_response(&mut self, now: MonoTime) {
+        if self.silent_since.is_some() {
+            self.answered_at.get_or_insert(now);
+        }
+    }
+
     /// Ends the current silence, if there is one. A silence of more than `limit` was an outage, and is not remembered.
     pub(in crate::controller) fn on_response(&mut self, limit: Duration, now: MonoTime) {
         let Some(since) = self.silent_since.take() else { return };
         self.recovered_at = Some(now);
-        let duration = now - since;
+        let duration = self.answered_at.take().unwrap_or(now) - since;
         if duration <= limit {
             self.silences.retain(|past| past.duration > duration && now < past.expires_at);
             let expires_at = now + MEMORY.max(limit.saturating_mul(MIN_REMEMBERED_LIMITS));

@@ -30,8 +30,6 @@ const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
 const INTERVALS_PER_MOVE: u32 = 3;
 /// The time from a failover until the new owners have fetched a few sets. It is twice the usual time.
 const TAKEOVER_TIME: Duration = Duration::from_secs(4);
-/// The longest wait for an aggregator that may only be busy.
-pub(in crate::controller) const MAX_PATIENCE: Duration = Duration::from_secs(60);
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
 /// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.

@@ -12,10 +12,10 @@
 
 use std::time::Duration;
 
-use crate::agent::LATE_REPLY_AGE;
+use crate::agent::{LATE_REPLY_AGE, MAX_PATIENCE};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::silence_limit;
-use crate::controller::facts::update_schedule::{MAX_PATIENCE, TICK_MARGIN, slowest_interval, until_next_tick};
+use crate::controller::facts::update_schedule::{TICK_MARGIN, slowest_interval, until_next_tick};
 use crate::controller::facts::view::DaemonView;
 use crate::controller::facts::workload::{move_work, tick_work};
 use crate::controller::state::ClusterState;

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::{GroupPlanner, adoption, balancer};
+use crate::agent::MAX_PATIENCE;
 use crate::config::model::Producer;
 use crate::controller::cluster::downstream::collectors;
-use crate::controller::facts::update_schedule::{MAX_PATIENCE, TICK_MARGIN};
+use crate::controller::facts::update_schedule::TICK_MARGIN;
 use crate::controller::facts::view::{CollectionState, Health};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::DownReason;

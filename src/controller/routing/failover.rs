@@ -66,7 +66,7 @@ impl Controller {
     pub(super) fn on_first_response(&mut self, daemon: &Name, now: Now) {
         self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
         if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
-            reconciler.on_first_response();
+            reconciler.on_first_response(now.mono);
         }
     }
 

@@ -77,10 +77,10 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
     as_written("it compares the standbys of whole, configured producers");
     let lost = name("l1-agg-2");
     let mut costs = [0, 0];
-    for seed in 0..3 {
+    for seed in 0..10 {
         for standby in [false, true] {
             let mut world = converged_with_standby(seed, generated(12, 3, 1), standby);
-            // Advance to just after a sample is taken, before the updater fetches it.
+            // The loss depends on the phase of the crash, so each tenth of the interval is tried.
             let phase_us = world.now_us() % SECOND_US;
             world.run_for(SECOND_US - phase_us + (20 + seed * 100) * MS_US);
             assert_eq!(missed(&world), BTreeMap::new());

@@ -42,6 +42,8 @@ pub(crate) struct Agent {
     pub(crate) connection: u64,
     /// The ID of the daemon process that the agent is connected to.
     pub(crate) process: u32,
+    /// Whether that process was hung when the agent connected, and has not responded since.
+    awaits_handshake: bool,
     /// The result that the lease checks of the agent's apply requests return.
     may_send: Arc<AtomicBool>,
 }
@@ -49,7 +51,7 @@ pub(crate) struct Agent {
 impl Agent {
     pub(crate) fn new(target: Shared<Target>, connection: u64) -> Agent {
         let inner = VirtualAgent::new(target, Arc::default(), BEGIN_US);
-        Agent { inner, connection, process: 0, may_send: Arc::default() }
+        Agent { inner, connection, process: 0, awaits_handshake: false, may_send: Arc::default() }
     }
 
     pub(crate) fn take(&mut self, message: Message, now_us: u64) {
@@ -85,6 +87,12 @@ impl World {
         self.agent_reports(name, [Report::down(DownReason::Unreachable(String::from("connecting timed out").into()))]);
     }
 
+    pub(crate) fn agent_handshake_times_out(&mut self, name: &Name) {
+        let Some(agent) = self.agents.get_mut(name).filter(|agent| agent.awaits_handshake) else { return };
+        let reports = agent.inner.time_out_handshake();
+        self.agent_reports(name, reports);
+    }
+
     fn agent_is_connected(&mut self, name: &Name) {
         let (process, now_us) = (self.process(name), self.now_us());
         let numbering = self.network.version_of(self.host(name)).numbering();
@@ -93,9 +101,14 @@ impl World {
         let addresses = vec![self.network.address(self.host(name))];
         let connected = ConnectionInfo { session: self.new_session(), pid, addresses, numbering, phase };
         let connection = self.new_connection();
+        let is_hung = self.network.is_hung(self.host(name));
         let Some(agent) = self.agents.get_mut(name) else { return };
-        (agent.connection, agent.process) = (connection, process);
+        (agent.connection, agent.process, agent.awaits_handshake) = (connection, process, is_hung);
         agent.inner.connect(connected, now_us);
+        if is_hung {
+            let within_us = u64::try_from(AgentSettings::default().timeout.as_micros()).unwrap();
+            self.at(now_us + within_us, SimEvent::HandshakeTimeout { daemon: name.clone(), connection });
+        }
         self.poll_agent(name);
     }
 
@@ -128,6 +141,7 @@ impl World {
     pub(crate) fn agent_receives(&mut self, name: &Name, replies: &[Reply], directory: Option<&str>) {
         let now_us = self.now_us();
         let Some(agent) = self.agents.get_mut(name) else { return };
+        agent.awaits_handshake = false;
         let reports = agent.inner.on_replies(replies, directory, now_us);
         self.agent_reports(name, reports);
     }

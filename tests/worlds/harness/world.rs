@@ -108,6 +108,8 @@ pub(crate) struct World {
     pub(crate) missing_service: Option<HostService>,
     /// How long the report of a sampler waits for the controller.
     pub(crate) report_delay_us: u64,
+    /// How far the clock of maestro's host is ahead of those of the daemons.
+    pub(crate) clock_error_us: i64,
     at_this_moment: (u64, usize),
     pub(crate) has_ended: bool,
     pub(crate) history: History,
@@ -122,6 +124,10 @@ pub(crate) enum SimEvent {
         connection: u64,
     },
     ConnectTimeout {
+        daemon: Name,
+        connection: u64,
+    },
+    HandshakeTimeout {
         daemon: Name,
         connection: u64,
     },
@@ -242,6 +248,7 @@ impl World {
             costs: Costs::new(),
             missing_service: None,
             report_delay_us: 0,
+            clock_error_us: 0,
             at_this_moment: (0, 0),
             has_ended: false,
             history: History::default(),
@@ -261,7 +268,7 @@ impl World {
 
     /// Returns the current time in the form that the controller takes.
     pub(crate) fn now(&self) -> Now {
-        Now::from_micros(self.now_us() - BEGIN_US, self.now_us())
+        Now::from_micros(self.now_us() - BEGIN_US, self.now_us().saturating_add_signed(self.clock_error_us))
     }
 
     /// Returns the seconds since the world started, for use in messages.
@@ -436,6 +443,9 @@ impl World {
             SimEvent::ConnectTimeout { daemon, connection } if self.is_current(&daemon, connection) => {
                 self.agent_connect_times_out(&daemon);
             }
+            SimEvent::HandshakeTimeout { daemon, connection } if self.is_current(&daemon, connection) => {
+                self.agent_handshake_times_out(&daemon);
+            }
             SimEvent::AgentTimer { daemon, connection } if self.is_current(&daemon, connection) => {
                 self.agent_wakes(&daemon);
             }
@@ -445,6 +455,7 @@ impl World {
             }
             SimEvent::AgentConnects { .. }
             | SimEvent::ConnectTimeout { .. }
+            | SimEvent::HandshakeTimeout { .. }
             | SimEvent::AgentTimer { .. }
             | SimEvent::Answer(_)
             | SimEvent::Broken { .. } => {}

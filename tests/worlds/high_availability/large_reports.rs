@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use maestro::controller::Rebalance;
+use maestro::ha::Role;
 use maestro::report::Condition;
 use maestro::report::catalog::metric_sets::NotVerified;
 use maestro::simulation::daemon::LdmsVersion;
@@ -90,11 +91,15 @@ fn sampler_whose_sets_cannot_be_shared_is_not_verified_and_moves_without_loss() 
     assert_eq!(conditions(&mut world), [""; 0]);
     let (owners, begin_us) = (world.owners(), world.now_us());
 
+    let leader = (1..=3).find(|instance| world.role_of(*instance) == Some(Role::Leader)).unwrap();
     world.etcd().drops_packed_reports = true;
     (1..=3).for_each(|instance| world.stop_instance(instance, true));
     world.run_for(SHAPE.interval_us);
-    (1..=3).for_each(|instance| world.start_instance(instance));
-    world.run_for(3 * SHAPE.interval_us);
+    // With the same leader, the sampler stays remote.
+    world.start_instance(leader);
+    world.run_for(SECOND_US / 10);
+    (1..=3).filter(|instance| *instance != leader).for_each(|instance| world.start_instance(instance));
+    world.run_for(3 * SHAPE.interval_us - SECOND_US / 10);
     let status = world.joined_status();
     let unverified = status.assessment.matters.iter().filter(|each| each.code == NotVerified::CODE);
     assert_eq!(unverified.map(|each| each.daemons().folded()).collect::<Vec<_>>(), [format!("node-{heavy}")]);

@@ -128,11 +128,8 @@ fn leader_that_resigns_after_daemon_faults_is_replaced() {
     );
 }
 
-#[test]
-fn repeated_crashes_above_a_slow_store_converge() {
-    tolerate(Rule::LostBeyondCeiling, ", 1 too many", open::moves::drain_upstream_of_a_slow_aggregator_loses_nothing);
-    replay(
-        judge_timeline,
+pub(super) fn crashes_above_a_slow_store(latencies: u64) -> Timeline {
+    let timeline = from_text(
         r#"
         cluster: { Fixture: basic-current }
         version: V45
@@ -158,6 +155,13 @@ fn repeated_crashes_above_a_slow_store_converge() {
           - { after: 0.048804, fault: Hanging, on: l1-agg-1 }
         "#,
     );
+    Timeline { latencies, ..timeline }
+}
+
+#[test]
+fn repeated_crashes_above_a_slow_store_converge() {
+    tolerate(Rule::LostBeyondCeiling, ", 1 too many", open::moves::drain_upstream_of_a_slow_aggregator_loses_nothing);
+    judge_timeline(&crashes_above_a_slow_store(20)).assert_passes();
 }
 
 #[test]
@@ -196,9 +200,8 @@ fn loss_of_the_quorum_during_edits_converges() {
 }
 
 /// A sampler restarts while two aggregators collect it. The storing aggregator needs 1.4 s for each response.
-#[test]
-fn slow_aggregator_keeps_the_sets_that_it_has_looked_up_on_two_owners() {
-    let timeline: Timeline = from_text(
+pub(super) fn lookup_race_on_a_slow_aggregator(latencies: u64) -> Timeline {
+    let timeline = from_text(
         r#"
         cluster: { Fixture: basic-current }
         version: V45
@@ -226,6 +229,12 @@ fn slow_aggregator_keeps_the_sets_that_it_has_looked_up_on_two_owners() {
           - { after: 0.78281, fault: WithoutPower, on: l1-agg-3 }
         "#,
     );
+    Timeline { latencies, ..timeline }
+}
+
+#[test]
+fn slow_aggregator_keeps_the_sets_that_it_has_looked_up_on_two_owners() {
+    let timeline = lookup_race_on_a_slow_aggregator(20);
     let world = timeline.play(|_| {});
     let disconnects = world.sent_since(0).iter().any(|line| line.starts_with("l2-agg: prdcr_stop"));
     assert!(disconnects || world.variant != Variant::Sets, "the scenario no longer leads to a race");

@@ -1,6 +1,7 @@
 //! The status, conditions and events match what the daemons are doing.
 
 mod alert_state;
+mod clocks;
 mod findings;
 mod golden;
 mod missing_sets;

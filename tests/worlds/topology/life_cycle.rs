@@ -144,7 +144,11 @@ fn node_that_was_off_with_its_aggregator_is_soon_collected_again() {
         world.run_for(30 * SECOND_US);
         let times = &world.history.series[&("top".to_owned(), "node-6/meminfo".to_owned())];
         let first_us = times.iter().find(|time_us| **time_us > on_us).unwrap();
-        assert!(first_us - on_us < 6 * SECOND_US, "{} ms", (first_us - on_us) / MS_US);
+        // How soon maestro reaches the node depends on the phase of its attempts.
+        let reached_us =
+            world.history.commands_since(on_us).filter(|sent| sent.daemon == "node-6").last().unwrap().at_us;
+        assert!(reached_us - on_us < 4 * SECOND_US, "{} ms", (reached_us - on_us) / MS_US);
+        assert!(first_us - reached_us < 6 * SECOND_US, "{} ms", (first_us - reached_us) / MS_US);
         world.assert_converges();
     });
 }

@@ -14,7 +14,7 @@ use crate::util::{Name, WallTime};
 /// A sample can also be late, or missing.
 const MIN_PROOFS: u32 = 3;
 /// An error is forgotten when this many more proofs should have been seen by now.
-const MAX_MISSED_PROOFS: f64 = 8.0;
+const MAX_MISSED_PROOFS: f64 = 14.0;
 /// The least chance of a proof that a poll is assumed to have, so that every error expires.
 const MIN_CHANCE: f64 = 0.04;
 
@@ -85,6 +85,6 @@ mod tests {
 
         let mut clock = SmallError::default();
         assert!(poll(&mut clock, 400, 30));
-        assert!(!poll(&mut clock, 0, 40));
+        assert!(!poll(&mut clock, 0, 70));
     }
 }

@@ -13,6 +13,7 @@ use crate::harness::scenarios::{converged_world, name};
 use crate::harness::timeline::judge_timeline;
 use crate::harness::variants::{Variant, as_written, in_each};
 use crate::harness::world::SECOND_US;
+use crate::regressions::instances::{crashes_above_a_slow_store, lookup_race_on_a_slow_aggregator};
 
 #[test]
 #[ignore = "its shares lose two samples on the first level; the mechanism is not traced"]
@@ -284,4 +285,16 @@ pub(crate) fn reconnection_of_a_slow_aggregator_costs_two_samples() {
         healed: 95.0
         "#,
     );
+}
+
+#[test]
+#[ignore = "retries of a refused `updtr_del` delay the probes that show a slow aggregator's stuck fetch"]
+fn hang_above_a_slow_store_is_repaired_in_time() {
+    judge_timeline(&crashes_above_a_slow_store(196)).assert_passes();
+}
+
+#[test]
+#[ignore = "the last handover costs a sample; the mechanism is not traced"]
+fn handover_above_a_slow_aggregator_loses_nothing() {
+    judge_timeline(&lookup_race_on_a_slow_aggregator(8_263_831)).assert_passes();
 }

@@ -5,7 +5,6 @@ use crate::failover::intervals::random::judge_two_faults;
 use crate::failover::loss_estimates::crash_and_hang;
 use crate::harness::replay::replay;
 use crate::reporting::truth::judge_truth;
-use crate::reporting::truth::steady_losses::judge_steady_loss;
 
 #[test]
 #[ignore = "the second offer of a set is reported as a name conflict that loses data"]
@@ -98,20 +97,4 @@ fn outage_of_a_whole_group_is_counted() {
 fn hang_during_a_return_is_counted() {
     let [_, hang] = crash_and_hang(7);
     assert!(hang.is_close(), "{hang:?}");
-}
-
-#[test]
-#[ignore = "an aggregator that is blocked for longer than the response timeout counts as down, and shows no counters"]
-fn store_that_blocks_its_aggregator_is_reported_as_a_steady_loss() {
-    replay(
-        judge_steady_loss,
-        r#"
-        version: V45
-        variant: Advertise
-        latencies: 211
-        interval_s: 20
-        strain: { SlowStore: 171 }
-        jobs: []
-        "#,
-    );
 }

@@ -6,7 +6,7 @@ mod oracle;
 mod remedies;
 mod scenarios;
 mod site;
-pub(crate) mod steady_losses;
+mod steady_losses;
 
 use maestro::ldmsd::LdmsVersion;
 use serde::{Deserialize, Serialize};

@@ -35,7 +35,7 @@ enum Strain {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StrainedSite {
+struct StrainedSite {
     #[serde(with = "VersionText")]
     version: LdmsVersion,
     variant: Variant,
@@ -68,6 +68,15 @@ fn draw(seed: u64) -> StrainedSite {
 #[test]
 fn steady_losses_are_reported_as_the_rows_show_them() {
     run_random_worlds(12, draw, judge_steady_loss);
+}
+
+#[test]
+fn store_that_blocks_its_aggregator_is_reported_as_a_steady_loss() {
+    for (latencies, interval_s, percent) in [(211, 20, 171), (1, 10, 200)] {
+        let (version, variant, strain) = (LdmsVersion::V45, Variant::choose(latencies), Strain::SlowStore(percent));
+        let scenario = StrainedSite { version, variant, latencies, interval_s, strain, jobs: Vec::new() };
+        judge_steady_loss(&scenario).assert_passes();
+    }
 }
 
 impl Site {
@@ -108,7 +117,7 @@ impl Site {
     }
 }
 
-pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
+fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     let StrainedSite { interval_s, strain, .. } = *scenario;
     let variant = Variant::forced().unwrap_or(scenario.variant);
     let world = World::in_variant(scenario.latencies, scenario.version, variant, with_interval(YAML, interval_s));
@@ -138,14 +147,18 @@ pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     // The first sample is lost up to two intervals after the strain has begun.
     site.run_under(strain, 2 + (40 / interval_s).max(5));
     if site.world.history.events.iter().any(|(_, event)| event.code == AggregatorDown::CODE) {
-        // The counters of an aggregator that responds only between its ticks take that much longer to read.
+        // That was the report in time. The counters of a blocked aggregator can be read only between its ticks.
         site.run_under(strain, 8);
     }
     let (reported, verdict) = (site.missed(), site.world.verdict().0);
     if !matches!(&reported[..], [one] if one.aggregator == "top" && one.cause == cause) || verdict == Verdict::Ok {
         site.world.violation(Rule::MissedAlarm, format!("the status is {verdict}, with {reported:?}"));
     }
+    let failures = site.world.history.count::<AggregatorDown>();
     site.run_under(strain, 20);
+    if site.world.history.count::<AggregatorDown>() > failures {
+        site.world.violation(Rule::FalseAlarm, "the slow aggregator still counts as failed".to_owned());
+    }
     let (taken, lost) = site.taken_and_lost(begin_us..site.world.now_us() - 3 * interval_s * SECOND_US);
     let (share, reported) = (lost as f64 / taken as f64, site.missed());
     if !matches!(&reported[..], [one] if (share / 2.5..share * 2.5).contains(&one.share)) {
