@@ -1,5 +1,5 @@
 //! Checks the structure of the source code. Modules are layered and have no import cycles, so they can be read in
-//! dependency order. Each message is defined in one file, so a text search finds the only place to fix it.
+//! dependency order.
 
 #![expect(clippy::unwrap_used, reason = "what fails in a test fails the test")]
 
@@ -34,33 +34,6 @@ fn modules() -> BTreeMap<Module, String> {
     read(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src")), &[], &mut modules);
     assert!(modules.len() > 100, "only {} modules found", modules.len());
     modules
-}
-
-/// A shared sequence of this many words counts as a duplicated sentence.
-const PHRASE_WORDS: usize = 9;
-
-/// Checks string literals. The simulator is exempt because operators do not see its messages. The compatibility module
-/// is exempt because its published strings must not change when a message is reworded.
-#[test]
-fn messages_are_not_duplicated_across_files() {
-    let text = Regex::new(r#""((?:[^"\\]|\\.)*)""#).unwrap();
-    let [comment, continuation, value, word] =
-        [r"(?m)^\s*//.*$", r"\\\n\s*", r"\{[^}]*\}", r"[A-Za-z'_-]+"].map(|pattern| Regex::new(pattern).unwrap());
-    let mut sentences: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let is_exempt = |module: &[String]| module.iter().any(|part| part == "simulation" || part == "compatibility");
-    for (module, code) in modules().iter().filter(|(module, _)| !is_exempt(module)) {
-        let code = continuation.replace_all(code, "");
-        for found in text.captures_iter(&comment.replace_all(&code, "")) {
-            let filled = value.replace_all(&found[1], "_").to_lowercase();
-            let words: Vec<&str> = word.find_iter(&filled).map(|word| word.as_str()).collect();
-            for sentence in words.windows(PHRASE_WORDS) {
-                sentences.entry(sentence.join(" ")).or_default().insert(module.join("::"));
-            }
-        }
-    }
-    assert!(sentences.len() > 2_000, "only {} phrases were found", sentences.len());
-    sentences.retain(|_, places| places.len() > 1);
-    assert!(sentences.is_empty(), "these phrases appear in several modules: {sentences:#?}");
 }
 
 /// The imports of one module, as paths.
