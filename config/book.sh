@@ -22,7 +22,7 @@ stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 pages=$(sed -n 's|.*](\(.*\))$|src/guide/\1|p' src/guide/SUMMARY.md | xargs realpath --relative-to=.)
 # The examples that the pages link to.
-examples=$(xargs grep -ohE '\.\./config/[a-z]+\.[a-z]+' <<<"$pages" | cut -d/ -f2- | sort -u)
+examples=$(xargs grep -ohE '\.\./config/[a-z-]+\.[a-z]+' <<<"$pages" | cut -d/ -f2- | sort -u)
 for file in $pages $examples LICENSE src/guide/page.png; do
     install -D --mode=644 "$file" "$stage/src/$file"
 done

@@ -89,7 +89,7 @@ plugins:
         perm: "0644"
   loadavg:
     name: loadavg
-    interval: 5s
+    interval: 1s
     offset: 0s
     config:
       - { schema: loadavg, perm: "0644" }

@@ -53,6 +53,7 @@ put 644 config/grafana.json usr/share/maestro/grafana.json
 put 644 config/ldmsd.service usr/share/maestro/ldmsd.service
 put 755 config/mail.sh usr/share/maestro/mail.sh
 put 755 config/chat.sh usr/share/maestro/chat.sh
+put 755 config/slurm-drains.sh usr/share/maestro/slurm-drains.sh
 put 644 LICENSE usr/share/licenses/maestro/LICENSE
 RUST_LOG=error cargo bundle-licenses --format yaml --output target/crates.yaml
 put 644 target/crates.yaml usr/share/licenses/maestro/crates.yaml

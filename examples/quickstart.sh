@@ -75,12 +75,12 @@ work_is_home() {
     fi
 }
 
-# What has become of the samples since the time $1, on the first level of aggregators. The youngest do not count: they
+# What has become of the samples since the time $1, on the level that stores them. The youngest do not count: they
 # may be on their way.
 updates_since() {
-    ldmsd_sim gaps --dir sim --since "$1" --margin 500ms --all | sed -n '/^LEVEL\|^1 /s/^LEVEL  \|^1      //p'
+    ldmsd_sim gaps --dir sim --since "$1" --margin 500ms --all | sed -n '/^LEVEL\|^2 /s/^LEVEL  \|^2      //p'
 }
-summary_since() { ldmsd_sim gaps --dir sim --since "$1" --margin 500ms | sed -n 's/^level 1: //p'; }
+summary_since() { ldmsd_sim gaps --dir sim --since "$1" --margin 500ms | sed -n 's/^level 2: //p'; }
 # Whether $2 samples of each sampler have been taken since the time $1, over all its metric sets.
 have_passed() { updates_since "$1" | awk -v wanted="$2" 'NR > 1 && $2 < wanted { few = 1 } END { exit few || NR < 9 }'; }
 
@@ -118,7 +118,7 @@ wait_until "the samples after the failover" have_passed "$from" 10
 show_log
 show_status
 show_loads
-say "$bold=> The other aggregators had all metric sets ready $took after the kill.$plain Samples before and after the failover:"
+say "$bold=> The other aggregators had all metric sets ready $took after the kill.$plain Samples at the storing aggregator, before and after the failover:"
 updates_since "$from"
 
 heading "Restart the aggregator, which gets its producers back after 5 s"
@@ -130,7 +130,7 @@ wait_until "the samples after the return" have_passed "$from" 14
 show_log
 show_status
 show_loads
-say "$bold=> The group was balanced again $took after the restart.$plain Samples during the move:"
+say "$bold=> The group was balanced again $took after the restart.$plain Samples at the storing aggregator during the move:"
 summary_since "$from"
 
 if ! $keep; then

@@ -77,6 +77,7 @@ pub fn etcd_file(path: Option<&Path>) -> anyhow::Result<(EtcdOptions, Vec<Member
         endpoints: config.members.iter().map(ToString::to_string).collect(),
         tls: config.ca.map(|ca| TlsFiles { ca: ca.into(), identity }),
         login: config.user.zip(config.password).map(|(user, password)| Login { user, password }),
+        file: std::path::absolute(path).ok(),
     };
     Ok((options, config.maestro_members))
 }
@@ -149,7 +150,7 @@ fn read_bytes(path: &Path, limit: SizeLimit) -> anyhow::Result<Vec<u8>> {
     input::read_file(path, limit).with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// Reloads etcd.yaml on each SIGHUP. The new settings apply to all later connections of `store`. An invalid file
+/// Reloads etcd.yaml on each SIGHUP. The new settings apply to `store` and its clones. An invalid file
 /// changes nothing. Changes to `members` are only logged, and take effect after a restart.
 pub(crate) async fn reload_etcd_file_on_hangup(
     path: Option<PathBuf>,

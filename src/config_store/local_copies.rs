@@ -29,6 +29,8 @@ const ENDPOINTS_EXTENSION: &str = "etcd";
 
 /// The extension of the files with the last revision of etcd that maestro has seen.
 const REVISION_EXTENSION: &str = "revision";
+/// The extension of the files with the revision at which the copied configuration was saved in etcd.
+const SAVE_EXTENSION: &str = "saved";
 
 /// The subdirectory for clusters that have the same name but are in another etcd cluster. It can be nested.
 const ANOTHER_ETCD_DIRECTORY: &str = "another-etcd";
@@ -182,6 +184,14 @@ impl LocalCopies {
 
     pub(crate) fn write_revision(&self, cluster: &str, revision: i64) -> io::Result<()> {
         self.replace(&self.path(cluster, REVISION_EXTENSION), revision.to_string().as_bytes())
+    }
+
+    pub(crate) fn read_save_revision(&self, cluster: &str) -> Option<i64> {
+        fs::read_to_string(self.path(cluster, SAVE_EXTENSION)).ok()?.parse().ok()
+    }
+
+    pub(crate) fn write_save_revision(&self, cluster: &str, revision: i64) -> io::Result<()> {
+        self.replace(&self.path(cluster, SAVE_EXTENSION), revision.to_string().as_bytes())
     }
 
     pub(crate) fn has_checkpoint(&self, cluster: &str) -> bool {

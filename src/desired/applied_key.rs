@@ -14,6 +14,8 @@ pub enum AppliedKey {
     Of(Subject),
     /// The interval and the offset with which a plugin was started.
     Schedule(Name),
+    /// The value that a variable had when a plugin was configured. Recorded only once the value changes.
+    Variable { plugin: Name, variable: String },
     /// A library that has been loaded on trial.
     Library(String),
     /// The configuration that a library keeps until ldmsd restarts.
@@ -58,6 +60,9 @@ impl AppliedKey {
         if let Some((library, destination)) = stored.strip_prefix("opened by ").and_then(|rest| rest.split_once(": ")) {
             return AppliedKey::Opened { library: library.into(), destination: destination.into() };
         }
+        if let Some((plugin, variable)) = stored.strip_prefix("variable of ").and_then(|rest| rest.split_once(": ")) {
+            return AppliedKey::Variable { plugin: plugin.into(), variable: variable.into() };
+        }
         match stored {
             "log file" => Of(Subject::LogFile),
             "stream service" => Of(Subject::Service(MessagingService::Streams)),
@@ -81,6 +86,7 @@ impl fmt::Display for AppliedKey {
         match self {
             AppliedKey::Of(subject) => subject.fmt(f),
             AppliedKey::Schedule(name) => write!(f, "start of {name}"),
+            AppliedKey::Variable { plugin, variable } => write!(f, "variable of {plugin}: {variable}"),
             AppliedKey::Library(library) => write!(f, "library {library}"),
             AppliedKey::PermanentConfig(library) => write!(f, "permanent configuration of {library}"),
             AppliedKey::Reloadable(name) => write!(f, "reload of plugin {name}"),

@@ -139,6 +139,29 @@ impl LastApplied {
         self.sent.get(&subject.into()).is_some_and(|sent| sent.state == ApplyState::Active)
     }
 
+    /// Returns whether something was sent for an object, and was not refused.
+    pub(super) fn was_accepted(&self, subject: &Subject) -> bool {
+        self.sent.get(&subject.into()).is_some_and(|sent| sent.state != ApplyState::Refused)
+    }
+
+    /// Copies the record of an object to a `key` that has none yet. Without a record, the copy contradicts everything.
+    pub(super) fn keep_copy(&mut self, subject: &Subject, key: AppliedKey) {
+        let copy = self.sent.get(&subject.into()).cloned().unwrap_or_else(Sent::unknown);
+        self.sent.entry(key).or_insert(copy);
+    }
+
+    /// Records that the daemon has accepted a change.
+    pub(crate) fn accept(&mut self, change: &Change) {
+        if let Subject::Plugin(loaded) = &change.subject
+            && change.sends(Verb::Load)
+        {
+            self.forget(|key| matches!(key, AppliedKey::Variable { plugin, .. } if plugin == loaded));
+        }
+        if let Some(entry) = change.remember.clone() {
+            self.enter(entry);
+        }
+    }
+
     /// Returns whether anything has been sent for the entry's object.
     pub(super) fn has_key_of(&self, entry: &AppliedEntry) -> bool {
         self.remembers(entry) || self.contradicts(entry)

@@ -10,12 +10,13 @@ use super::last_applied::LastApplied;
 use super::subject::Subject;
 use super::updaters::ownership::{adopt, implemented_by};
 use super::write_only::{LimitFlags, WriteOnlyAttributes};
-use super::{DaemonPlugins, advertising, destinations, plugins, policies, producers, services};
+use super::{DaemonPlugins, advertising, destinations, plugin_variables, plugins, policies, producers, services};
 use crate::ldmsd::{Numbering, Observation};
 
 /// Updates `last_applied` from an observation and the desired state. An existing object without a record is assumed to
 /// be configured as desired, so that later configuration changes are detected.
 pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut LastApplied, numbering: Numbering) {
+    plugin_variables::review(config, observed, last_applied, numbering);
     plugins::review(config, observed, last_applied, numbering);
     destinations::review(observed, last_applied);
     // Log rotation counts from the current log file.

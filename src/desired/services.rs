@@ -41,8 +41,7 @@ pub(super) fn changes(
 
     // The environment comes first, since what follows may refer to it.
     for (variable, value) in &config.environment {
-        let set = Command::new(Verb::Env).with(Attribute::String, format!("{variable}={value}"));
-        send_once(Subject::Environment(variable.clone()), None, set.into());
+        send_once(Subject::Environment(variable.clone()), None, variable_command(variable, value).into());
     }
     for setting in
         config.settings.iter().filter(|setting| targeted_logs(setting).is_none() && !is_sampler_policy(setting))
@@ -85,6 +84,10 @@ pub(super) fn changes(
         let listen = Step::accepting(command, if has_failed { &[] } else { EXISTS });
         send_once(subject, None, Step { withheld, ..listen });
     }
+}
+
+pub(super) fn variable_command(variable: &str, value: &str) -> Command {
+    Command::new(Verb::Env).with(Attribute::String, format!("{variable}={value}"))
 }
 
 /// Returns the daemon's listeners, each with the subject under which it is recorded.

@@ -55,6 +55,7 @@ pages! {
     routine_operations,
     security,
     service,
+    site_procedures,
     sizing,
     status,
     stores,

@@ -24,6 +24,8 @@ pub struct ClusterEvent {
     pub is_critical: bool,
     /// Whether the event is one step of an action that other events report. Only the debug log shows it.
     pub is_step: bool,
+    /// Whether the event repeats the previous one of its kind. The log shows it, but the list of events does not.
+    pub is_repeated: bool,
     /// Whether the event is the end of the problem that `code` names.
     pub is_resolved: bool,
     /// What happened, without a final period.

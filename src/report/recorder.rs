@@ -89,6 +89,9 @@ impl EventRecorder {
             debug!("{}", event.line());
             return;
         }
+        if event.is_repeated {
+            return event.log_only();
+        }
         let recorded = self.record(LoggedEvent::from(&event));
         match recorded.joined {
             0..MAX_LOGGED_INDIVIDUALLY => event.log_only(),

@@ -88,6 +88,7 @@ pub(super) fn spawn_recorder(
                 snapshot = snapshots.recv() => {
                     let Some(Snapshot { tree, revision }) = snapshot else { return };
                     copy.write(Arc::clone(&tree)).await;
+                    copy.write_revision(revision).await;
                     if let Some(recorder) = &recorder
                         && let Ok(digest) = spawn_blocking(move || digest(&tree)).await
                     {

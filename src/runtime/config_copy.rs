@@ -66,6 +66,12 @@ impl ConfigCopy {
         }
     }
 
+    /// Records when the copied configuration was saved in etcd. A failure also affects the copy, which reports it.
+    pub(super) async fn write_revision(&self, revision: i64) {
+        let (Some(copies), cluster) = (self.copies.clone(), self.cluster.clone()) else { return };
+        let _ = spawn_blocking(move || copies.write_save_revision(&cluster, revision)).await;
+    }
+
     /// Waits until a failed write is due again, and returns what to write. Never resolves while the copy is current.
     pub(super) async fn retry_due(&self) -> Arc<Tree> {
         let retry = self.pending.as_ref().map(async |(tree, due)| {

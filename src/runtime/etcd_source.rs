@@ -11,13 +11,13 @@ use tracing::debug;
 use super::config_copy::ConfigCopy;
 use super::exemption_watcher::ExemptionWatcher;
 use super::large_removals::RemovalGuard;
-use super::source::{NoCluster, SourceConditions, load};
+use super::source::{NoCluster, SourceConditions, etcd_origin, load};
 use super::{CheckpointWriter, ConfigEvent, EventLogWriter, Source, active_config};
 use crate::config::model::Cluster;
 use crate::config_store::layout::LayoutError;
 use crate::config_store::{EtcdStore, LocalCopies, Lost, Snapshot, StoreError, WatchEvent, layout};
 use crate::controller::CheckpointEntries;
-use crate::report::catalog::configuration::{ConfigOrigin, StoredConfigInvalid, StoredConfigUnreadable};
+use crate::report::catalog::configuration::{ConfigMissing, StoredConfigInvalid, StoredConfigUnreadable};
 use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
 use crate::report::catalog::events::configuration::{CheckpointUnreadable, ConfigSourceRestored};
 use crate::report::{ClusterEvent, Condition};
@@ -60,7 +60,10 @@ impl EtcdSource {
     /// etcd is unreachable, has no such cluster, or has several and none was named. The message includes the fix.
     pub(crate) async fn follow(&self) -> anyhow::Result<Source> {
         let (prefix, snapshot) = load(&self.store, self.prefix.clone()).await?;
-        let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
+        if let Some(previous) = self.copies.as_ref().and_then(|copies| copies.read_save_revision(&prefix)) {
+            self.store.timeline().compare_saves(previous, snapshot.revision);
+        }
+        let origin = etcd_origin(&self.store, &prefix);
         let mut reader = layout::IncrementalReader::default();
         let current = reader.read(&snapshot.tree, None).with_context(|| origin.to_string())?;
         let (entries, checkpoint_writer) =
@@ -157,7 +160,7 @@ impl EtcdSource {
                 fallback: Fallback::LocalCopy { prefix: prefix.clone() },
             })
         } else {
-            ConfigEvent::unreadable(unusable(&prefix, error))
+            ConfigEvent::unreadable(unusable(&self.store, &prefix, error))
         };
         let first = [ConfigEvent::Changed { cluster, revision: None }, trouble];
         let (sender, configurations) = mpsc::channel(first.len());
@@ -167,11 +170,29 @@ impl EtcdSource {
         Some(Source { cluster: prefix, configurations, drain_ends, checkpoint_writer: CheckpointWriter::none() })
     }
 
+    /// Decides whether a maestro without any configuration waits after an `error` of [`EtcdSource::follow`], and
+    /// reports the wait. A name that is missing beside other clusters is probably mistyped, unless etcd was empty first.
+    pub(crate) fn waits_after(&self, error: &anyhow::Error) -> bool {
+        let recorder = &self.event_log.recorder;
+        let was_empty = recorder.condition(ConfigMissing::CODE).is_some();
+        if is_outage(error) {
+            recorder.raise(EtcdUnreachable { reason: format!("{error:#}"), fallback: Fallback::Nothing });
+        } else if error.downcast_ref::<NoCluster>().is_some_and(|error| error.is_etcd_empty)
+            || (was_empty && needs_load(error))
+        {
+            recorder.clear(EtcdUnreachable::CODE);
+            recorder.raise(ConfigMissing { selector: self.store.selector(self.prefix.as_deref()) });
+        } else {
+            return false;
+        }
+        true
+    }
+
     /// Retries [`EtcdSource::follow`] until it succeeds. While maestro runs from the local copy, errors are reported to
     /// the operator and are never fatal.
     ///
     /// # Errors
-    /// Without a local copy, any error of [`EtcdSource::follow`] other than an outage of etcd.
+    /// Without a local copy, an error of [`EtcdSource::follow`] that [`EtcdSource::waits_after`] does not accept.
     pub(crate) async fn follow_with_retries(&self) -> anyhow::Result<Source> {
         let source_conditions = SourceConditions(self.event_log.recorder.clone());
         let mut delay = RETRY_DELAY;
@@ -180,15 +201,17 @@ impl EtcdSource {
             match (self.follow().await, &self.prefix) {
                 (Ok(source), _) => {
                     source_conditions.etcd_reachable();
+                    source_conditions.0.clear(ConfigMissing::CODE);
                     if self.running_copy.is_some() {
                         source_conditions.0.emit(ConfigSourceRestored {});
                     }
                     return Ok(source);
                 }
+                (Err(error), _) if self.running_copy.is_none() && self.waits_after(&error) => {}
                 (Err(error), _) if is_outage(&error) => delay = RETRY_DELAY,
                 (Err(error), Some(prefix)) if self.running_copy.is_some() => {
                     delay = UNREADABLE_RETRY_DELAY;
-                    source_conditions.unreadable(unusable(prefix, &error));
+                    source_conditions.unreadable(unusable(&self.store, prefix, &error));
                 }
                 (Err(error), _) => return Err(error),
             }
@@ -197,11 +220,15 @@ impl EtcdSource {
 }
 
 /// Returns the condition for an error of [`EtcdSource::follow`] other than an outage.
-fn unusable(prefix: &str, error: &anyhow::Error) -> Condition {
+fn unusable(store: &EtcdStore, prefix: &str, error: &anyhow::Error) -> Condition {
     match error.downcast_ref::<LayoutError>() {
-        Some(error) => StoredConfigInvalid { prefix: prefix.to_owned(), error: error.to_string() }.into(),
+        Some(error) => stored_config_invalid(store, prefix, error).into(),
         None => StoredConfigUnreadable { prefix: prefix.to_owned(), reason: format!("{error:#}") }.into(),
     }
+}
+
+fn stored_config_invalid(store: &EtcdStore, prefix: &str, error: &LayoutError) -> StoredConfigInvalid {
+    StoredConfigInvalid { prefix: prefix.to_owned(), selector: store.selector(Some(prefix)), error: error.to_string() }
 }
 
 /// Lets commands read the YAML file of a configuration instead of all keys.
@@ -246,10 +273,7 @@ impl ConfigFollower {
                 Err(error) => {
                     self.is_unusable = true;
                     self.guard.forget_held();
-                    Some(ConfigEvent::not_applied(StoredConfigInvalid {
-                        prefix: self.prefix.clone(),
-                        error: error.to_string(),
-                    }))
+                    Some(ConfigEvent::not_applied(stored_config_invalid(&self.store, &self.prefix, &error)))
                 }
             },
             WatchEvent::Unavailable(reason) => {
@@ -259,7 +283,7 @@ impl ConfigFollower {
                 self.is_unusable = true;
                 self.guard.forget_held();
                 let reason = match lost {
-                    Lost::All => NoCluster::of(&self.prefix, &[]).to_string(),
+                    Lost::All => NoCluster::of(&self.store, &self.prefix, &[]).to_string(),
                     Lost::Part => StoreError::HalfSaved { prefix: self.prefix.clone() }.to_string(),
                 };
                 Some(ConfigEvent::unreadable(StoredConfigUnreadable { prefix: self.prefix.clone(), reason }))

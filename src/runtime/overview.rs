@@ -8,11 +8,12 @@ use super::coordination::Coordination;
 use super::source::SourceConditions;
 use crate::controller::{Controller, Now};
 use crate::http::Overview;
-use crate::report::now_ms;
 use crate::report::status::{Configuration, Gaps, Maestro, Status};
+use crate::report::{Condition, now_ms};
 use crate::util::Name;
 
 const GAP_WINDOW: Duration = Duration::from_secs(86_400);
+const NO_CONFIGURATION: &str = "there is no configuration yet";
 
 /// Returns the current overview of this instance.
 pub(super) fn build(
@@ -73,10 +74,18 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
     }
 }
 
+/// Returns the overview of an instance `me` that waits for the first load into etcd, as `condition` says.
+pub(super) fn unloaded_overview(cluster: Option<&str>, me: &Name, condition: Option<Condition>) -> Overview {
+    let mut overview = unconfigured_overview(cluster, me, NO_CONFIGURATION);
+    overview.status.maestros.iter_mut().for_each(|maestro| maestro.suspended = None);
+    overview.status.configuration = Configuration { condition, ..Configuration::default() };
+    overview
+}
+
 /// Returns why the instance `me` is not ready, or `None` if it is ready.
 fn unready_reason(status: &Status, me: &Name) -> Option<String> {
     if status.configuration.daemons == 0 {
-        return Some("there is no configuration yet".to_owned());
+        return Some(NO_CONFIGURATION.to_owned());
     }
     let own = status.maestros.iter().find(|maestro| maestro.name == *me);
     // While the whole cluster is paused, no assignment is expected.

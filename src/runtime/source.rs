@@ -14,7 +14,6 @@ use crate::report::catalog::etcd::{EtcdUnreachable, outage_at};
 use crate::report::catalog::events::configuration::ConfigUnchanged;
 use crate::report::status::Configuration;
 use crate::report::{Code, Condition, EventRecorder};
-use crate::util::printable::shell_quoted;
 
 /// An event from a configuration source.
 #[derive(Debug)]
@@ -71,23 +70,30 @@ pub(crate) async fn read_from_etcd(store: &EtcdStore, prefix: &str) -> anyhow::R
 /// Those of [`read_from_etcd`].
 pub(crate) async fn read_from_keys(store: &EtcdStore, prefix: &str) -> anyhow::Result<Cluster> {
     let (prefix, snapshot) = load(store, Some(prefix.to_owned())).await?;
-    layout::read(&snapshot.tree).context(ConfigOrigin::Etcd { prefix })
+    layout::read(&snapshot.tree).with_context(|| etcd_origin(store, &prefix))
+}
+
+pub(super) fn etcd_origin(store: &EtcdStore, prefix: &str) -> ConfigOrigin {
+    ConfigOrigin::Etcd { prefix: prefix.to_owned(), selector: store.selector(Some(prefix)) }
 }
 
 /// The error for a cluster that does not exist in etcd.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(super) struct NoCluster(String);
+#[error("{message}")]
+pub(super) struct NoCluster {
+    message: String,
+    /// Whether etcd has no other cluster either.
+    pub(super) is_etcd_empty: bool,
+}
 
 impl NoCluster {
     /// Creates the error for the cluster `prefix`. `others` are the clusters that exist.
-    pub(super) fn of(prefix: &str, others: &[String]) -> NoCluster {
+    pub(super) fn of(store: &EtcdStore, prefix: &str, others: &[String]) -> NoCluster {
         let hint = if others.is_empty() { String::new() } else { format!(" (available: {})", others.join(", ")) };
-        let quoted = shell_quoted(prefix);
-        NoCluster(format!(
-            "etcd has no cluster named `{prefix}`{hint}. Load it with `maestro_ctrl load FILE \
-             --prefix {quoted}`"
-        ))
+        let selector = store.selector(Some(prefix));
+        let message =
+            format!("etcd has no cluster named `{prefix}`{hint}. Load it with `maestro_ctrl load FILE{selector}`");
+        NoCluster { message, is_etcd_empty: others.is_empty() }
     }
 }
 
@@ -95,7 +101,7 @@ impl NoCluster {
 pub(super) async fn load(store: &EtcdStore, prefix: Option<String>) -> anyhow::Result<(String, Snapshot)> {
     let prefix = cluster_name(store, prefix).await?;
     let Some(snapshot) = store.load(&prefix).await? else {
-        return Err(NoCluster::of(&prefix, &store.clusters().await.unwrap_or_default()).into());
+        return Err(NoCluster::of(store, &prefix, &store.clusters().await.unwrap_or_default()).into());
     };
     Ok((prefix, snapshot))
 }
@@ -114,15 +120,17 @@ pub(crate) async fn cluster_name(store: &EtcdStore, prefix: Option<String>) -> a
         }
         clusters => clusters?,
     };
+    let selector = store.selector(None);
     match clusters.len() {
         1 => Ok(clusters.remove(0)),
         0 => {
-            let fix = "Load one with `maestro_ctrl load FILE --prefix NAME`";
-            Err(NoCluster(format!("etcd has no cluster configuration. {fix}")).into())
+            let message =
+                format!("etcd has no cluster configuration. Load one with `maestro_ctrl load FILE{selector}`");
+            Err(NoCluster { message, is_etcd_empty: true }.into())
         }
         _ => bail!(
             "etcd has several clusters ({}). Choose one with `--prefix NAME`, or delete one with \
-             `maestro_ctrl delete NAME`",
+             `maestro_ctrl delete NAME{selector}`",
             clusters.join(", ")
         ),
     }
@@ -209,7 +217,7 @@ mod tests {
     use crate::report::status::{Group, Maestro, Status, Verdict};
 
     fn origin() -> ConfigOrigin {
-        ConfigOrigin::Etcd { prefix: "orion".into() }
+        ConfigOrigin::Etcd { prefix: "orion".into(), selector: String::new() }
     }
 
     fn outage(reason: &str) -> EtcdUnreachable {

@@ -8,11 +8,11 @@ use tokio::task::JoinSet;
 
 use super::coordination::Coordination;
 use super::etcd_health::watch_etcd_health;
-use super::etcd_source::{EtcdSource, is_outage};
+use super::etcd_source::EtcdSource;
 use super::file_claim::FileClaim;
 use super::file_follower::state_file_stem;
 use super::file_source::from_file;
-use super::overview::unconfigured_overview;
+use super::overview::{unconfigured_overview, unloaded_overview};
 use super::peers::Peers;
 use super::single::SingleMaestro;
 use super::{RunOptions, run};
@@ -21,7 +21,8 @@ use crate::ha::Coordinator;
 use crate::http::{ConfigSource, HttpServer, Overview};
 use crate::push::{self, Notify};
 use crate::report::EventRecorder;
-use crate::report::catalog::etcd::{EtcdUnreachable, Fallback};
+use crate::report::catalog::configuration::ConfigMissing;
+use crate::report::catalog::etcd::EtcdUnreachable;
 use crate::util::Name;
 
 /// Where an instance reports its status.
@@ -129,11 +130,14 @@ pub(crate) async fn serve_from_etcd(
             };
             let found = match copy {
                 Some(copy) => run(job, &mut port, copy, Coordination::None, wait_for_etcd).await,
-                None if is_outage(&error) => {
-                    let me = me.as_ref().unwrap_or(&job.host);
-                    let reason = format!("{error:#}");
-                    job.recorder.raise(EtcdUnreachable { reason: reason.clone(), fallback: Fallback::Nothing });
-                    port.serve_while(|| unconfigured_overview(etcd.prefix.as_deref(), me, &reason), wait_for_etcd).await
+                None if etcd.waits_after(&error) => {
+                    let (prefix, me) = (etcd.prefix.as_deref(), me.as_ref().unwrap_or(&job.host));
+                    let outage = || job.recorder.condition(EtcdUnreachable::CODE)?.details.get().cloned();
+                    let overview = || match outage() {
+                        Some(EtcdUnreachable { reason, .. }) => unconfigured_overview(prefix, me, &reason),
+                        None => unloaded_overview(prefix, me, job.recorder.condition(ConfigMissing::CODE)),
+                    };
+                    port.serve_while(overview, wait_for_etcd).await
                 }
                 None => return Err(error),
             };

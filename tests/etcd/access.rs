@@ -19,7 +19,7 @@ fn certificates(ca: &str) -> Option<TlsFiles> {
 }
 
 fn store_with(endpoint: String, tls: Option<TlsFiles>, login: Option<Login>) -> EtcdStore {
-    EtcdStore::new(&EtcdOptions { endpoints: vec![endpoint], tls, login }).unwrap()
+    EtcdStore::new(&EtcdOptions { endpoints: vec![endpoint], tls, login, file: None }).unwrap()
 }
 
 /// A store that logs in as the user `maestro`.
@@ -56,7 +56,8 @@ async fn member_requiring_client_certificate_rejects_client_without_one() {
 async fn unusable_tls_file_is_named() {
     for (name, expected) in [("missing.pem", "No such file"), ("README.md", "PEM")] {
         let tls = Some(TlsFiles { ca: tls_file(name), identity: None });
-        let error = EtcdStore::new(&EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls, login: None });
+        let error =
+            EtcdStore::new(&EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls, login: None, file: None });
         let error = error.unwrap_err().to_string();
         assert!(error.contains(name) && error.contains(expected), "{error}");
     }
@@ -90,7 +91,8 @@ async fn new_options_apply_to_all_clones_and_open_sessions() {
     let clone = store.clone();
     let mut state = store.state("orion").unwrap();
     state.read(StateKind::Daemons).await.unwrap();
-    let mut options = EtcdOptions { endpoints: vec![tls.endpoint()], tls: certificates("ca.pem"), login: None };
+    let mut options =
+        EtcdOptions { endpoints: vec![tls.endpoint()], tls: certificates("ca.pem"), login: None, file: None };
     store.reconfigure(&options).unwrap();
     plain.stop();
     save(&clone, "orion", &node("node-1")).await;
@@ -199,7 +201,7 @@ async fn open_session_uses_new_password() {
     let error = state.read(StateKind::Daemons).await.unwrap_err();
     assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
     let login = login("maestro", "open barley");
-    store.reconfigure(&EtcdOptions { endpoints: vec![etcd.endpoint()], tls: None, login }).unwrap();
+    store.reconfigure(&EtcdOptions { endpoints: vec![etcd.endpoint()], tls: None, login, file: None }).unwrap();
     state.read(StateKind::Daemons).await.unwrap();
 }
 
@@ -278,7 +280,7 @@ async fn too_many_requests_error_is_retried() {
 #[test]
 fn password_is_not_shown() {
     let login = login("maestro", "opensesame");
-    let options = EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls: None, login };
+    let options = EtcdOptions { endpoints: vec!["127.0.0.1:1".to_owned()], tls: None, login, file: None };
     let store = EtcdStore::new(&options).unwrap();
     assert!(!format!("{store:?}{options:?}").contains("opensesame"));
 }

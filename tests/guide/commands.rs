@@ -148,6 +148,15 @@ fn routine_operations() {
 }
 
 #[test]
+fn site_procedures() {
+    run_page(
+        "site_procedures",
+        "at_work; until maestro_ctrl status 'orion-[1-2]'; do sleep 0.5; done",
+        "until_collected",
+    );
+}
+
+#[test]
 fn high_availability() {
     run_page("high_availability", "loaded", "maestro_ctrl check backup.yaml");
 }

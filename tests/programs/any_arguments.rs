@@ -115,7 +115,7 @@ async fn command_suggested_by_drain_ends_the_drain_and_runs_nothing_else() {
     site.load();
     for name in ["a$(>made)", "b';>made;'", "-c"] {
         let drained = site.ctrl_ok(&format!("--cluster etcd.yaml drain -- {name}"));
-        let offered = drained.split('`').nth(1).unwrap().replacen("maestro_ctrl", "\"$0\" --cluster etcd.yaml", 1);
+        let offered = drained.split('`').nth(1).unwrap().replacen("maestro_ctrl", "\"$0\"", 1);
         let pasted: Finished =
             site.command("sh").args(["-c", &offered, env!("CARGO_BIN_EXE_maestro_ctrl")]).output().unwrap().into();
         assert!(pasted.code == Some(0) && pasted.stdout.contains(name), "{offered}: {pasted:?}");

@@ -121,9 +121,16 @@ async fn unusable_server_certificate_is_refused_with_a_command_that_fixes_it() {
 async fn expiring_certificate_is_a_harmless_warning_until_it_is_renewed() {
     let etcd = SecuredEtcd::start().await;
     bash(&etcd.site, &issue("client", P256, NAME, "-days 1"));
+    let sign_authority = |days: u32| {
+        let own = format!("openssl req -x509 -key CA.key -subj /CN=CA -days {days}");
+        let other = format!("openssl req -x509 -newkey {P256} -nodes -subj /CN=other -keyout other.key -days 900");
+        bash(&etcd.site, &format!("({own} && {other}) > new.pem && mv new.pem trusted.pem"));
+    };
+    sign_authority(3);
     let mut maestro = etcd.site.maestro(&WITH_ETCD);
     let warning = maestro.until_condition("ETCD_CERTIFICATE_EXPIRING").await;
-    assert!(warning.is_warning() && warning.is_harmless && warning.what.contains("client.pem"), "{warning:?}");
-    bash(&etcd.site, &issue("client", P256, NAME, "-days 30"));
+    assert!(warning.is_warning() && warning.is_harmless && warning.what.contains("trusted.pem"), "{warning:?}");
+    // The client certificate is new, although it expires within a day.
+    sign_authority(30);
     maestro.until_cleared("ETCD_CERTIFICATE_EXPIRING").await;
 }

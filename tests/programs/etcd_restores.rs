@@ -106,3 +106,42 @@ async fn no_restart_applies_a_large_removal_from_a_snapshot_or_an_emptied_etcd()
         assert_eq!(site.reports()["top"].ready_sets, 16, "{case}");
     }
 }
+
+#[tokio::test]
+async fn restore_is_noticed_after_other_writes_have_raised_the_revision() {
+    let site = Site::start().await;
+    let mut etcd = site.start_etcd().await;
+    site.save_unchecked(&etcd, &MISTYPED).await;
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_healthy().await;
+    site.until_stable().await;
+    etcd.save_snapshot();
+    site.load();
+    site.until("all samplers are collected", |reports| reports["top"].ready_sets == 16).await;
+    site.until_stable().await;
+    maestro.end("TERM").await;
+
+    etcd.restore_snapshot().await;
+    let mut client = etcd_client::Client::connect([etcd.endpoint()], None).await.unwrap();
+    for _ in 0..500 {
+        client.put("other", "x", None).await.unwrap();
+    }
+    let mut maestro = site.maestro(&WITH_ETCD);
+    maestro.until_condition("CONFIG_HELD_BACK").await;
+    assert_eq!(maestro.count_in_log("ETCD_WENT_BACK"), 1, "{}", maestro.log());
+}
+
+#[tokio::test]
+async fn reload_moves_to_another_etcd_while_the_old_one_runs() {
+    let (site, _old, maestro) = healthy_site().await;
+    site.ctrl_ok("--cluster etcd.yaml drain sampler-1");
+    let new = site.start_etcd().await;
+    site.load();
+    maestro.process.signal("HUP");
+    maestro.until_event("ETCD_WENT_BACK").await;
+    until_stored(&new, StateKind::Drained, "sampler-1").await;
+
+    site.write("cluster.yaml", &[SLOWER]);
+    site.load();
+    site.until_sampled_every("meminfo", 500).await;
+}

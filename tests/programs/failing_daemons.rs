@@ -2,7 +2,9 @@
 
 use std::time::SystemTime;
 
-use crate::site::{DEFAULT_PLACEMENT, Site, WITH_FILE, WITHOUT_SECOND};
+use maestro::report::status::Status;
+
+use crate::site::{DEFAULT_PLACEMENT, Site, WITH_FILE, WITHOUT_SECOND, condition};
 
 #[tokio::test]
 async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
@@ -38,4 +40,20 @@ async fn hung_aggregator_is_marked_down_after_deadline() {
     // The aggregator resumes with all its producers, which the other aggregators have taken over.
     site.sim_command("resume", &["agg-1", "sampler-8"]);
     site.until_placed(DEFAULT_PLACEMENT).await;
+}
+
+#[tokio::test]
+async fn port_that_a_sampler_cannot_open_is_the_cause_of_its_missing_producer() {
+    let site = Site::start().await;
+    let _occupant = std::net::TcpListener::bind(format!("{}.1:10002", site.network())).unwrap();
+    let second = "- { names: 'sampler-[1-8]-ep', ports: 10002 }\n      - names: 'sampler-[1-8]-control'";
+    let endpoints = ("endpoints: *sampler-endpoints", "endpoints: 'sampler-[1-8]-ep'");
+    site.write("cluster.yaml", &[("- names: &sampler-endpoints \"sampler-[1-8]-ep\"", second), endpoints]);
+    let mut maestro = site.maestro(&WITH_FILE);
+    let names_the_port = |status: &Status| {
+        condition(status, "PRODUCERS_NOT_COLLECTED")
+            .is_some_and(|found| found.doing.contains("could not open the port"))
+    };
+    let status = maestro.until("the cause is the port", names_the_port).await;
+    assert_eq!(status.awaiting_restart.folded(), "sampler-1");
 }

@@ -207,3 +207,22 @@ async fn leader_is_replaced_after_an_etcd_member_was() {
     members.lose_and_restart_aggregator().await;
     assert_eq!(members.maestros[&1].count_in_log("ETCD_WENT_BACK"), 0);
 }
+
+#[tokio::test]
+async fn crash_without_a_quorum_is_blamed_on_the_quorum() {
+    let mut members = Members::start_all(&[], &["--member-lease", "5s"]).await;
+    for index in [1, 2] {
+        members.maestros.remove(&index).unwrap().end("TERM").await;
+    }
+    members.until_suspended(0).await;
+    let killed_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+    members.site.sim_command("kill", &["agg-2"]);
+    let maestro = members.maestros.get_mut(&0).unwrap();
+    let down = maestro.until_condition("AGGREGATOR_DOWN").await;
+    let uncollected = maestro.until_condition("PRODUCERS_NOT_COLLECTED").await;
+    for condition in [down, uncollected] {
+        assert!(condition.doing.contains("no quorum") && condition.since_ms >= Some(killed_ms - 100), "{condition:?}");
+    }
+    let samplers = maestro.status().await.unwrap().samplers;
+    assert_eq!(samplers.up.len() + samplers.unknown.len(), 8);
+}

@@ -122,8 +122,8 @@ enum KeyEdit {
     Removed { old: String },
 }
 
-/// Prints the effect of loading the YAML file on the daemons to standard output, and the number of changed keys to
-/// standard error. Changes nothing.
+/// Prints the effect of loading the YAML file on the daemons to standard output, and remarks to standard error. Changes
+/// nothing.
 ///
 /// # Errors
 /// - The YAML file cannot be read or is invalid, or its cluster in etcd is ambiguous.
@@ -164,7 +164,13 @@ fn print_report(active: &ActiveConfiguration, cluster: &Cluster, options: DiffOp
     print(&if options.json { json(&report)? } else { styled(report.lines()) })?;
     let name = &report.cluster;
     let KeyCounts { changed, added, removed } = report.keys;
-    errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
+    if options.verbose || !report.example_keys.is_empty() {
+        errln!("{name}: {} changed, {added} added, {removed} removed (preview only)", pluralize(changed, "key"));
+    } else if report.has_changes {
+        errln!("{name}: nothing was changed (preview only)");
+    } else {
+        errln!("{name}: the configuration is unchanged (preview only)");
+    }
     if !report.example_keys.is_empty() {
         errln!("{name}: these are the first keys that differ. `--verbose` lists all");
         for key in &report.example_keys {

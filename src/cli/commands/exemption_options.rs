@@ -49,23 +49,32 @@ impl ExemptionOptions {
 
 /// Returns the drains or pauses of `names` after applying the `requested` reason and end to the `existing` entries.
 ///
-/// If all names share one existing entry, the command edits that entry. Otherwise the command covers a wider set, such
-/// as a rack with one node in repair, and never shortens an existing entry or replaces its reason.
+/// The result for a daemon does not depend on the other names.
 ///
 /// An `--until-up` drain that has no end gets the end [`UNTIL_UP_LIMIT`]. That limit never replaces an existing end.
 pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested: &Exemption) -> ExemptionMap {
-    let distinct: BTreeSet<Option<&Exemption>> = names.iter().map(|name| existing.get(name)).collect();
     let now_ms = requested.since_ms.unwrap_or_else(now_ms);
     let combined = |name: &Name| {
         // Earlier releases stored `--until-up` without an end. `extended` may clear the flag, so the limit comes first.
         let entry = match existing.get(name).map(|entry| with_until_up_limit(entry.clone(), now_ms)) {
             None => requested.clone(),
-            Some(entry) if distinct.len() == 1 => edited(&entry, requested),
-            Some(entry) => extended(&entry, requested),
+            Some(entry) if is_protected(&entry, requested) => extended(&entry, requested),
+            Some(entry) => edited(&entry, requested),
         };
         with_until_up_limit(entry, now_ms)
     };
     names.iter().map(|name| (name.clone(), combined(name))).collect()
+}
+
+/// Returns whether a command serves another purpose than an existing drain or pause, as the reboot of a rack does for a
+/// node in repair. Two `--until-up` drains wait for the same restart.
+pub(super) fn is_protected(entry: &Exemption, requested: &Exemption) -> bool {
+    let has_own_terms = if requested.until_up {
+        !entry.until_up
+    } else {
+        requested.until_ms.is_some() && !requested.reason.is_empty() && !entry.reason.is_empty()
+    };
+    has_own_terms && entry.reason != requested.reason
 }
 
 /// Gives an `--until-up` drain an end if it has none.
@@ -95,18 +104,13 @@ fn edited(entry: &Exemption, requested: &Exemption) -> Exemption {
     entry
 }
 
-/// Extends a drain or pause to at least the end that `--for` specifies, and sets its reason if it has none.
+/// Extends a drain or pause to the end that `--for` specifies. With `--until-up`, that is only a limit, and extends nothing.
 fn extended(entry: &Exemption, requested: &Exemption) -> Exemption {
-    let mut entry = entry.clone();
-    if entry.reason.is_empty() && !requested.reason.is_empty() {
-        entry.reason.clone_from(&requested.reason);
-        entry.by.clone_from(&requested.by);
+    if !requested.until_up && entry.until_ms.is_some() && entry.until_ms < requested.until_ms {
+        Exemption { until_ms: requested.until_ms, until_up: false, ..entry.clone() }
+    } else {
+        entry.clone()
     }
-    if let Some(requested_ms) = requested.until_ms {
-        entry.until_ms = entry.until_ms.map(|until_ms| until_ms.max(requested_ms));
-        entry.until_up &= requested.until_up;
-    }
-    entry
 }
 
 #[cfg(test)]
@@ -133,7 +137,32 @@ mod tests {
             assert_eq!(after(repair(), &["n1", "n2"], requested), repair());
         }
         let endless = || drain("retired", None, false);
-        assert_eq!(after(endless(), &["n1", "n2"], drain("", Some(10), false)), endless());
+        assert_eq!(after(endless(), &["n1", "n2"], drain("reboot", Some(10), false)), endless());
+    }
+
+    #[test]
+    fn effect_on_a_node_does_not_depend_on_the_other_names() {
+        let mut all = Vec::new();
+        for reason in ["", "DIMM", "reboot"] {
+            for until_ms in [None, Some(10), Some(700)] {
+                all.extend([false, true].map(|until_up| drain(reason, until_ms, until_up)));
+            }
+        }
+        for existing in &all {
+            for requested in &all {
+                let result = |names| after(existing.clone(), names, requested.clone());
+                assert_eq!(result(&["n2"]), result(&["n1", "n2"]), "{existing:?}, then {requested:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn power_saving_replaces_its_own_drains_and_no_others() {
+        let (suspend, resume) = (drain("power saving", Some(9_000), true), drain("powering up", Some(15), true));
+        assert_eq!(after(suspend.clone(), &["n1", "n2"], resume.clone()), resume);
+        for requested in [suspend, resume] {
+            assert_eq!(after(drain("DIMM", Some(700), false), &["n2"], requested), drain("DIMM", Some(700), false));
+        }
     }
 
     #[test]
@@ -147,7 +176,7 @@ mod tests {
         let edit = |requested| after(drain("DIMM", Some(700), false), &["n2"], requested);
         assert_eq!(edit(drain("CPU", None, false)), drain("CPU", Some(700), false));
         assert_eq!(edit(drain("", Some(10), false)), drain("DIMM", Some(10), false));
-        assert_eq!(edit(drain("", None, true)), drain("DIMM", Some(700), true));
+        assert_eq!(edit(drain("DIMM", None, true)), drain("DIMM", Some(700), true));
         assert_eq!(edit(drain("", None, false)), drain("DIMM", Some(700), false));
     }
 
@@ -157,7 +186,7 @@ mod tests {
             |requested| combine(&["n1".into()].into(), &ExemptionMap::new(), &requested)[&Name::from("n1")].clone();
         assert_eq!(new(drain("", None, true)), drain("", Some(LIMIT_MS), true));
         assert_eq!(
-            after(drain("DIMM", None, false), &["n2"], drain("", None, true)),
+            after(drain("DIMM", None, false), &["n2"], drain("DIMM", None, true)),
             drain("DIMM", Some(LIMIT_MS), true)
         );
         for other in [drain("", Some(10), true), drain("", Some(2 * LIMIT_MS), true), drain("", None, false)] {

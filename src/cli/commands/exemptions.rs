@@ -58,6 +58,13 @@ impl ExemptionTarget {
         Ok(target)
     }
 
+    /// Returns a `maestro_ctrl` command for daemons of this cluster, in backticks, that can be pasted into a shell.
+    pub(super) fn command<'n>(&self, verb: &str, names: impl IntoIterator<Item = &'n Name>) -> String {
+        let names: Vec<&Name> = names.into_iter().collect();
+        let argument = if names.is_empty() { String::new() } else { format!(" {}", shell_argument(names)) };
+        format!("`maestro_ctrl{} {verb}{argument}`", self.selector)
+    }
+
     /// Returns the drains or the pauses that have not expired.
     pub(super) async fn entries(&self, kind: StateKind) -> anyhow::Result<ExemptionMap> {
         let stored = self.store.read(kind).await.map_err(with_advice)?;

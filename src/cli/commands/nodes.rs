@@ -41,8 +41,8 @@ pub struct NodesArguments {
     #[arg(long, conflicts_with = "output")]
     json: bool,
 
-    /// The output format: `name` prints one name per line, `json` prints JSON, and `wide` adds hosts and times to the
-    /// table
+    /// The output format: `name` prints one name per line, `json` prints JSON, and `wide` adds hosts, LDMS versions
+    /// and times to the table
     #[arg(short, long, value_name = "FORM")]
     output: Option<Output>,
 }
@@ -113,7 +113,7 @@ pub async fn names(selection: &Selection) -> anyhow::Result<()> {
 
 fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
     let mut title = vec!["NODE", "STATE", "NEWEST", "AGGREGATOR"];
-    title.extend(if is_wide { &["HOST", "SINCE", "REMARKS"][..] } else { &["REMARKS"] });
+    title.extend(if is_wide { &["HOST", "LDMS", "SINCE", "REMARKS"][..] } else { &["REMARKS"] });
     let row = |node: &Node| {
         let mut cells = vec![
             node.name.to_string(),
@@ -122,7 +122,7 @@ fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
             or_dash(node.aggregator.as_ref().map(ToString::to_string)),
         ];
         if is_wide {
-            cells.extend([node.host.clone(), or_dash(node.since_ms.map(utc))]);
+            cells.extend([node.host.clone(), or_dash(node.version.clone()), or_dash(node.since_ms.map(utc))]);
         }
         cells.push(remarks(node, is_wide, now_ms));
         cells
@@ -193,6 +193,9 @@ fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
     }
     if !node.why.is_empty() {
         remarks.push(node.why.clone());
+    }
+    if node.awaits_restart {
+        remarks.push("waiting for a restart".to_owned());
     }
     if node.has_no_plugin {
         remarks.push("no plugin".to_owned());

@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::Selection;
 use super::exemption_options::{ExemptionOptions, combine};
-use super::exemptions::{ExemptionUpdate, grouped, shell_argument};
+use super::exemptions::{ExemptionUpdate, grouped};
 use crate::cli::output::outln;
 use crate::cli::target::ExemptionTarget;
 use crate::config::model::{EVERY_DAEMON, ExemptionMap};
@@ -70,12 +70,15 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
     for (pause, daemons) in grouped(pauses.iter().map(|(name, pause)| (pause, name))) {
         let terms = terms(pause, now_ms());
         if arguments.daemons.is_empty() {
-            outln!("paused: all daemons ({terms}). Failover is disabled. To end the pause, run `maestro_ctrl resume`");
+            outln!(
+                "paused: all daemons ({terms}). Failover is disabled. To end the pause, run {}",
+                target.command("resume", [])
+            );
         } else {
             outln!(
-                "paused: {} ({terms}). To end the pause, run `maestro_ctrl resume {}`",
+                "paused: {} ({terms}). To end the pause, run {}",
                 daemons.folded(),
-                shell_argument(&daemons)
+                target.command("resume", &daemons)
             );
         }
     }
@@ -109,7 +112,7 @@ pub async fn resume(selection: &Selection, arguments: &ResumeArguments) -> anyho
         outln!("resumed: {}", names(&ended));
     }
     if is_all_paused {
-        outln!("all daemons are still paused. To end that pause, run `maestro_ctrl resume` without names");
+        outln!("all daemons are still paused. To end that pause, run {}", target.command("resume", []));
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -96,14 +96,11 @@ fn report_status_usage_error(error: &clap::Error) -> ExitCode {
 
 async fn discover_and_run(mut invocation: Invocation, started: Instant) -> anyhow::Result<ExitCode> {
     let Invocation { command, selection, .. } = &mut invocation;
-    let is_offline = matches!(
-        command,
-        Command::Check(_)
-            | Command::Generate(_)
-            | Command::Explain(_)
-            | Command::Import(_)
-            | Command::Unsupported { .. }
-    );
+    let is_offline = match command {
+        Command::Check(_) | Command::Explain(_) | Command::Import(_) | Command::Unsupported { .. } => true,
+        Command::Generate(_) => selection.ldms_config.is_some(),
+        _ => false,
+    };
     let only_queries_maestro =
         matches!(command, Command::Status(_) | Command::Nodes(_) | Command::Plan(_) | Command::Names);
     let is_complete = selection.etcd_file.is_some() || (only_queries_maestro && selection.address.is_some());

@@ -5,6 +5,7 @@
 
 pub(super) mod finder;
 mod known_instances;
+mod load_destination;
 pub(super) mod name_query;
 pub(super) mod new_prefix;
 pub(super) mod running;
@@ -15,16 +16,17 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 
 use self::finder::{Finder, NOT_LISTENING, Route};
+use self::load_destination::Destination;
 use self::new_prefix::{NOTHING_WRITTEN, check_for_duplicate, check_yaml_is_not_for_another};
 use self::running::RunningMaestro;
 use self::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
+use crate::cli::output::errln;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, LocalCopies, Tree, layout};
 use crate::http::QueryError;
 use crate::runtime::is_outage;
 use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};
-use crate::util::printable::shell_quoted;
 
 pub(in crate::cli) enum Target {
     Etcd(EtcdTarget),
@@ -54,6 +56,8 @@ pub(in crate::cli) struct ExemptionTarget {
     pub(in crate::cli) name: String,
     pub(in crate::cli) cluster: Cluster,
     pub(in crate::cli) store: ExemptionStore,
+    /// The options that have selected the cluster, each after a space, for a command that a message advises.
+    pub(in crate::cli) selector: String,
     pub(in crate::cli) maestro: Finder,
 }
 
@@ -79,9 +83,17 @@ pub(in crate::cli) async fn for_loading(selection: &Selection, cluster: &Cluster
     let prefix = selection.prefix.as_deref().or(selection.name_of_yaml());
     let prefix =
         prefix.context("cannot derive a cluster name from the file name. Specify the name with --prefix NAME")?;
-    let local = local_cluster_for_loading(selection, prefix).await.context(NOTHING_WRITTEN)?;
+    let Destination { local, prefix, is_waiting } =
+        load_destination::choose(selection, prefix).await.context(NOTHING_WRITTEN)?;
+    let prefix = prefix.as_str();
     let finder = selection.finder_with(local.as_ref());
     let target = EtcdTarget::new(finder.store()?, prefix.to_owned(), finder);
+    if is_waiting {
+        let endpoints = target.store.endpoints().join(", ");
+        errln!(
+            "{prefix}: using the etcd at {endpoints}, where the maestro of this host is waiting for a configuration"
+        );
+    }
     check_for_duplicate(&target.store, prefix, cluster, yaml, selection.prefix.is_some()).await?;
     let checks = async {
         if let Some(name) = selection.name_of_yaml() {
@@ -137,6 +149,7 @@ pub(in crate::cli) async fn for_rollback_or_delete(selection: &Selection) -> any
 /// Resolves the cluster whose drains or pauses a command changes.
 pub(in crate::cli) async fn for_exempting(selection: &Selection) -> anyhow::Result<ExemptionTarget> {
     let resolve = async {
+        let selector = selection.options();
         let (target, is_yaml_of_maestro) = match running_cluster(selection).await? {
             Target::File(file) => {
                 let stem = file.copy.file_stem().unwrap_or_default().to_string_lossy().into_owned();
@@ -145,12 +158,15 @@ pub(in crate::cli) async fn for_exempting(selection: &Selection) -> anyhow::Resu
                 let copies = LocalCopies::in_directory(file.copy.parent().unwrap_or(&file.copy).to_owned());
                 let store = ExemptionStore::Files { copies, cluster: stem };
                 let cluster = layout::read(&file.tree)?;
-                (ExemptionTarget { name: file.name, cluster, store, maestro: file.maestro }, is_yaml_of_maestro)
+                (
+                    ExemptionTarget { name: file.name, cluster, store, selector, maestro: file.maestro },
+                    is_yaml_of_maestro,
+                )
             }
             Target::Etcd(etcd) => {
                 let cluster = etcd.read().await?;
                 let store = ExemptionStore::Etcd { store: etcd.store, prefix: etcd.prefix.clone() };
-                (ExemptionTarget { name: etcd.prefix, cluster, store, maestro: etcd.maestro }, false)
+                (ExemptionTarget { name: etcd.prefix, cluster, store, selector, maestro: etcd.maestro }, false)
             }
         };
         if let Some(yaml) = &selection.ldms_config
@@ -236,36 +252,6 @@ async fn prefix_in_etcd(selection: &Selection, store: &EtcdStore) -> anyhow::Res
         return Ok(name.to_owned());
     }
     cluster_name(store, None).await
-}
-
-/// Returns the local maestro whose etcd a load uses: the one at the given address, or the one that runs `prefix`.
-async fn local_cluster_for_loading(selection: &Selection, prefix: &str) -> anyhow::Result<Option<LocalCluster>> {
-    if selection.address.is_some() || selection.specifies_etcd() {
-        return Ok(selection.discovered()?.cloned());
-    }
-    let mut matching = Vec::new();
-    for local in &selection.local {
-        let runs_prefix = match &local.source {
-            LocalSource::Etcd { prefix: None, .. } => {
-                let running = RunningMaestro::find(&selection.finder_with(Some(local))).await;
-                running.is_ok_and(|running| running.cluster().as_deref() == Some(prefix))
-            }
-            _ => selection.yaml_matches(local),
-        };
-        if runs_prefix {
-            matching.push(local.clone());
-        }
-    }
-    let narrowed = Selection { local: matching, ..Selection::default() };
-    match discovered(&narrowed).await? {
-        Some(LocalCluster { source: LocalSource::File(path), .. }) => bail!(
-            "maestro reads {} directly and does not use etcd, so it needs no load. To load the file into etcd anyway, \
-             add --prefix {}",
-            path.display(),
-            shell_quoted(prefix)
-        ),
-        local => Ok(local),
-    }
 }
 
 /// Adds advice to the error of a command that needs etcd, if etcd is unreachable and the local maestro explains why.

@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 use crate::cli::output::errln;
 use crate::config::model::Cluster;
 use crate::config_store::{EtcdStore, StoreError};
-use crate::runtime::{WITHOUT_ETCD, read_from_etcd};
+use crate::runtime::read_from_etcd;
 use crate::util::printable::shell_quoted;
 
 /// The start of each error that stops a command before it changes anything.
@@ -22,9 +22,11 @@ pub(in crate::cli) async fn check_for_duplicate(
     yaml: &Path,
     is_name_given: bool,
 ) -> anyhow::Result<()> {
-    let duplicate = find_duplicate(store, name, cluster)
-        .await
-        .map_err(|error| anyhow!("{NOTHING_WRITTEN}: {error}. {WITHOUT_ETCD}"));
+    let selector = store.selector(None);
+    let other_etcd = if selector.is_empty() { "To use another etcd, add --cluster FILE. " } else { "" };
+    let duplicate = find_duplicate(store, name, cluster).await.map_err(|error| {
+        anyhow!("{NOTHING_WRITTEN}: {error}. {other_etcd}To run without etcd, use `maestro --ldms_config FILE`")
+    });
     let Some(duplicate) = duplicate? else { return Ok(()) };
     let found = format!("cluster `{name}` is not in etcd yet, but cluster `{duplicate}` has mostly the same daemons");
     if !is_name_given {
@@ -36,7 +38,7 @@ pub(in crate::cli) async fn check_for_duplicate(
             shell_quoted(name)
         );
     }
-    errln!("warning: {found}. If you do not need both clusters, remove one with `maestro_ctrl delete NAME`");
+    errln!("warning: {found}. If you do not need both clusters, remove one with `maestro_ctrl delete NAME{selector}`");
     Ok(())
 }
 

@@ -8,7 +8,8 @@ use anyhow::{anyhow, bail};
 use super::finder::{Finder, Response, query_any};
 use crate::config_store::{EtcdStore, Tree, machine_id, read_copy};
 use crate::http::{Identity, QueryError};
-use crate::report::status::Status;
+use crate::report::catalog::configuration::ConfigMissing;
+use crate::report::status::{Configuration, Status};
 use crate::supervisor::ThisHost;
 use crate::util::address::is_loopback;
 use crate::util::printable::shell_quoted;
@@ -86,8 +87,18 @@ impl RunningMaestro {
     }
 
     async fn has_configuration_problem(&self) -> bool {
+        self.configuration().await.is_some_and(|active| active.trouble.is_some() || active.condition.is_some())
+    }
+
+    /// Returns whether this maestro is waiting for the first load into its etcd.
+    pub(in crate::cli) async fn awaits_load(&self) -> bool {
+        let condition = self.configuration().await.and_then(|active| active.condition);
+        condition.is_some_and(|condition| condition.code == ConfigMissing::CODE)
+    }
+
+    async fn configuration(&self) -> Option<Configuration> {
         let response = query_any::<Status>(std::slice::from_ref(&self.address), "/status", None).await;
-        response.is_ok_and(|response| response.body.configuration.trouble.is_some())
+        Some(response.ok()?.body.configuration)
     }
 
     /// Returns whether two maestro instances on one host run the same cluster from the same etcd.

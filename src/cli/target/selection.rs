@@ -65,6 +65,14 @@ impl Selection {
         self.ldms_config.as_deref()?.file_stem().and_then(OsStr::to_str)
     }
 
+    /// Returns the settings as options, each after a space.
+    pub(in crate::cli) fn options(&self) -> String {
+        let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        let values = [path(&self.ldms_config), path(&self.etcd_file), self.prefix.clone(), self.address.clone()];
+        let options = ["ldms_config", "cluster", "prefix", "address"].into_iter().zip(values);
+        options.filter_map(|(name, value)| Some(format!(" --{name} {}", shell_quoted(value?)))).collect()
+    }
+
     /// Returns whether a flag or variable specifies that the cluster is in etcd.
     pub(in crate::cli) fn specifies_etcd(&self) -> bool {
         self.etcd_file.is_some() || self.prefix.is_some()

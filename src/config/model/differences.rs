@@ -187,9 +187,18 @@ impl Serialize for Removal {
 impl Removal {
     pub fn between(before: &Cluster, after: &Cluster) -> Removal {
         let left = object_counts(after);
+        let mut successors: HashMap<&Name, &Name> = HashMap::new();
+        for AggregatorGroup { aggregators, .. } in before.groups.values() {
+            let remaining = aggregators.iter().find(|name| left.contains_key(name));
+            successors.extend(aggregators.iter().filter_map(|name| Some((name, remaining?))));
+        }
         let mut removal = Removal::default();
         for (daemon, had) in object_counts(before) {
-            let has = left.get(daemon).copied().unwrap_or_default();
+            let mut has = left.get(daemon).copied().unwrap_or_default();
+            // The rest of its group still runs the plugins and storage policies of a removed aggregator.
+            if let Some(successor) = successors.get(daemon).filter(|_| !left.contains_key(daemon)) {
+                has[2..].copy_from_slice(&left[successor][2..]);
+            }
             for (kind, (had, has)) in had.into_iter().zip(has).enumerate() {
                 removal.of[kind] += had;
                 removal.removed[kind] += removed_count(had, has);
@@ -355,6 +364,17 @@ mod tests {
     fn mistyped_hostlist_removes_most_of_the_cluster() {
         let mistyped = removed(&[("sampler-[1-8]", "sampler-[1]"), ("NETWORK.[1-8]", "NETWORK.[1]")]);
         assert_eq!(mistyped, Removal { removed: [7, 7, 14, 0], of: [11, 12, 16, 2] });
+    }
+
+    #[test]
+    fn policies_that_the_rest_of_a_group_runs_are_not_removed() {
+        let two = [
+            ("&second-level top", "&second-level top-[1-2]"),
+            ("NETWORK.31", "NETWORK.[31-32]"),
+            ("top-ep", "top-[1-2]-ep"),
+        ];
+        let one = edited(&[("&second-level top", "&second-level top-1")]);
+        assert_eq!(Removal::between(&edited(&two), &one).removed, [0, 1, 0, 0]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Staggers the levels of a cluster in time, so that each level fetches shortly after its sources have new samples.
 //!
-//! An updater that ticks at the same instant as its sources sample or fetch misses some of the samples: 12% to 29%, as
+//! An updater that ticks at the same instant as its sources sample or fetch misses some of the samples: 12% to 33%, as
 //! measured on real daemons ([`crate::ldmsd::operations::ticks`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +56,7 @@ impl Collision {
 
     /// The effect of an updater that ticks together with its sources, as a sentence without its subject.
     pub const SIMULTANEOUS: &str =
-        "pulls at the same instant as its producers update, and misses up to 29% of the samples";
+        "pulls at the same instant as its producers update, and misses about a quarter to a third of the samples";
 
     pub(crate) fn help(&self) -> &'static str {
         if self.is_chosen {

@@ -52,6 +52,14 @@ impl Environment {
                         "remove the spaces, or set the variable in the script or unit that starts ldmsd",
                     );
                 }
+                let count = daemons.list.len();
+                if count > 1 && value.split(',').count() == count {
+                    report.note(
+                        position,
+                        format!("each of the {count} daemons gets the whole list as the value of `{name}`"),
+                        "to give each daemon one item, write a hostlist with brackets, such as `top-[1-2]`",
+                    );
+                }
                 self.same.insert(name.to_owned(), value.to_owned());
             }
             Spread::Each(values) => {

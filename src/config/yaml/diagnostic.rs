@@ -207,6 +207,10 @@ impl Report {
         self.add(DiagnosticLevel::Warning, position, message.into(), help.into());
     }
 
+    pub(crate) fn note(&self, position: Position, message: impl Into<String>, help: impl Into<String>) {
+        self.add(DiagnosticLevel::Note, position, message.into(), help.into());
+    }
+
     /// Adds a warning after all other diagnostics, so that it does not suppress one ([`Report::has_diagnostic_at`]).
     pub(crate) fn defer_warning(&self, position: Position, message: String, help: &'static str) {
         self.deferred.borrow_mut().push((position, message, help));

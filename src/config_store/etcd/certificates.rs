@@ -9,7 +9,9 @@ use etcd_client::{Certificate, Identity, TlsOptions};
 
 use super::TlsFiles;
 use super::errors::Cause;
-use super::tls_requirements::{IdentityProblem, check_authorities, check_identity, client_rejection, expiry_times};
+use super::tls_requirements::{
+    IdentityProblem, Summary, check_authorities, check_identity, client_rejection, summaries,
+};
 use crate::config_store::StoreError;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::service::{TlsFilesInvalid, TlsFilesValid};
@@ -143,21 +145,27 @@ fn tls_file_error(path: &Path, cause: Cause) -> StoreError {
 
 /// How long before a certificate expires the warnings start.
 const WARNING_PERIOD: Duration = Duration::from_secs(14 * DAY_S);
+/// A short-lived client certificate is renewed automatically, usually when a third of its lifetime is left. Its warnings
+/// start when the lifetime divided by this is left.
+const LIFETIME_DIVISOR: u32 = 4;
 
 const DAY_S: u64 = 24 * 60 * 60;
 
 /// Returns which of the CA bundle and the client certificate expire soon. Each is given as a path and PEM data.
 fn expiring(ca: (&Path, &[u8]), client: Option<(&Path, &[u8])>, now: SystemTime) -> Vec<(PathBuf, SystemTime)> {
-    // A CA bundle may contain long-expired certificates, and is usable until its last certificate expires. The client's
-    // chain is usable only until its first certificate expires.
-    let last = (ca.0, expiry_times(ca.1).max());
-    let first = client.map(|(path, pem)| (path, expiry_times(pem).min()));
-    let expiries = std::iter::once(last).chain(first).filter_map(|(path, expiry)| Some((path.to_owned(), expiry?)));
-    expiries.filter(|(_, expiry)| *expiry <= now + WARNING_PERIOD).collect()
+    let (authorities, chain) = (summaries(ca.1), client.map(|(_, pem)| summaries(pem)).unwrap_or_default());
+    // A bundle may contain unrelated and long-expired certificates, and several for the authority that is in use.
+    let signers = authorities.iter().filter(|ca| chain.iter().any(|signed| signed.issuer == ca.subject));
+    let authority = signers.map(|ca| ca.expiry).max().or_else(|| authorities.iter().map(|ca| ca.expiry).max());
+    let authority = authority.filter(|expiry| *expiry <= now + WARNING_PERIOD).map(|expiry| (ca.0.to_owned(), expiry));
+    let is_due = |own: &&Summary| own.expiry <= now + WARNING_PERIOD.min(own.lifetime / LIFETIME_DIVISOR);
+    let own = client.map(|(path, _)| path.to_owned()).zip(chain.iter().filter(is_due).map(|own| own.expiry).min());
+    authority.into_iter().chain(own).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::tls_requirements::expiry_times;
     use super::*;
 
     const CA: &[u8] = include_bytes!("../../../tests/fixtures/tls/ca.pem");
@@ -180,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn ca_bundle_expires_with_its_last_certificate() {
+    fn ca_bundle_expires_with_its_last_certificate_if_there_is_no_client_certificate() {
         let other: &[u8] = include_bytes!("../../../tests/fixtures/tls/other-ca.pem");
         let (one, two) = (expiry_times(CA).max().unwrap(), expiry_times(other).max().unwrap());
         let both = [CA, other].concat();

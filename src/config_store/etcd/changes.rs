@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use etcd_client::{Client, Error, WatchOptions, WatchResponse, WatchStream};
+use tokio::sync::watch;
 
 use super::errors::Cause;
 use super::members::Members;
@@ -14,6 +15,8 @@ pub(super) struct KeyWatch {
     stream: WatchStream,
     members: Arc<Members>,
     member: usize,
+    /// The members that etcd.yaml lists now.
+    listed: watch::Receiver<Arc<Members>>,
     /// etcd cancelled the watch, for example after a compaction. The caller must read the keys again.
     pub(super) is_cancelled: bool,
 }
@@ -33,7 +36,7 @@ impl KeyWatch {
             }
         };
         let (stream, members, member) = session.call_any(watch).await?;
-        Ok(KeyWatch { stream, members, member, is_cancelled: false })
+        Ok(KeyWatch { stream, members, member, listed: session.members(), is_cancelled: false })
     }
 
     /// Waits for the next changes.
@@ -41,9 +44,10 @@ impl KeyWatch {
     /// # Errors
     ///
     /// Fails when the watch ends. The watch also ends when another member becomes the preferred one, because the
-    /// watched member may be hanging.
+    /// watched member may be hanging, and when etcd.yaml no longer lists the member.
     pub(super) async fn next(&mut self) -> Result<WatchResponse, StoreError> {
         let mut preferred = self.members.preferred.subscribe();
+        let endpoint = &self.members.endpoints[self.member];
         let cause = tokio::select! {
             change = self.stream.message() => match change {
                 Ok(Some(change)) if !change.canceled() => return Ok(change),
@@ -56,7 +60,10 @@ impl KeyWatch {
             _ = preferred.wait_for(|member| *member != self.member) => {
                 Cause::Message("the watch is moving to another etcd member that responded faster".to_owned())
             }
+            Ok(_) = self.listed.wait_for(|listed| !listed.endpoints.contains(endpoint)) => {
+                Cause::Message("etcd.yaml no longer lists this member".to_owned())
+            }
         };
-        Err(StoreError::Failed { member: self.members.endpoints[self.member].clone(), cause })
+        Err(StoreError::Failed { member: endpoint.clone(), cause })
     }
 }

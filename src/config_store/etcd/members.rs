@@ -2,6 +2,7 @@
 
 use std::error::Error as _;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +39,7 @@ pub(super) struct Members {
     pub(super) endpoints: Vec<String>,
     pub(super) certificates: Option<Certificates>,
     login: Option<Login>,
+    pub(super) file: Option<PathBuf>,
     /// The etcd member that is tried first. It changes whenever another member responds instead.
     pub(super) preferred: watch::Sender<usize>,
 }
@@ -66,12 +68,12 @@ impl Etcd {
 
 impl Members {
     pub(super) fn new(options: &EtcdOptions) -> Result<Arc<Members>, StoreError> {
-        let EtcdOptions { endpoints, tls, login } = options.clone();
+        let EtcdOptions { endpoints, tls, login, file } = options.clone();
         if endpoints.is_empty() {
             return Err(StoreError::NoMember);
         }
         let certificates = tls.as_ref().map(Certificates::new).transpose()?;
-        Ok(Arc::new(Members { endpoints, certificates, login, preferred: watch::Sender::new(0) }))
+        Ok(Arc::new(Members { endpoints, certificates, login, file, preferred: watch::Sender::new(0) }))
     }
 
     /// Connects to one etcd member, and waits for its first response.

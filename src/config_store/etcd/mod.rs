@@ -47,6 +47,7 @@ pub use watch::WatchEvent;
 
 use super::etcd_keys::ClusterKeys;
 use super::{Edition, Snapshot, StoreError};
+use crate::util::printable::shell_quoted;
 pub use errors::Cause;
 use errors::{ErrorClass, classify};
 use members::{Etcd, Members};
@@ -110,8 +111,14 @@ impl EtcdStore {
         self.etcd.members().endpoints.clone()
     }
 
-    /// Replaces the connection options for all later requests of this store and its clones. Watches keep running. On
-    /// error, the previous options stay active.
+    /// Returns the options with which `maestro_ctrl` selects this etcd and the cluster `prefix`, each after a space.
+    pub(crate) fn selector(&self, prefix: Option<&str>) -> String {
+        let file = self.etcd.members().file.as_ref().map(|file| format!(" --cluster {}", shell_quoted(file.display())));
+        file.into_iter().chain(prefix.map(|prefix| format!(" --prefix {}", shell_quoted(prefix)))).collect()
+    }
+
+    /// Replaces the connection options for all later requests of this store and its clones. A watch moves if its member
+    /// is no longer listed. On error, the previous options stay active.
     ///
     /// # Errors
     ///

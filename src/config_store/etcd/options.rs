@@ -12,6 +12,8 @@ pub struct EtcdOptions {
     pub tls: Option<TlsFiles>,
     /// The login, if etcd's authentication is enabled.
     pub login: Option<Login>,
+    /// The etcd.yaml that has these options, for messages.
+    pub file: Option<PathBuf>,
 }
 
 /// The files for TLS, all in PEM format.

@@ -103,7 +103,7 @@ pub(super) async fn read_save_revisions(session: &Session, keys: &ClusterKeys) -
     };
     let sent = session.timeline().position();
     let response = session.call(get).await?;
-    session.timeline().observe(sent, response_revision(&response));
+    session.timeline().observe(sent, &response);
     Ok(SaveRevisions {
         last_save: response.kvs().first().map(etcd_client::KeyValue::mod_revision),
         current: response_revision(&response),

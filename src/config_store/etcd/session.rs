@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use etcd_client::{Client, Error, Txn, TxnResponse};
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, Request};
@@ -140,6 +140,10 @@ impl Session {
 
     pub(super) fn timeline(&self) -> &Timeline {
         &self.etcd.timeline
+    }
+
+    pub(super) fn members(&self) -> watch::Receiver<Arc<Members>> {
+        self.etcd.members.subscribe()
     }
 
     /// Returns the comma-separated endpoints of all members, for messages.

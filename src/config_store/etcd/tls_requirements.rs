@@ -204,9 +204,28 @@ fn parse(pem: &[u8]) -> impl Iterator<Item = Certificate> {
     CertificateDer::pem_slice_iter(pem).filter_map(|der| Certificate::from_der(&der.ok()?).ok())
 }
 
+/// Who has signed a certificate, and for how long it is valid.
+pub(super) struct Summary {
+    pub(super) subject: String,
+    pub(super) issuer: String,
+    pub(super) expiry: SystemTime,
+    pub(super) lifetime: Duration,
+}
+
+pub(super) fn summaries(pem: &[u8]) -> Vec<Summary> {
+    let summarize = |certificate: Certificate| {
+        let fields = certificate.tbs_certificate();
+        let [start, end] =
+            [fields.validity().not_before, fields.validity().not_after].map(|time| time.to_unix_duration());
+        let (subject, issuer) = (fields.subject().to_string(), fields.issuer().to_string());
+        Summary { subject, issuer, expiry: UNIX_EPOCH + end, lifetime: end.saturating_sub(start) }
+    };
+    parse(pem).map(summarize).collect()
+}
+
 /// Returns the expiry time of each certificate in the PEM data.
 pub(super) fn expiry_times(pem: &[u8]) -> impl Iterator<Item = SystemTime> {
-    parse(pem).map(|certificate| UNIX_EPOCH + certificate.tbs_certificate().validity().not_after.to_unix_duration())
+    summaries(pem).into_iter().map(|certificate| certificate.expiry)
 }
 
 #[cfg(test)]

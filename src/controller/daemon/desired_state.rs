@@ -9,8 +9,7 @@ use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::desired::startup::log_rotation_interval;
 use crate::desired::{
     Advertising, Assignment, DaemonConfig, IndexedCluster, Inventory, ListenerAuth, Peering, PluginWanted, Roles,
-    Schedule, SetNaming, Withheld, has_per_log_levels, ports_sent_open, producers_to_delete,
-    removed_items_needing_restart, review,
+    Schedule, SetNaming, Withheld, has_per_log_levels, ports_sent_open, producers_to_delete, review,
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
@@ -57,12 +56,10 @@ impl Reconciler {
         (config, withheld)
     }
 
-    /// Updates the record of sent settings, and reports the removed settings that stay until the daemon restarts.
-    pub(super) fn review_record(&mut self, config: &DaemonConfig, outcome: &mut ReconcileOutcome) {
+    /// Updates the record of sent settings.
+    pub(super) fn review_record(&mut self, config: &DaemonConfig) {
         self.note_found_plugins(config);
         review(config, &self.observed, &mut self.last_applied, self.numbering);
-        let kept = removed_items_needing_restart(config, &self.observed, &self.last_applied, self.numbering);
-        outcome.events.extend(self.warnings.report_kept_until_restart(&self.target.daemon, kept));
     }
 
     /// Decides the authentication of the producers and advertisers whose `auth` is omitted.

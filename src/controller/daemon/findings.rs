@@ -7,13 +7,14 @@ use crate::controller::facts::finding::Finding;
 use crate::desired::startup::{InactiveOption, inactive_options};
 use crate::desired::{
     DaemonConfig, DaemonPlugins, IndexedCluster, Renamed, Subject, UnmanagedObjects, Withheld, duplicate_plugins,
-    duplicate_policies, stores_needing_restart,
+    duplicate_policies, outdated_variables, removed_items_needing_restart, stores_needing_restart,
 };
 use crate::ldmsd::{ConfigHazard, Numbering};
 use crate::report::catalog::collection::AdvertisingIncompatible;
 use crate::report::catalog::daemon_settings::{
     ClustersMixed, CommandIneffective, ConfigWithheld, DuplicatePlugins, DuplicateProducers, DuplicateStoragePolicies,
-    DuplicateUpdaters, OptionNeedsRestart, PluginNeedsRestart, SetNamesWillChange,
+    DuplicateUpdaters, OptionNeedsRestart, PluginNeedsRestart, RemovalNeedsRestart, SetNamesWillChange,
+    VariableNeedsRestart,
 };
 use crate::report::catalog::metric_sets::TooManySets;
 use crate::report::catalog::plugins::NoPlugins;
@@ -50,6 +51,8 @@ impl Reconciler {
         findings.extend(self.options_needing_restart(site));
         findings.extend(self.stores_needing_restart(config));
         findings.extend(self.plugins_needing_restart(config));
+        findings.extend(self.removals_needing_restart(config));
+        findings.extend(self.variables_needing_restart(config));
         findings.extend(self.slow_plugins(site));
         findings.extend(self.copies.is_too_large.then(|| Finding::new(|all| TooManySets { aggregators: all.places })));
         findings.extend(self.clock.finding(self.name()));
@@ -140,6 +143,25 @@ impl Reconciler {
             |plugin: Name| Finding::new(move |all| PluginNeedsRestart { daemons: all.places, plugin: plugin.clone() });
         let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
         plugins.needing_restart().cloned().map(finding).collect()
+    }
+
+    fn removals_needing_restart(&self, config: &DaemonConfig) -> impl Iterator<Item = Finding> {
+        let kept = removed_items_needing_restart(config, &self.observed, &self.last_applied, self.numbering);
+        kept.into_iter().map(|subject| {
+            Finding::new(move |all| RemovalNeedsRestart { daemons: all.places, subject: subject.clone() })
+                .without_delay()
+        })
+    }
+
+    fn variables_needing_restart(&self, config: &DaemonConfig) -> impl Iterator<Item = Finding> {
+        outdated_variables(config, &self.last_applied).into_iter().map(|(variable, plugins)| {
+            let finding = Finding::new(move |all| VariableNeedsRestart {
+                daemons: all.places,
+                variable: variable.clone(),
+                plugins: all.objects,
+            });
+            finding.with_objects(plugins)
+        })
     }
 
     /// Finds the configured options that ldmsd accepts only when it starts, and that the daemon does not have.

@@ -116,10 +116,10 @@ fn started_event(
     remaining: usize,
     has_spare: bool,
 ) -> ClusterEvent {
-    let effect = if remaining == 0 {
-        DrainEffect::NoProducers
-    } else if !has_spare {
+    let effect = if !has_spare {
         DrainEffect::NoSuccessor(remaining)
+    } else if remaining == 0 {
+        DrainEffect::NoProducers
     } else if context.drains.is_paused(aggregator) {
         DrainEffect::Paused(remaining)
     } else if !context.paused_downstream(aggregator).is_empty() {

@@ -9,6 +9,7 @@ use super::handover_progress::first_update_delay;
 use super::state::GroupState;
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::report::ClusterEvent;
 use crate::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
 use crate::util::{MonoTime, Name, NameSet};
 
@@ -19,6 +20,8 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug, Default)]
 pub(super) struct Readiness {
     is_reported: bool,
+    /// The text of the last report.
+    last_line: String,
     /// The progress of the wait for metric sets; `None` unless the group is settled and waiting.
     progress: Option<Progress>,
 }
@@ -71,7 +74,9 @@ impl Readiness {
         let Delivery { not_connected, without_sets, .. } = delivery;
         let event =
             GroupBalanced { group: context.name.clone(), loads: loads(state, context), not_connected, without_sets };
-        outcome.events.push(event.into());
+        let event = ClusterEvent::from(event);
+        let is_repeated = std::mem::replace(&mut self.last_line, event.line()) == self.last_line;
+        outcome.events.push(ClusterEvent { is_repeated, ..event });
     }
 
     /// Records the number of pending producers, and returns when it last reached a new low.

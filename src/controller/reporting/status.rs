@@ -10,7 +10,7 @@ use crate::controller::planning::plan_context::PlanInputs;
 use crate::controller::state::ClusterState;
 use crate::report::StatusReason;
 use crate::report::TOGETHER_MS;
-use crate::report::status::{self, Down, Group, Refusal, Samplers, Status};
+use crate::report::status::{self, Down, Group, Refusal, RunningVersion, Samplers, Status};
 use crate::util::{NameSet, Now};
 
 pub(in crate::controller) fn status(
@@ -31,6 +31,7 @@ pub(in crate::controller) fn status(
         },
         groups: groups(state, inputs, now),
         samplers: samplers(state),
+        versions: versions(state),
         refusals: Refusal::merge(&refusals),
         ..Status::default()
     }
@@ -47,6 +48,21 @@ fn groups(state: &ClusterState, inputs: PlanInputs<'_>, now: Now) -> Vec<Group> 
             Some(planner.status(context, &state.planners))
         })
         .collect()
+}
+
+fn versions(state: &ClusterState) -> Vec<RunningVersion> {
+    let mut by_version: BTreeMap<&str, NameSet> = BTreeMap::new();
+    for (name, daemon) in state.daemons.iter().filter(|(_, daemon)| daemon.is_up()) {
+        let version = match daemon.observed().version.as_str() {
+            // 4.4 reports only the version of its plugin interface. Its protocol shows the release line.
+            _ if daemon.view().is_v44 => "4.4",
+            reported if reported.starts_with(|first: char| first.is_ascii_digit()) => reported,
+            // A build from sources without their git history reports `UNKNOWN`.
+            _ => "4.5 or later",
+        };
+        by_version.entry(version).or_default().insert(name.clone());
+    }
+    by_version.into_iter().map(|(version, daemons)| RunningVersion { version: version.to_owned(), daemons }).collect()
 }
 
 /// Samplers that are down are listed together if they have the same reason, and failed at about the same time.

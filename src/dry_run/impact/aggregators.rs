@@ -86,7 +86,12 @@ impl Comparison<'_> {
         };
 
         let (count, loss) = moving(&|_, to| new.contains(to));
-        let summary = format!("added to group {previous}, taking over {count} of {all}");
+        let first_placed = forecast.moves.iter().filter(|one| one.why == MoveReason::New && new.contains(&one.to));
+        let also = match first_placed.map(|one| one.producers.len()).sum() {
+            0_usize => String::new(),
+            added => format!(", and collecting {added} of the new ones"),
+        };
+        let summary = format!("added to group {previous}, taking over {count} of {all}{also}");
         self.changes.record(new, moved(ChangeKind::AggregatorAdded, count, loss, &summary));
 
         let (count, loss) = moving(&|from, _| gone.contains(from));

@@ -258,7 +258,7 @@ impl Consequence {
             Self::OldNamesInData => "The data keeps the old daemon names until ldmsd restarts.",
             Self::RestartRequired => "The old setting stays active until ldmsd restarts.",
             Self::NewStartupFileRequired => "To apply it, regenerate the ldmsd configuration file and restart ldmsd.",
-            Self::PluginRestartRequired => "Running plugins see the value only after they restart.",
+            Self::PluginRestartRequired => "Running plugins see the value only after ldmsd restarts.",
             Self::ConnectionsKept => "Existing connections are not affected.",
             Self::ConnectionCloses => "The loss occurs only if the daemon is being collected through this advertiser.",
             Self::ProducersReconnect => "The aggregators reconnect to their producers.",

@@ -17,6 +17,7 @@ mod takeover;
 #[cfg(test)]
 mod tests;
 mod unchecked;
+mod values;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -53,7 +54,8 @@ pub fn predict_changes(
     comparison.compare_aggregators(running);
     comparison.compare_producers();
     comparison.compare_objects();
-    comparison.changes.into_list()
+    let changes = std::mem::take(&mut comparison.changes).into_list();
+    changes.into_iter().map(|change| comparison.with_values(change)).collect()
 }
 
 /// Returns the loss and the line of text for each change of [`predict_changes`].

@@ -357,7 +357,11 @@ pub(super) fn option_changes(was: &Options, is: &Options) -> Vec<OptionChange> {
             _ => hide(value, is_secret),
         };
         let is_hidden = is_secret(option) || ["component_id", "host", "instance", "producer"].contains(&option);
-        let values = OptionValues { old: was.get(option).map(shown), new: is.get(option).map(shown) };
+        // An offset of zero is not sent.
+        let value = |options: &Options| {
+            options.get(option).map(shown).or_else(|| (option == "offset").then(|| "0s".to_owned()))
+        };
+        let values = OptionValues { old: value(was), new: value(is) };
         OptionChange { name: hide(option, is_secret), values: (!is_hidden).then_some(values) }
     };
     differing(was, is).into_iter().map(change).collect()
@@ -374,7 +378,7 @@ pub(super) fn describe_options(options: &[OptionChange]) -> String {
 }
 
 /// Returns the desired state of a daemon, apart from its producers.
-fn config(site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
+pub(super) fn config(site: &IndexedCluster, daemon: &Name) -> DaemonConfig {
     let advertisers = site.advertisers.get(daemon).cloned().unwrap_or_default();
     let advertising = Some(Advertising { advertisers, auto_starts_producers: false });
     site.daemon_config(daemon, &Roles { advertising, ..Roles::default() }, &Observation::default())

@@ -171,7 +171,7 @@ fn producers_and_updaters() {
 fn slower_updater_misses_no_buffered_samples() {
     let cards = [
         ("schema: meminfo ", "set_array_card: 12\n        schema: meminfo "),
-        ("{ schema: loadavg,", "{ set_array_card: 4, schema: loadavg,"),
+        ("{ schema: loadavg,", "{ set_array_card: 20, schema: loadavg,"),
     ];
     let keeping = edited(ORION, &cards);
     for (interval, loss, consequences) in [("10s", Loss::Nothing, &[][..]), ("15s", Loss::Data, &[SamplesSkipped])] {
@@ -213,7 +213,7 @@ fn write_only_settings() {
     let added = seen.check_between(
         PROGRAMS,
         &with_environment,
-        &[(ObjectAdded, "sampler-[1-8]", Loss::Nothing, &[PluginRestartRequired]), quota],
+        &[(ObjectAdded, "sampler-[1-8]", Loss::Nothing, &[PluginRestartRequired, ComponentIdChanges]), quota],
     );
     assert_eq!(added[0].object, object(ObjectKind::EnvironmentVariable, "LDMS_COMPONENT_ID"));
     assert_eq!(added[1].options[0].name, "default_quota");
@@ -258,4 +258,24 @@ fn added_plugin_without_an_interval_is_reported() {
     let changes = predict_changes(read(PROGRAMS), read(&edited(PROGRAMS, &[("plugins: [ ", writer)])), None);
     let added: Vec<_> = changes.iter().map(|change| (change.kind, change.object.clone())).collect();
     assert_eq!(added, [(ObjectAdded, object(ObjectKind::Plugin, "blob_stream_writer"))]);
+}
+
+#[test]
+fn values_of_variables_addresses_and_offsets_are_shown() {
+    let with_ids = |ids: &str| {
+        let hosts = "    hosts: \"NETWORK.[1-8]\"\n";
+        edited(PROGRAMS, &[(hosts, &format!("{hosts}    environment: {{ LDMS_COMPONENT_ID: '{ids}' }}\n"))])
+    };
+    let mut seen = Transcript::default();
+    let renumbered = (ObjectChanged, "sampler-[4-8]", Loss::Nothing, &[PluginRestartRequired, ComponentIdChanges][..]);
+    seen.check_between(&with_ids("[1-8]"), &with_ids("[1-3,5-9]"), &[renumbered]);
+    seen.check(
+        PROGRAMS,
+        &[("NETWORK.31", "NETWORK.32")],
+        &[(AddressChanged, "top", Loss::Nothing, &[OldAddressInUse])],
+    );
+    let at_zero = edited(PROGRAMS, &[("pull, interval: 200ms", "pull, interval: 200ms, offset: 0")]);
+    let changes = predict_changes(read(&at_zero), read(PROGRAMS), None);
+    assert_eq!(changes[0].options[0].values.as_ref().unwrap().old.as_deref(), Some("0s"));
+    seen.compare("values");
 }

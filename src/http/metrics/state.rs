@@ -138,6 +138,16 @@ fn add_daemon_gauges(all: &mut GaugeRegistry, status: &Status) {
         "1 if an operator has paused all daemons, which disables failover",
         f64::from(status.is_paused()),
     );
+    all.add(
+        "ldms_daemons",
+        "Daemons of this instance that are up, by the LDMS version that they run",
+        status.versions.iter().map(|one| (vec![("version", label_text(&one.version))], one.daemons.len() as f64)),
+    );
+    all.add_one(
+        "daemons_awaiting_restart",
+        "Daemons of this instance on which a change takes effect only when they restart",
+        status.daemons_awaiting_restart().len() as f64,
+    );
     let samplers = &status.samplers;
     let down = samplers.down.iter().map(|down| down.daemons.len()).sum();
     for (state, count) in [("up", samplers.up.len()), ("down", down), ("unknown", samplers.unknown.len())] {
@@ -151,6 +161,11 @@ fn add_daemon_gauges(all: &mut GaugeRegistry, status: &Status) {
             .into_iter()
             .map(|((kind, state), count)| (vec![("kind", kind.to_owned()), ("state", state)], count as f64)),
     );
+}
+
+/// Removes the characters that would end a label value from a text that a daemon has sent.
+fn label_text(text: &str) -> String {
+    text.replace(|character: char| character.is_control() || "\"\\".contains(character), "")
 }
 
 /// Returns the tag of a state or reason in the JSON API, for use as a label value.

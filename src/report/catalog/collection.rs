@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::daemons::resume_command;
 use super::declare::conditions;
+use super::instances::missing_leader;
 use super::wording::list;
 use crate::report::StatusReason;
 use crate::report::{Cases, Condition, Impact, MessageTemplate};
@@ -18,6 +19,10 @@ pub enum CollectionObstacle {
     /// The aggregators have just been told to connect.
     Connecting,
     NotAssigned,
+    /// The aggregator is down, and no maestro instance may start a failover.
+    NoLeader {
+        has_quorum: bool,
+    },
     /// No maestro instance that responds manages the group.
     Unmanaged,
     NoAggregator {
@@ -28,6 +33,8 @@ pub enum CollectionObstacle {
         reason: StatusReason,
     },
     NotConnected,
+    /// The daemon has failed to open the port of the producer.
+    ListenerFailed,
     /// The aggregator accepts no change from maestro's user, so it lacks the producers.
     UserDenied,
     /// The producers are passive, and their daemons have not connected.
@@ -104,6 +111,14 @@ impl CollectionObstacle {
             CollectionObstacle::NotAssigned => {
                 "maestro cannot assign producers until it knows the state of the group's aggregators. Check that \
                  they are reachable."
+            }
+            CollectionObstacle::NoLeader { has_quorum } => {
+                let (cause, remedy) = missing_leader(*has_quorum);
+                return format!("The aggregator is down, and there is no failover because {cause}. {remedy}.");
+            }
+            CollectionObstacle::ListenerFailed => {
+                "The ldmsd could not open the port of the producer. Fix the cause that COMMAND_REJECTED gives, and then \
+                 restart that ldmsd."
             }
             CollectionObstacle::Unmanaged => {
                 "The maestro instance that manages this group is not responding. The daemons keep running unchanged."

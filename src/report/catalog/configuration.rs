@@ -17,23 +17,35 @@ const PREVIOUS_STAYS: &str = "maestro is still using the previous configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfigOrigin {
     File(PathBuf),
-    Etcd { prefix: String },
+    Etcd {
+        prefix: String,
+        /// The options with which `maestro_ctrl` selects the cluster, each after a space.
+        selector: String,
+    },
+}
+
+fn in_etcd(prefix: &str) -> String {
+    format!("the configuration of `{prefix}` in etcd")
 }
 
 impl fmt::Display for ConfigOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ConfigOrigin::File(path) => path.display().fmt(f),
-            ConfigOrigin::Etcd { prefix } => write!(f, "the configuration of `{prefix}` in etcd"),
+            ConfigOrigin::Etcd { prefix, .. } => f.write_str(&in_etcd(prefix)),
         }
     }
 }
 
 conditions! {
     /// maestro is running, but has no cluster configuration.
-    CONFIG_MISSING = ConfigMissing {} => {
+    CONFIG_MISSING = ConfigMissing {
+        /// As in [`ConfigOrigin::Etcd`].
+        selector: String,
+    } => {
         Condition::new(Impact::Unmanaged, "maestro is waiting for a configuration")
-            .advice("Load one with `maestro_ctrl load FILE`.")
+            .advice(format!("Load one with `maestro_ctrl load FILE{selector}`."))
+            .resolution("a configuration has been loaded")
     }
 
     /// The YAML file has errors, and maestro has an earlier configuration from it. Only the log shows the errors
@@ -50,10 +62,10 @@ conditions! {
     }
 
     /// The configuration in etcd has changed while maestro is running, and is not valid.
-    CONFIG_INVALID = StoredConfigInvalid { prefix: String, error: String } => {
-        let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
+    CONFIG_INVALID = StoredConfigInvalid { prefix: String, selector: String, error: String } => {
+        let origin = in_etcd(prefix);
         Condition::warning(format!("{origin} is invalid: {error}"))
-            .advice(format!("{PREVIOUS_STAYS} Load a valid YAML file with `maestro_ctrl load FILE`."))
+            .advice(format!("{PREVIOUS_STAYS} Load a valid YAML file with `maestro_ctrl load FILE{selector}`."))
             .resolution(format!("{origin} is valid again"))
     }
 
@@ -71,7 +83,7 @@ conditions! {
     /// etcd is responding, but the configuration has been deleted, is incomplete or cannot be read. maestro has a
     /// configuration from before, or has started from its local copy.
     CONFIG_UNREADABLE = StoredConfigUnreadable { prefix: String, reason: String } => {
-        let origin = ConfigOrigin::Etcd { prefix: prefix.clone() };
+        let origin = in_etcd(prefix);
         Condition::warning(format!("cannot read {origin}"))
             .advice(format!("{}. {PREVIOUS_STAYS}", capitalize(reason)))
             .resolution(format!("{origin} is readable again"))
@@ -81,9 +93,7 @@ conditions! {
     CONFIG_HELD_BACK = ConfigHeldBack { origin: ConfigOrigin, removal: Removal, pid: u32 } => {
         let confirm = match origin {
             ConfigOrigin::File(_) => format!("run `kill -HUP {pid}` on maestro's host"),
-            ConfigOrigin::Etcd { prefix } => {
-                format!("run `maestro_ctrl load FILE --prefix {} --max-removed 100`", shell_quoted(prefix))
-            }
+            ConfigOrigin::Etcd { selector, .. } => format!("run `maestro_ctrl load FILE{selector} --max-removed 100`"),
         };
         Condition::warning(format!("a change to {origin} is held back because it would remove {removal}"))
             .advice(format!("{PREVIOUS_STAYS} To apply the change, {confirm}. Otherwise, revert the change."))

@@ -7,6 +7,21 @@ use crate::report::Answer;
 use crate::report::{Condition, Impact, MessageTemplate};
 use crate::util::{Name, NameSet};
 
+/// Returns the advice for a rejected command that no retry can get accepted ([`crate::ldmsd::operations::settings`]).
+pub(crate) fn restart_advice(command: &str, answer: &Answer) -> Option<&'static str> {
+    match (command.split(' ').next()?, answer.code().filter(|_| !answer.denies_user())?) {
+        ("listen", libc::EEXIST) => Some(
+            "An earlier attempt has failed, and ldmsd cannot open the port again. Fix the cause that its log shows, and \
+             then restart the ldmsd.",
+        ),
+        ("listen", _) => Some("ldmsd cannot open the port again. Fix the cause, and then restart the ldmsd."),
+        ("advertiser_add" | "prdcr_listen_add", libc::EEXIST) => {
+            Some("ldmsd cannot change an object of this kind, which keeps its old settings. Restart the ldmsd.")
+        }
+        _ => None,
+    }
+}
+
 /// Returns the cause of a rejected command and what to do about it, as sentences.
 fn explain_rejection(command: &str, answer: &Answer, effect: &str) -> String {
     let text = answer.text();
@@ -15,7 +30,7 @@ fn explain_rejection(command: &str, answer: &Answer, effect: &str) -> String {
     };
     let meaning = Answer::meaning_of(code);
     let quoted = if text.is_empty() { String::new() } else { format!(": \"{}\"", text.trim_end_matches('.')) };
-    let action = match code {
+    let action = restart_advice(command, answer).unwrap_or_else(|| match code {
         _ if answer.denies_user() => {
             "An ldmsd accepts changes only from root and from its own user. Run maestro as one of these: run \
              `systemctl edit maestro`, and add `User=root` under `[Service]`."
@@ -34,7 +49,7 @@ fn explain_rejection(command: &str, answer: &Answer, effect: &str) -> String {
             "The plugin cannot run with this configuration. Check the ldmsd log, and correct the plugin's `config` or \
              the file that it names."
         }
-    };
+    });
     format!("`{command}` failed with error {code} ({meaning}){quoted}.{effect} {action}")
 }
 
@@ -132,6 +147,33 @@ conditions! {
             .resolution(format!("plugin {plugin} runs as configured"))
             .affecting(daemons)
             .object(plugin)
+    }
+
+    /// Plugins were configured before a variable in their options got its current value.
+    VARIABLE_NEEDS_RESTART = VariableNeedsRestart { daemons: NameSet, variable: String, plugins: NameSet } => {
+        let subject = format!("{} {}", plural(plugins.len(), "plugin", "plugins"), list(plugins));
+        Condition::advisory(format!("the new value of {variable} is not in effect on {}", list(daemons)))
+            .advice(format!(
+                "The options of {subject} keep the previous value. Restart the ldmsd to \
+                 apply the change. If daemons have exchanged their values, restart them together."
+            ))
+            .resolution(format!("the value of {variable} is in effect"))
+            .affecting(daemons)
+            .object(variable)
+    }
+
+    /// A listener, environment variable, setting, subscription or plugin has been removed from the configuration, and a
+    /// running ldmsd cannot undo it.
+    REMOVAL_NEEDS_RESTART = RemovalNeedsRestart {
+        daemons: NameSet,
+        /// The object, such as `environment variable TZ`.
+        subject: String,
+    } => {
+        Condition::advisory(format!("{subject} was removed from the configuration, but is still active on {}", list(daemons)))
+            .advice("Restart the ldmsd to complete the removal.")
+            .resolution(format!("the removal of {subject} is no longer pending"))
+            .affecting(daemons)
+            .object(subject)
     }
 
     /// Plugins were already loaded when maestro first configured their daemons, which do not report plugin options.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::declare::conditions;
+use super::instances::missing_leader;
 use super::wording::{list, plural};
 use crate::ldmsd::timing::CLOCK_TOLERANCE;
 use crate::report::{Cases, Condition, Impact, MessageTemplate};
@@ -28,6 +29,9 @@ pub enum Failover {
     },
     /// The aggregators have kept their producers, because they may still be collecting them.
     Withheld,
+    NoLeader {
+        has_quorum: bool,
+    },
     /// The other aggregators are drained, or have only just returned.
     NoActiveAggregator,
     /// All daemons are paused.
@@ -57,6 +61,10 @@ impl Failover {
                 )
             }
             Failover::Withheld => "maestro has not started a failover.".to_owned(),
+            Failover::NoLeader { has_quorum } => {
+                let (cause, remedy) = missing_leader(*has_quorum);
+                format!("There is no failover, because {cause}. {remedy}.")
+            }
             Failover::NoActiveAggregator => "No other aggregator of the group is active.".to_owned(),
             Failover::Paused => format!("All daemons are paused, so {its} producers cannot fail over."),
             Failover::RestPaused => format!("The rest of the group is paused, so {its} producers cannot fail over."),

@@ -12,7 +12,16 @@ fn effect_on_cluster(has_leader: bool) -> &'static str {
     if has_leader {
         "The other instances are managing the cluster."
     } else {
-        "Collection continues, but failover is unavailable until an instance becomes the leader."
+        "The daemons keep their configuration, but there is no failover until an instance becomes the leader."
+    }
+}
+
+/// Returns why no instance leads, as a clause, and the remedy, as a sentence without its period.
+pub(super) fn missing_leader(has_quorum: bool) -> (&'static str, &'static str) {
+    if has_quorum {
+        ("no maestro instance leads", "Resolve the conditions of the maestro instances")
+    } else {
+        ("the maestro instances have no quorum", "Start another maestro instance")
     }
 }
 

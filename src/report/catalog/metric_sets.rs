@@ -124,6 +124,7 @@ conditions! {
         Condition::warning(format!("{aggregator} is losing about {:.0}% of {of}", (share * 100.0).max(1.0)))
             .advice(format!("The loss begins on {aggregator}, and affects {}. {remedy}", list(samplers)))
             .resolution(format!("{aggregator} no longer misses fetches"))
+            .losing_samples()
             .affecting(samplers)
             .in_group(group)
             .on_aggregator(aggregator)
@@ -324,8 +325,8 @@ conditions! {
         let places = list(groups);
         let condition = Condition::warning(format!("an updater of {places} has the same offset as its sources"))
             .advice(
-                "The updater often pulls before the new sample is ready, and misses up to 29% of the samples. Remove \
-                 `offset` from the updater, so that maestro chooses one.",
+                "The updater often pulls before the new sample is ready, and misses about a quarter to a third of the \
+                 samples. Remove `offset` from the updater, so that maestro chooses one.",
             )
             .resolution("the updaters pull after their sources again")
             .losing_samples();

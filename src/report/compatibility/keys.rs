@@ -319,6 +319,8 @@ impl CollectionObstacle {
                 "Connected, but no new samples arrive. Either the plugins hang, or the aggregator is overloaded."
             }
             CollectionObstacle::DaemonPaused => "paused",
+            CollectionObstacle::NoLeader { .. } => "no leader",
+            CollectionObstacle::ListenerFailed => "listener failed",
             CollectionObstacle::NeverPushed => "never pushed",
             CollectionObstacle::NoAdvertiser => "no advertiser",
             CollectionObstacle::HostNameNotResolved => "host name not resolved",

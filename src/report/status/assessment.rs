@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::conditions::{conditions, is_lost, lost_stores};
 use super::{CodeSummary, Group, Status, Uncollected, UncollectedReason};
 use crate::report::{Condition, Severity};
-use crate::util::NameSet;
 use crate::util::words::{NAMES_WIDTH, are, plural, pluralize, truncated_hostlist};
+use crate::util::{NameSet, serde_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Assessment {
@@ -18,6 +18,9 @@ pub struct Assessment {
     /// The same conditions with one entry per code. Releases without codes do not send this.
     #[serde(default)]
     pub by_code: Vec<CodeSummary>,
+    /// The daemons that the first line names as missing. Earlier releases do not send this.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub missing: NameSet,
     /// The daemons with a producer that is not being collected, including drained ones.
     #[serde(skip)]
     pub uncollected: NameSet,
@@ -33,8 +36,15 @@ impl Assessment {
             None | Some(Severity::Drained) => Severity::Well,
             Some(worst) => worst,
         };
-        Assessment { tone, sentence: sentence(status, &matters, "out of service"), matters, ..Assessment::default() }
+        let sentence = sentence(status, &matters, "out of service");
+        Assessment { tone, sentence, matters, missing: lost_producers(status), ..Assessment::default() }
     }
+}
+
+/// Returns the producers that are known not to be collected.
+pub(super) fn lost_producers(status: &Status) -> NameSet {
+    let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
+    lost.flat_map(|entry| entry.producers.iter()).cloned().collect()
 }
 
 /// Summarizes the collection. `drained` is the word for drained samplers: the first line of the status keeps an older
@@ -79,7 +89,9 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
             } else {
                 "do not arrive".to_owned()
             };
-            let missing = format!("{} {verb}", pluralize(sets, "metric set"));
+            let loses_others = status.findings.iter().any(|condition| condition.lost == Some(0));
+            let others = if loses_others { ", other samples are lost" } else { "" };
+            let missing = format!("{} {verb}{others}", pluralize(sets, "metric set"));
             lost.map(|lost| format!("{lost}, ")).unwrap_or_default() + &missing
         }
     };

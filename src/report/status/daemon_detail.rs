@@ -12,7 +12,8 @@ use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes,
 use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
-use crate::report::{Code, Condition, Severity};
+use crate::report::catalog::storage::StoragePolicyMatchesNothing;
+use crate::report::{Code, Condition, ConditionId, Severity};
 use crate::util::words::{NAMES_WIDTH, format_elapsed, pluralize, truncated_hostlist};
 use crate::util::{Name, printable};
 
@@ -201,6 +202,11 @@ impl DetailBuilder<'_> {
         self.status.refusals.iter().filter(|refusal| refusal.daemons.contains(daemon))
     }
 
+    fn matches_nothing(&self, policy: &Name) -> bool {
+        let id = ConditionId::new(StoragePolicyMatchesNothing::CODE, policy.as_str());
+        self.status.findings.iter().any(|condition| condition.id() == id)
+    }
+
     fn plugins_of(&self, daemon: &Name) -> impl Iterator<Item = &Plugin> {
         let groups = self.relations.sampler_groups_of(daemon).iter();
         let as_sampler = groups.filter_map(|group| self.cluster.samplers.get(group)).flat_map(|group| &group.plugins);
@@ -232,6 +238,7 @@ impl DetailBuilder<'_> {
             let is_refused = |policy: &Name| {
                 let refuses = |name| self.refusals_of_daemon(name).any(|refusal| refusal.policies.contains(policy));
                 aggregator.as_ref().is_some_and(refuses)
+                    || self.matches_nothing(policy)
                     || findings.iter().any(|condition| condition.policies.contains(policy))
             };
             let policies = self.cluster.groups.get(group).into_iter().flat_map(|group| group.stores.keys());
@@ -287,6 +294,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
     for (code, state, exemption) in drain_and_pause(detail, status) {
         lines.push(format!("{} [{code}]", describe_exemption(state, exemption, status.at_ms)));
     }
+    lines.extend(status.version_of(&detail.daemon).map(|version| format!("LDMS: {}", printable(version))));
     lines.extend(detail.newest_age_s.map(|age_s| format!("newest sample: {} ago", format_elapsed(age_s * 1_000))));
     if !detail.plugins.is_empty() {
         let every =

@@ -5,6 +5,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::assessment::sentence;
+use super::causes::attribute_uncollected_to_down_daemons;
 use super::conditions::summarize;
 use super::{
     Aggregator, Assessment, Configuration, DaemonState, Down, Group, Refusal, Samplers, Status, StatusText,
@@ -14,7 +15,11 @@ use crate::config::model::{Cluster, Relations};
 use crate::report::Condition;
 use crate::report::StatusReason;
 use crate::report::compatibility::without_codes;
+use crate::util::words::truncated_hostlist;
 use crate::util::{Name, NameSet};
+
+/// The longest list of names in a text for the web UI.
+const PAGE_NAMES_WIDTH: usize = 500;
 
 /// The response of another maestro instance to a status query.
 #[derive(Debug, Clone)]
@@ -48,12 +53,16 @@ impl Status {
         let cluster = &*self.cluster_in_effect(cluster);
         self.refusals = Refusal::merge(&self.refusals);
         self.add_unknown_groups(cluster);
+        self.add_unknown_samplers(cluster);
         self.groups.sort_by(|one, other| (one.level, &one.name).cmp(&(other.level, &other.name)));
         self.ages = self.groups.iter_mut().map(|group| (group.name.clone(), std::mem::take(&mut group.ages))).collect();
         let down = self.down_reasons();
         for group in &mut self.groups {
             attribute_uncollected_to_down_daemons(group, cluster, &down);
         }
+        self.attribute_uncollected_to_missing_leader();
+        self.attribute_uncollected_to_failed_listeners(cluster);
+        self.awaiting_restart = self.daemons_awaiting_restart();
         self.assessment = Assessment::of(&self);
         self.replace_producer_names_with_daemons(cluster);
         self.assessment.by_code = summarize(&self.assessment.matters);
@@ -63,7 +72,11 @@ impl Status {
             sentence: sentence(&self.with_exemptions_applied(), &self.assessment.matters, "drained"),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
-            service: text::service(&self),
+            service: [
+                text::upgrades(&self, |names| truncated_hostlist(names, Some(PAGE_NAMES_WIDTH))),
+                text::service(&self),
+            ]
+            .concat(),
         };
         self
     }
@@ -83,7 +96,8 @@ impl Status {
 
     /// Adds the status of another instance. While a daemon or group moves between instances, both may briefly report
     /// it.
-    fn add(&mut self, Status { groups, samplers, refusals, findings, gaps, configuration, .. }: Status) {
+    fn add(&mut self, Status { groups, samplers, versions, refusals, findings, gaps, configuration, .. }: Status) {
+        self.add_versions(versions);
         self.gaps = self.gaps.merged_with(&gaps);
         for group in groups {
             if self.groups.iter().all(|known| known.name != group.name) {
@@ -140,6 +154,16 @@ impl Status {
         }
     }
 
+    /// Adds the samplers of the instances that are down or have not responded.
+    fn add_unknown_samplers(&mut self, cluster: &Cluster) {
+        if self.maestros.iter().all(|instance| instance.is_alive && instance.silent.is_none()) {
+            return;
+        }
+        let aggregators: BTreeSet<&Name> = cluster.groups.values().flat_map(|group| &group.aggregators).collect();
+        let samplers = cluster.daemons.keys().filter(|name| cluster.is_managed(name) && !aggregators.contains(name));
+        self.samplers.add(Samplers { unknown: samplers.cloned().collect(), ..Samplers::default() });
+    }
+
     /// Replaces producer names in the conditions with daemon names, because producers may be named after addresses.
     fn replace_producer_names_with_daemons(&mut self, cluster: &Cluster) {
         let mut daemons: BTreeMap<Name, Name> = BTreeMap::new();
@@ -152,6 +176,8 @@ impl Status {
         }
         let uncollected = self.groups.iter().flat_map(|group| &group.uncollected).flat_map(|entry| &entry.producers);
         self.assessment.uncollected = uncollected.map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
+        self.assessment.missing =
+            self.assessment.missing.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
         for condition in &mut self.assessment.matters {
             for names in std::iter::once(&mut condition.names).chain(condition.cases.iter_mut().map(|(_, names)| names))
             {
@@ -216,41 +242,6 @@ impl Samplers {
                 None if daemons.is_empty() => {}
                 None => self.down.push(Down { daemons, ..down }),
             }
-        }
-    }
-}
-
-/// Gives the real reason for producers without a connection or without metric sets whose daemons are down. The
-/// instance that manages a daemon knows its state first, and may be treating it as down after a crash loop.
-fn attribute_uncollected_to_down_daemons(group: &mut Group, cluster: &Cluster, down: &BTreeMap<Name, StatusReason>) {
-    let name = group.name.clone();
-    let why = |producer: &Name| {
-        // A daemon that has not advertised itself is listed under its own name.
-        let daemon = cluster.daemon_behind(&name, producer).unwrap_or(producer);
-        down.get(daemon).map(|reason| UncollectedReason::DaemonDown { reason: reason.clone() })
-    };
-    for uncollected in std::mem::take(&mut group.uncollected) {
-        if !matches!(
-            uncollected.why,
-            UncollectedReason::NotConnected | UncollectedReason::NoSets | UncollectedReason::DaemonDown { .. }
-        ) {
-            group.uncollected.push(uncollected);
-            continue;
-        }
-        let mut by_reason: BTreeMap<UncollectedReason, NameSet> = BTreeMap::new();
-        for producer in uncollected.producers.iter() {
-            by_reason
-                .entry(why(producer).unwrap_or_else(|| uncollected.why.clone()))
-                .or_default()
-                .insert(producer.clone());
-        }
-        for (why, producers) in by_reason {
-            let mut entry = Uncollected { why, producers, ..uncollected.clone() };
-            if entry.why != uncollected.why {
-                entry.cause.clear();
-                entry.cause_key.clear();
-            }
-            group.uncollected.push(entry);
         }
     }
 }

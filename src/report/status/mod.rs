@@ -4,6 +4,7 @@
 
 mod affecting;
 mod assessment;
+mod causes;
 mod conditions;
 pub(crate) mod daemon_detail;
 pub(crate) mod exempted;
@@ -15,6 +16,7 @@ pub(crate) mod nodes;
 pub mod notifications;
 mod refusal;
 pub mod text;
+mod upgrades;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,6 +27,7 @@ pub use hold::Hold;
 pub use join::PeerStatus;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
+pub use upgrades::RunningVersion;
 
 use crate::report::StatusReason;
 use crate::report::{Condition, LoggedEvent, Severity};
@@ -52,6 +55,12 @@ pub struct Status {
     /// The groups of aggregators, those of the lowest level first.
     pub groups: Vec<Group>,
     pub samplers: Samplers,
+    /// The LDMS versions of the daemons that are up. Earlier releases do not send them.
+    #[serde(default)]
+    pub versions: Vec<RunningVersion>,
+    /// The daemons on which a change takes effect only when they restart. Set by [`Status::join`].
+    #[serde(default, with = "serde_hostlist")]
+    pub awaiting_restart: NameSet,
     /// The samplers that operators have drained. They also appear in `samplers`, but raise no alerts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub out_of_service: Vec<Exempted>,
@@ -87,7 +96,7 @@ pub struct StatusText {
     /// The state of each aggregator.
     pub aggregators: BTreeMap<Name, String>,
     pub samplers: String,
-    /// The lines about lost samples, the maestro instances and the configuration.
+    /// The lines about the LDMS versions, pending restarts, lost samples, the maestro instances and the configuration.
     pub service: Vec<String>,
 }
 
@@ -168,7 +177,7 @@ impl Gaps {
 pub struct Samplers {
     #[serde(with = "serde_hostlist")]
     pub up: NameSet,
-    /// The samplers that maestro has not contacted yet.
+    /// The samplers that maestro has not contacted yet, and those of an instance that has not reported.
     #[serde(with = "serde_hostlist")]
     pub unknown: NameSet,
     /// The samplers that are down, grouped by reason and time.
@@ -214,14 +223,23 @@ impl Status {
         self.maestros.iter().find(|maestro| maestro.leads && maestro.is_alive && maestro.suspended.is_none())
     }
 
+    fn is_leaderless(&self) -> bool {
+        !self.maestros.is_empty() && self.leader().is_none()
+    }
+
+    /// Returns `false` if too few instances are known to be up.
+    fn has_quorum(&self) -> bool {
+        let up = self.maestros.iter().filter(|maestro| maestro.is_alive).count();
+        up == 0 || 2 * up > self.maestros.len()
+    }
+
     /// Returns a sentence that says why no instance leads; `None` if one does.
     pub(crate) fn why_no_leader(&self) -> Option<String> {
         if self.leader().is_some() {
             return None;
         }
-        let (all, up) = (self.maestros.len(), self.maestros.iter().filter(|maestro| maestro.is_alive).count());
         let problem =
-            if up > 0 && 2 * up <= all { "the maestro instances have no quorum" } else { "no maestro instance leads" };
+            if self.has_quorum() { "no maestro instance leads" } else { "the maestro instances have no quorum" };
         Some(match self.maestros.iter().find_map(|maestro| maestro.suspended.as_ref()) {
             Some(reason) => format!("{problem}: {reason}"),
             None => problem.to_owned(),

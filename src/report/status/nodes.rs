@@ -44,6 +44,11 @@ pub struct Node {
     /// The daemon is collected, but has no plugin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_plugin: bool,
+    /// The LDMS version, if the daemon is up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_restart: bool,
 }
 
 /// Selects the nodes that match any flag that is set, or all nodes if none is. A drained node is neither down nor late.
@@ -224,6 +229,8 @@ pub fn nodes(
             newest_age_s: age_s.or_else(|| Some(status.at_ms.saturating_sub(sampled_until_ms?) / 1_000)),
             not_stored,
             has_no_plugin: without_plugins.is_some_and(|condition| condition.concerns(name)),
+            version: status.version_of(name).map(str::to_owned),
+            awaits_restart: status.awaiting_restart.contains(name),
         };
         Node { tone: node.assess(), ..node }
     };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::report::Answer;
-use crate::report::catalog::daemon_settings::{CommandRejected, rejection_phrase};
+use crate::report::catalog::daemon_settings::{CommandRejected, rejection_phrase, restart_advice};
 use crate::report::{ClusterEvent, Condition};
 use crate::util::{Name, NameSet, printable, secrets, serde_hostlist};
 
@@ -81,6 +81,17 @@ impl Refusal {
 
     pub(super) fn denies_user(&self) -> bool {
         self.answer.denies_user()
+    }
+
+    pub(super) fn needs_restart(&self) -> bool {
+        restart_advice(&self.command, &self.answer).is_some()
+            || (self.is_withheld && self.answer.text().to_lowercase().contains("restart this ldmsd"))
+    }
+
+    /// Returns the port that the daemons have failed to open, if that is what they have refused.
+    pub(super) fn failed_port(&self) -> Option<u16> {
+        let options = self.command.strip_prefix("listen ").filter(|_| !self.is_withheld && !self.denies_user())?;
+        options.split(' ').find_map(|option| option.strip_prefix("port=")?.parse().ok())
     }
 
     /// Returns whether a plugin may only have found that its host lacks what it samples. It looks at `config`.

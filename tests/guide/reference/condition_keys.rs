@@ -33,6 +33,10 @@ fn only(name: &str) -> NameSet {
     NameSet::from_iter([Name::from(name)])
 }
 
+fn selector() -> String {
+    " --cluster /etc/maestro/etcd.yaml --prefix orion".to_owned()
+}
+
 fn agg_1() -> Cases {
     vec![(1_000, only("agg-1"))]
 }
@@ -225,6 +229,14 @@ impl Examples {
         self.add(
             PluginChangeDeferred { daemons: nodes(), plugin: "vmstat".into() },
             "found changes to plugin vmstat are withheld on n[1-2]",
+        );
+        self.add(
+            VariableNeedsRestart { daemons: nodes(), variable: "ID".into(), plugins: only("meminfo") },
+            "found VARIABLE_NEEDS_RESTART ID",
+        );
+        self.add(
+            RemovalNeedsRestart { daemons: nodes(), subject: "setting banner".into() },
+            "found REMOVAL_NEEDS_RESTART setting banner",
         );
         self.add(ReloadNeedsCheckpoint { daemons: nodes(), plugins: only("jobinfo") }, "found RELOAD_NEEDS_CHECKPOINT");
         self.add(
@@ -455,9 +467,9 @@ impl Examples {
         let cluster: Cluster =
             maestro::config::parse::read_cluster("c.yaml", include_str!("../../../config/small.yaml")).0.unwrap();
         let removal = Removal::between(&cluster, &Cluster::default());
-        self.add(ConfigMissing {}, "configuration");
+        self.add(ConfigMissing { selector: selector() }, "configuration");
         self.add(FileInvalid { path: path(), errors: 2, first_line: 7 }, "configuration");
-        self.add(StoredConfigInvalid { prefix: prefix(), error: reason() }, "configuration");
+        self.add(StoredConfigInvalid { prefix: prefix(), selector: selector(), error: reason() }, "configuration");
         self.add(FileUnreadable { path: path(), reason: reason() }, "configuration");
         self.add(StoredConfigUnreadable { prefix: prefix(), reason: reason() }, "configuration");
         self.add(ConfigHeldBack { origin: ConfigOrigin::File(path()), removal, pid: 42 }, "configuration");

@@ -11,8 +11,8 @@ use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weig
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::status::{
     AgeBucket, Aggregator, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail, DaemonState,
-    DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal, Samplers, Status,
-    StatusText, Uncollected, UncollectedReason,
+    DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal, RunningVersion,
+    Samplers, Status, StatusText, Uncollected, UncollectedReason,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
 use maestro::util::NameSet;
@@ -84,6 +84,7 @@ fn assessment() -> Assessment {
     let summary =
         CodeSummary { code: SamplerDown::CODE, tone: Severity::Warning, count: 1, what: text(), names: names() };
     Assessment {
+        missing: names(),
         tone: Severity::Well,
         sentence: text(),
         matters: vec![condition()],
@@ -156,6 +157,8 @@ pub(crate) fn status() -> Status {
     let maestro =
         Maestro { name: "mgmt-1".into(), is_alive: true, leads: true, suspended: Some(text()), silent: Some(text()) };
     Status {
+        versions: vec![RunningVersion { version: "4.5.3".to_owned(), daemons: names() }],
+        awaiting_restart: names(),
         cluster: "small".to_owned(),
         at_ms: 1,
         maestros: vec![maestro],
@@ -191,6 +194,8 @@ pub(crate) fn status() -> Status {
 
 fn node() -> Node {
     Node {
+        version: Some("4.5.3".to_owned()),
+        awaits_restart: true,
         name: "node-1".into(),
         host: text(),
         state: DaemonState::Up,

@@ -139,7 +139,6 @@ async fn output_with_etcd() {
     let with_etcd = "--cluster etcd.yaml";
     let nothing_there = ["dump", "history", "rollback", "delete", "--generate-config-path conf", "drain agg-2"];
     transcript.ctrl_each(&nothing_there, with_etcd);
-    transcript.run_each(MAESTRO, &[with_etcd], "--listen off");
     site.write("slower.yaml", &[SLOWER, ("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]")]);
     site.write("mistyped.yaml", &MISTYPED);
     for arguments in [

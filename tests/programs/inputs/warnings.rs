@@ -217,3 +217,14 @@ aggregators: [ { daemons: d-2, peers: [ { daemons: d-1, updaters: [ { interval: 
 "#;
     check_strictly(yaml).assert(0, &["c.yaml:4:", "note: ", "LDMSD_UPDTR_OFFSET_INCR"]);
 }
+
+#[test]
+fn comma_list_with_an_item_for_each_daemon_gets_a_note() {
+    let yaml = |list: &str| {
+        format!(
+            "daemons:\n  - {{ names: 'top-[1-2]', hosts: 'h-[1-2]', endpoints: [ {{ ports: 411 }} ],\n      environment: {{ DIR: '{list}' }} }}\n"
+        )
+    };
+    let notes = |list| crate::sandbox::Sandbox::new().check(&yaml(list)).stderr.matches("c.yaml:3:27: note: ").count();
+    assert_eq!(["top-1,top-2", "top-[1-2]", "a,b,c"].map(notes), [1, 0, 0]);
+}

@@ -7,7 +7,7 @@ use maestro::config_store::layout;
 use maestro::controller::{CheckpointEntries, DaemonEntry};
 use maestro::desired::DaemonRecord;
 use maestro::ldmsd::{Attribute, Verb};
-use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
+use maestro::report::catalog::daemon_settings::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Permission;
 
@@ -255,17 +255,17 @@ fn removed_variable_is_reported_and_added_variable_is_sent() {
     let sent = sent_after_restart(&mut world, |cluster| *cluster = edited(&[("B", "2"), ("C", "3")]));
     assert_eq!(sent, lines(&["sampler-1 env "]));
     let removal = world.history.reported::<RemovalNeedsRestart>();
-    let [RemovalNeedsRestart { daemon, subject }] = removal[..] else { panic!("{removal:?}") };
-    assert_eq!((daemon.as_str(), subject.as_str()), ("sampler-1", "environment variable A"));
+    let [RemovalNeedsRestart { daemons, subject }] = removal[..] else { panic!("{removal:?}") };
+    assert_eq!((daemons.folded().as_str(), subject.as_str()), ("sampler-1", "environment variable A"));
     world.run_for(100 * SECOND_US);
     world.kill(&name("sampler-1"));
     world.run_for(SECOND_US);
     world.restart(&name("sampler-1"));
     world.run_for(20 * SECOND_US);
-    assert_eq!(world.history.count::<RemovalNeedsRestart>(), 1);
+    assert_eq!(world.history.raised::<RemovalNeedsRestart>().len(), 1);
     world.stop_maestro();
     sent_after_restart(&mut world, |_| {});
-    assert_eq!(world.history.count::<RemovalNeedsRestart>(), 1, "it has restarted without the variable");
+    assert_eq!(world.history.raised::<RemovalNeedsRestart>().len(), 1, "it has restarted without the variable");
     world.assert_converges();
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use maestro::config::model::Cluster;
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::report::catalog::events::daemons::RemovalNeedsRestart;
+use maestro::report::catalog::daemon_settings::RemovalNeedsRestart;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
@@ -124,8 +124,11 @@ fn removed_subscription_is_reported_once() {
     world.configure(without_subscriptions());
     world.run_for(20 * SECOND_US);
     let reported_removals = |world: &World| -> Vec<(Name, String)> {
-        let removals = world.history.reported::<RemovalNeedsRestart>();
-        removals.iter().map(|removal| (removal.daemon.clone(), removal.subject.clone())).collect()
+        let removals = world.history.raised::<RemovalNeedsRestart>();
+        let each = |removal: &&RemovalNeedsRestart| -> Vec<_> {
+            removal.daemons.iter().map(|daemon| (daemon.clone(), removal.subject.clone())).collect()
+        };
+        removals.iter().flat_map(each).collect()
     };
     let first = reported_removals(&world);
     assert_eq!(first.len(), 2 * 3, "{first:#?}");

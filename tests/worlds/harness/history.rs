@@ -260,6 +260,11 @@ impl History {
         self.events_of().map(|(_, _, details)| details).collect()
     }
 
+    /// Returns the details of the events with which a condition `T` began.
+    pub(crate) fn raised<T: Any>(&self) -> Vec<&T> {
+        self.events_of().filter(|(_, event, _)| !event.is_resolved).map(|(_, _, details)| details).collect()
+    }
+
     /// Returns how many events were built from the catalog entry `T`.
     pub(crate) fn count<T: Any>(&self) -> usize {
         self.events_of::<T>().count()

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use maestro::dry_run::impact::{Consequence, predict_changes};
 use maestro::ldmsd::{Attribute, Command, Verb};
-use maestro::report::catalog::daemon_settings::{ConfigWithheld, PluginNeedsRestart};
+use maestro::report::catalog::daemon_settings::{ConfigWithheld, PluginNeedsRestart, RemovalNeedsRestart};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
@@ -88,7 +88,8 @@ fn removed_plugin_that_cannot_be_reloaded_is_stopped_and_can_return() {
     let mut world = running_world(LdmsVersion::V45, &procnet("1s", "net"));
     assert_eq!(apply(&mut world, &node_with("")), ["stop procnet"]);
     world.run_for(60 * SECOND_US);
-    assert_eq!((problems(&world), world.verdict().0), (vec![], Verdict::Ok));
+    assert_eq!(problems(&world), [problem(RemovalNeedsRestart::CODE, "plugin procnet", "node")]);
+    assert_eq!(world.verdict().0, Verdict::Ok);
 
     assert_eq!(apply(&mut world, &procnet("1s", "net")), ["stop procnet", "start procnet"]);
     world.assert_converges();

@@ -7,5 +7,6 @@ mod golden;
 mod missing_sets;
 mod nodes_without_data;
 mod overload;
+mod restarts;
 pub(crate) mod status;
 pub(crate) mod truth;

@@ -19,8 +19,8 @@ use serde::Serialize;
 use self::takeover::{find_group_without_takeover, readiness_by_name};
 use self::wait::{pending_handover, pending_return, poll_until_done, query, status_with_leader};
 use super::Selection;
-use super::exemption_options::{ExemptionOptions, combine};
-use super::exemptions::{ExemptionUpdate, NoLeader, shell_argument};
+use super::exemption_options::{ExemptionOptions, combine, is_protected};
+use super::exemptions::{ExemptionUpdate, NoLeader};
 use super::plan::describe_unstored;
 use super::printing::{json, print};
 use crate::cli::output::{errln, outln};
@@ -117,7 +117,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     if arguments.wait && !aggregators.is_empty() {
         let pauses = Exemptions { paused: target.entries(StateKind::Paused).await?, ..Exemptions::default() };
         if let Some(paused) = aggregators.iter().find(|name| pauses.pause_of(name).is_some()) {
-            bail!("{paused} is paused and cannot hand over its producers. Run `maestro_ctrl resume` first");
+            bail!("{paused} is paused and cannot hand over its producers. Run {} first", target.command("resume", []));
         }
     }
     let is_guarded = !arguments.force && !aggregators.is_empty();
@@ -159,8 +159,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
         }
         if !result.changed.is_empty() {
             let names = hostlist::fold(&result.changed);
-            let argument = shell_argument(&result.changed);
-            outln!("drained: {names}. To end the drain, run `maestro_ctrl undrain {argument}`");
+            outln!("drained: {names}. To end the drain, run {}", target.command("undrain", &result.changed));
             match result.until_ms.map(utc) {
                 Some(end) if arguments.until_up => {
                     outln!("the drain ends when ldmsd has restarted, or at {end} at the latest");
@@ -172,11 +171,20 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
         for line in changed.replacements().into_iter().chain(changed.describe_unchanged_expiries(&result.unchanged)) {
             outln!("{line}");
         }
+        if result
+            .unchanged
+            .iter()
+            .filter_map(|name| changed.before.get(name))
+            .any(|drain| is_protected(drain, &requested))
+        {
+            outln!("a drain with another reason is never shortened. To replace it, undrain the daemon first");
+        }
         let indefinite = changed.still_indefinite(&result.unchanged);
         if !indefinite.is_empty() && (requested.until_up || requested.until_ms.is_some()) {
             outln!(
-                "the existing drain of {} has no end, and lasts until you run `maestro_ctrl undrain`",
-                indefinite.folded()
+                "the existing drain of {} has no end, and lasts until you run {}",
+                indefinite.folded(),
+                target.command("undrain", &indefinite)
             );
         }
     }

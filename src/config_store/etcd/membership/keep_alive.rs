@@ -212,7 +212,7 @@ async fn heartbeat(etcd: Arc<Session>, own: LocalMember, lease: i64) -> Result<H
     };
     let position = etcd.timeline().position();
     let (sent_at, (is_renewed, found)) = etcd.call(both).await?;
-    etcd.timeline().observe(position, response_revision(&found));
+    etcd.timeline().observe(position, &found);
     let own = found.kvs().iter().find(|entry| entry.key() == key.as_bytes() && entry.lease() == lease);
     Ok(match own {
         Some(own) if is_renewed => Heartbeat::Alive {

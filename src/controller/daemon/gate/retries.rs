@@ -276,9 +276,7 @@ impl Retries {
             refused.update_last_applied(last_applied);
             self.report_refusal(daemon, &refused, &mut attempt, now)
         } else {
-            if let Some(entry) = change.remember.clone() {
-                last_applied.enter(entry);
-            }
+            last_applied.accept(change);
             let was_refused = attempt.reported.take().is_some();
             was_refused.then(|| CommandAccepted { daemon: daemon.clone(), subject: change.subject.to_string() }.into())
         };

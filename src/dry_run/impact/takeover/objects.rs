@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 use super::data::Drops;
 use crate::config::model::ProducerKind;
 use crate::controller::Intent;
-use crate::desired::{DaemonConfig, Difference, Edit, IndexedCluster, ProducerWanted, Run, Subject, edits};
+use crate::desired::{
+    DaemonConfig, Difference, Edit, IndexedCluster, ProducerWanted, Run, Subject, edits, implemented_by,
+    is_made_by_maestro,
+};
 use crate::dry_run::impact::objects::{advertiser_to, found_object_change, objects};
 use crate::dry_run::impact::producers::settings_change;
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, Options};
@@ -50,7 +53,16 @@ pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, 
             }
             Edit::Remove => Some(plain(ChangeKind::ObjectRemoved, Loss::Nothing, "is removed")),
         };
-        if let Some(change) = change {
+        if let Some(mut change) = change {
+            if let Subject::Updater(configured) = &object
+                && let Some(found) = observed.updaters.keys().find(|found| {
+                    implemented_by(found, config, last_applied) == Some(configured) && !is_made_by_maestro(found)
+                })
+            {
+                // The operator knows an adopted updater by its name on the daemon.
+                change.text =
+                    change.text.replacen(&object.to_string(), &Subject::Updater(found.clone()).to_string(), 1);
+            }
             changes.record([daemon], change);
         }
     }

@@ -48,6 +48,9 @@ impl DrainEffect {
                 "A downstream aggregator is paused, so {aggregator} keeps its {} {UNTIL_RESUMED}.",
                 pluralize(count, "producer")
             ),
+            DrainEffect::NoSuccessor(0) => format!(
+                "No other aggregator of the group is available, so {aggregator} collects all producers while it is up."
+            ),
             DrainEffect::NoSuccessor(count) => format!(
                 "No other aggregator of the group is available, so {aggregator} keeps its {} for now.",
                 pluralize(count, "producer")

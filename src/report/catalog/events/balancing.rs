@@ -186,8 +186,11 @@ events! {
             describe_fault(without_sets, "has no metric sets", "have no metric sets"),
         ];
         let faults: Vec<String> = faults.into_iter().flatten().collect();
+        let idle: NameSet = loads.iter().filter(|each| each.producers == 0).map(|each| each.aggregator.clone()).collect();
+        let is_lopsided = !idle.is_empty() && loads.iter().any(|each| each.producers > 1 && each.load.is_none());
         let what = match &loads[..] {
             [only] => format!("{} has {each}, and is the only working aggregator of its group", only.aggregator),
+            _ if is_lopsided => format!("group {group} has settled without any producers on {}", list(&idle)),
             _ => format!("group {group} is balanced{basis}: {}, {each} each", pluralize(loads.len(), "aggregator")),
         };
         ClusterEvent::info(what)

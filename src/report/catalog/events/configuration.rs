@@ -8,6 +8,7 @@ use crate::report::catalog::declare::events;
 use crate::report::catalog::host::ExemptionKind;
 use crate::report::catalog::wording::{list, plural};
 use crate::util::NameSet;
+use crate::util::printable::shell_quoted;
 use crate::util::words::{are, capitalize, pluralize};
 
 /// Adds text from a file below the message. The text is logged, but not put in the event log.
@@ -121,9 +122,10 @@ events! {
         let count = daemons.len();
         ClusterEvent::info(format!("{} {} drained or paused, but not in the configuration", list(daemons), are(count)))
             .advice(format!(
-                "The drain or pause applies again if {} added back. To end it, run `maestro_ctrl undrain` or \
-                 `maestro_ctrl resume`.",
-                plural(count, "the daemon is", "a daemon is")
+                "The drain or pause applies again if {} added back. To end it, run `maestro_ctrl undrain {names}` or \
+                 `maestro_ctrl resume {names}`.",
+                plural(count, "the daemon is", "a daemon is"),
+                names = shell_quoted(daemons.folded())
             ))
             .of(daemons)
     }

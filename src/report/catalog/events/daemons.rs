@@ -200,18 +200,6 @@ events! {
             .of([daemon])
     }
 
-    /// A listener, environment variable, setting or subscription has been removed from the configuration, and a running
-    /// ldmsd cannot undo it.
-    REMOVAL_NEEDS_RESTART = RemovalNeedsRestart {
-        daemon: Name,
-        /// The object, such as `environment variable TZ`.
-        subject: String,
-    } => {
-        ClusterEvent::warning(format!("{subject} was removed from the configuration, but is still active on {daemon}"))
-            .advice("Restart the ldmsd to complete the removal.")
-            .of([daemon])
-    }
-
     /// A plugin that was not sampling has been removed or changed, so it will not recover.
     PLUGIN_SAMPLES_LOST = PluginSamplesLost { plugin: Name } => {
         ClusterEvent::info(format!("plugin {plugin} was not sampling"))

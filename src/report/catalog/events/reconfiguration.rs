@@ -51,12 +51,16 @@ events! {
         labels: NameSet,
     } => {
         let count = daemons.len();
-        let verb = plural(count, "was", "were");
-        ClusterEvent::info(format!("{} {verb} removed from the configuration", list(labels)))
+        let what = if labels.is_disjoint(daemons) {
+            format!("{} {} moved away from {}", list(daemons), plural(count, "has", "have"), list(labels))
+        } else {
+            format!("{} {} removed from the configuration", list(labels), plural(count, "was", "were"))
+        };
+        ClusterEvent::info(what)
             .advice(plural(
                 count,
-                "maestro no longer manages this daemon. Its ldmsd keeps running unchanged until you stop it.",
-                "maestro no longer manages these daemons. Their ldmsds keep running unchanged until you stop them.",
+                "maestro no longer manages that ldmsd, which keeps running unchanged until you stop it.",
+                "maestro no longer manages those ldmsds, which keep running unchanged until you stop them.",
             ))
             .of(daemons)
     }

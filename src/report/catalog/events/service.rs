@@ -42,11 +42,16 @@ events! {
             .advice("If such a name belongs to this host, its daemons are not started or checked here. Check the name servers.")
     }
 
-    /// etcd holds an earlier state than maestro has seen in it.
-    ETCD_WENT_BACK = EtcdWentBack {} => {
-        ClusterEvent::warning("etcd has gone back in time, so it was restored from a snapshot or has lost its data").advice(
-            "maestro follows the configuration, drains and pauses of a snapshot. Load the current YAML file again, and \
-             check the drains and pauses in `maestro_ctrl status`.",
+    /// etcd holds an earlier state than maestro has seen in it, or is another cluster than before.
+    ETCD_WENT_BACK = EtcdWentBack { is_other_cluster: bool } => {
+        let what = if *is_other_cluster {
+            "maestro is now connected to another etcd cluster"
+        } else {
+            "etcd has gone back in time, so it was restored from a snapshot or has lost its data"
+        };
+        ClusterEvent::warning(what).advice(
+            "maestro follows the configuration, drains and pauses that it finds there. Load the current YAML file again, \
+             and check the drains and pauses in `maestro_ctrl status`.",
         )
     }
 

@@ -160,6 +160,9 @@ fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Cond
 /// Returns the state of the failover in a group that still has an aggregator that is not down.
 fn failover_state(group: &Group, members: &Members<'_>, status: &Status) -> Failover {
     if members.down.iter().any(|down| !down.producers.is_empty()) {
+        if status.is_leaderless() {
+            return Failover::NoLeader { has_quorum: status.has_quorum() };
+        }
         let is_available = |one: &Aggregator| status.readiness(group, one).is_available();
         let is_stranded = group.count_uncollected(|entry| entry.why == UncollectedReason::NotPlanned) > 0;
         let is_rest_paused = is_stranded && !group.aggregators.iter().any(is_available);

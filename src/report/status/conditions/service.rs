@@ -51,7 +51,7 @@ pub(super) fn configuration(status: &Status) -> Option<Condition> {
         Some(trouble) => {
             Some(without_codes::source_condition(Condition { what: trouble.clone(), ..Condition::default() }))
         }
-        None if *daemons == 0 => Some(ConfigMissing {}.into()),
+        None if *daemons == 0 => Some(ConfigMissing { selector: String::new() }.into()),
         None => None,
     }
 }

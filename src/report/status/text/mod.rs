@@ -6,5 +6,5 @@ mod overview;
 mod table;
 
 pub use overview::overview;
-pub(crate) use overview::{samplers, service, since, state, wrap_below_first_line};
+pub(crate) use overview::{samplers, service, since, state, upgrades, wrap_below_first_line};
 pub(crate) use table::table;

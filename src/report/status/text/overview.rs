@@ -3,13 +3,16 @@
 use super::conditions::condition_lines;
 use super::name_lists::{NameLists, room};
 use super::table::table;
-use crate::report::status::conditions::is_lost;
+use crate::report::status::assessment::lost_producers;
 use crate::report::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
-use crate::util::NameSet;
 use crate::util::words::{age, format_elapsed, pluralize, rate, truncated_hostlist, wrap};
+use crate::util::{NameSet, printable};
 
 /// The maximum width of the list of uncollected producers in the first line.
 const HEADLINE_NAMES_WIDTH: usize = 60;
+
+/// The room for the words before the names in a line of [`upgrades`].
+const UPGRADE_LABEL_WIDTH: usize = 30;
 
 const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.";
 
@@ -28,6 +31,7 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     }
     lines.push(String::new());
     lines.push(format!("samplers: {}", samplers(status)));
+    lines.extend(upgrades(status, |names| lists.fit(names, room(width, UPGRADE_LABEL_WIDTH))));
     lines.extend(service(status));
     lines.extend(lists.is_any_truncated.then(|| TRUNCATION_HINT.to_owned()));
     wrap_below_first_line(&lines.join("\n"), width)
@@ -46,8 +50,9 @@ pub(crate) fn wrap_below_first_line(text: &str, width: Option<usize>) -> String 
 /// Returns the first line, which is the output of a monitoring check: the overall result and the uncollected producers.
 fn headline(status: &Status, verdict: Verdict) -> String {
     let status = &*status.with_exemptions_applied();
-    let lost = status.groups.iter().flat_map(|group| &group.uncollected).filter(|entry| is_lost(entry, status.at_ms));
-    let missing: NameSet = lost.flat_map(|entry| entry.producers.iter()).cloned().collect();
+    // Earlier releases send only the names of the producers.
+    let missing =
+        if status.assessment.missing.is_empty() { lost_producers(status) } else { status.assessment.missing.clone() };
     let detail = match &status.configuration.trouble {
         _ if !missing.is_empty() => format!(". Missing: {}", truncated_hostlist(&missing, Some(HEADLINE_NAMES_WIDTH))),
         Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
@@ -155,13 +160,23 @@ pub(crate) fn samplers(status: &Status) -> String {
     let down: usize = samplers.down.iter().map(|down| down.daemons.len()).sum();
     let unknown = match samplers.unknown.len() {
         0 => String::new(),
-        unknown => format!(", {unknown} not contacted yet"),
+        unknown => format!(", {unknown} unknown"),
     };
     let exempted = match out_of_service.iter().map(|one| one.daemons.len()).sum() {
         0_usize => String::new(),
         exempted => format!(", {exempted} drained"),
     };
     format!("{} up, {down} down{unknown}{exempted}", samplers.up.len())
+}
+
+/// Returns a line for each LDMS version, and one for the daemons that wait for a restart. `fit` formats their names.
+pub(crate) fn upgrades(status: &Status, mut fit: impl FnMut(&NameSet) -> String) -> Vec<String> {
+    let mut lines: Vec<String> =
+        status.versions.iter().map(|one| format!("LDMS {}: {}", printable(&one.version), fit(&one.daemons))).collect();
+    if !status.awaiting_restart.is_empty() {
+        lines.push(format!("waiting for a restart: {}", fit(&status.awaiting_restart)));
+    }
+    lines
 }
 
 /// Returns the lines about the samples lost in the last 24 hours, the maestro instances and the configuration.

@@ -1,0 +1,99 @@
+//! Corrects the causes of uncollected producers with what only the merged status of all maestro instances shows.
+
+use std::collections::BTreeMap;
+
+use super::{Group, Status, Uncollected, UncollectedReason};
+use crate::config::model::Cluster;
+use crate::report::StatusReason;
+use crate::report::catalog::collection::CollectionObstacle;
+use crate::util::{Name, NameSet};
+
+impl Uncollected {
+    fn set_cause(&mut self, obstacle: &CollectionObstacle) {
+        (self.cause, self.cause_key) = (obstacle.explain(), obstacle.key());
+    }
+}
+
+impl Status {
+    /// Names the missing leader as the reason why the producers of an aggregator that is down have not moved.
+    pub(super) fn attribute_uncollected_to_missing_leader(&mut self) {
+        if !self.is_leaderless() {
+            return;
+        }
+        let obstacle = CollectionObstacle::NoLeader { has_quorum: self.has_quorum() };
+        for Group { aggregators, uncollected, .. } in &mut self.groups {
+            for entry in uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotPlanned) {
+                let down =
+                    aggregators.iter().filter(|one| one.is_down() && !one.producers.is_disjoint(&entry.producers));
+                if let Some(failed_ms) = down.map(|one| one.since_ms.unwrap_or_default()).min() {
+                    entry.set_cause(&obstacle);
+                    entry.since_ms = entry.since_ms.max(failed_ms);
+                }
+            }
+        }
+    }
+
+    /// Names the cause for the producers whose daemons have failed to open their port.
+    pub(super) fn attribute_uncollected_to_failed_listeners(&mut self, cluster: &Cluster) {
+        let failures: Vec<_> =
+            self.refusals.iter().filter_map(|one| Some((one.failed_port()?, &one.daemons))).collect();
+        for group in self.groups.iter_mut().filter(|_| !failures.is_empty()) {
+            let has_failed = |producer: &Name| {
+                let producer = cluster.groups.get(&group.name).and_then(|group| group.producers.get(producer));
+                let endpoint = producer.and_then(|producer| cluster.endpoint(&producer.daemon, &producer.endpoint));
+                endpoint.is_some_and(|(daemon, endpoint)| {
+                    failures.iter().any(|(port, daemons)| *port == endpoint.port && daemons.contains(&daemon.name))
+                })
+            };
+            let mut explained = Vec::new();
+            for entry in group.uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotConnected) {
+                let producers: NameSet = entry.producers.iter().filter(|name| has_failed(name)).cloned().collect();
+                entry.producers = entry.producers.difference(&producers).cloned().collect();
+                let mut entry = Uncollected { producers, ..entry.clone() };
+                entry.set_cause(&CollectionObstacle::ListenerFailed);
+                explained.push(entry);
+            }
+            group.uncollected.append(&mut explained);
+            group.uncollected.retain(|entry| !entry.producers.is_empty());
+        }
+    }
+}
+
+/// Gives the real reason for producers without a connection or without metric sets whose daemons are down. The
+/// instance that manages a daemon knows its state first, and may be treating it as down after a crash loop.
+pub(super) fn attribute_uncollected_to_down_daemons(
+    group: &mut Group,
+    cluster: &Cluster,
+    down: &BTreeMap<Name, StatusReason>,
+) {
+    let name = group.name.clone();
+    let why = |producer: &Name| {
+        // A daemon that has not advertised itself is listed under its own name.
+        let daemon = cluster.daemon_behind(&name, producer).unwrap_or(producer);
+        down.get(daemon).map(|reason| UncollectedReason::DaemonDown { reason: reason.clone() })
+    };
+    for uncollected in std::mem::take(&mut group.uncollected) {
+        if !matches!(
+            uncollected.why,
+            UncollectedReason::NotConnected | UncollectedReason::NoSets | UncollectedReason::DaemonDown { .. }
+        ) {
+            group.uncollected.push(uncollected);
+            continue;
+        }
+        let mut by_reason: BTreeMap<UncollectedReason, NameSet> = BTreeMap::new();
+        for producer in uncollected.producers.iter() {
+            by_reason
+                .entry(why(producer).unwrap_or_else(|| uncollected.why.clone()))
+                .or_default()
+                .insert(producer.clone());
+        }
+        for (why, producers) in by_reason {
+            let mut entry = Uncollected { why, producers, ..uncollected.clone() };
+            if entry.why != uncollected.why {
+                entry.cause.clear();
+                entry.cause_key.clear();
+            }
+            group.uncollected.push(entry);
+        }
+    }
+}
