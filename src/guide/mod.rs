@@ -1,69 +1,13 @@
-//! The maestro manual.
+//! The pages for contributors, and the pages of the manual that the programs print.
 //!
-//! `SUMMARY.md` lists the pages in reading order. [`architecture`] and [`ways_through_the_code`] introduce the code.
+//! [`architecture`] and [`ways_through_the_code`] introduce the code. `SUMMARY.md` lists the pages of the manual, which
+//! `config/book.sh` builds.
 
-/// Declares one module per Markdown page.
-///
-/// The pages link to each other by file name, so that they can be read as plain files. In rustdoc's output each page is
-/// a directory, so a script redirects these links there.
-macro_rules! pages {
-    ($($page:ident,)*) => { $(
-        #[doc = include_str!(concat!(stringify!($page), ".md"))]
-        #[doc = r#"
-<script>
-for (const link of document.querySelectorAll(".docblock a[href]")) {
-    link.setAttribute("href", link.getAttribute("href").replace(/^(\w+)\.md/, "../$1/index.html"));
-}
-</script>"#]
-        pub mod $page {}
-    )* };
-}
+#[doc = include_str!("architecture.md")]
+pub mod architecture {}
 
-pages! {
-    alerts,
-    architecture,
-    balancing,
-    changelog,
-    coming_from_ldmsd_y,
-    command_conventions,
-    command_line,
-    compatibility,
-    concepts,
-    conditions,
-    configuration,
-    configuration_changes,
-    configuration_rules,
-    contributing,
-    deployment_recipes,
-    drains,
-    etcd_yaml,
-    events,
-    failover,
-    failover_rules,
-    glossary,
-    high_availability,
-    http_api,
-    import,
-    instances,
-    known_issues,
-    limits,
-    metrics,
-    monitoring,
-    preview_json,
-    production,
-    quick_start,
-    routine_operations,
-    security,
-    service,
-    site_procedures,
-    sizing,
-    status,
-    stores,
-    supported_versions,
-    takeover,
-    troubleshooting,
-    yaml_keys,
-}
+#[doc = include_str!("contributing.md")]
+pub mod contributing {}
 
 pub mod ways_through_the_code;
 

@@ -1,11 +1,11 @@
-//! Three walkthroughs of the code, for engineers who are new to it. Read the [architecture](super::architecture) page
-//! first.
+//! Two walkthroughs of the code, for engineers who are new to it. Read the [architecture](super::architecture) page
+//! first. The top of `src/controller/routing/failover.rs` traces a failover.
 //!
 //! Each step names a function, its input and its result. **⇒** marks a point where the call chain ends and execution
 //! continues elsewhere, such as in another task. Run `cargo doc --document-private-items --open` to get a link for each
 //! name. The link definitions at the end of this file also show the module of each item.
 //!
-//! All three paths go through one event loop, [`run`]. The loop waits for configurations, daemon reports, status
+//! Both paths go through one event loop, [`run`]. The loop waits for configurations, daemon reports, status
 //! requests and timers, and passes the waiting events to the two halves of [`Controller::handle`]. The first records
 //! each event. The second processes two queues: first the groups that need planning, then the daemons that need
 //! reconciling. Queued work normally runs later in the same call. If hundreds of items are waiting, some run in the
@@ -48,67 +48,6 @@
 //! 12. [`Controller::apply_reconciliation`] passes the commands to the aggregator's task. **⇒** [`Session::next_batch`]
 //!     dequeues them, and `Driver::serve` sends them. The producer starts.
 //!
-//! # From a hung aggregator to failover and recovery
-//!
-//! In this example, `agg-2` hangs. `agg-1` is in the same group, and the downstream aggregator `top` collects from
-//! both.
-//!
-//! First, maestro decides whether `agg-2` has failed:
-//!
-//! 1. [`Session::on_timeout`] detects that `agg-2` has not responded for a second, and reports [`Silence::Late`]. **⇒**
-//!    The loop passes the report to [`Controller::on_agent_report`], which makes `agg-2` a suspect.
-//! 2. In the same call, [`Controller::poll_failure_detector`] queries `top` for the age of its samples from `agg-2`. It
-//!    repeats the query every 0.15 s. **⇒** Each response from `top` arrives as a [`Report::Sets`].
-//! 3. `on_agent_report` passes the response to [`Controller::on_sets_listed`], which records it in the [`SetCopies`] of
-//!    `top`. [`flows`] derives a [`Flow`] from that record. The `Flow` counts how many consecutive responses showed the
-//!    same unfinished update from `agg-2`.
-//! 4. `poll_failure_detector` then calls [`FailureDetector::poll`], which evaluates the `Flow` with [`evidence`]:
-//!    - If two responses showed the same unfinished update, `agg-2` has failed. While its last sample is still fresh,
-//!      five such responses are required.
-//!    - If `top` has lost its connection to `agg-2`, `agg-2` has failed.
-//!    - If new samples are arriving, `agg-2` is working and keeps its producers.
-//!    - If the responses are inconclusive, `agg-2` has failed when `Session::on_timeout` fires again. That happens
-//!      after 3 s, or after 15 s during a slow command. maestro waits another 30 s if half of the group stopped
-//!      responding together, and indefinitely if the whole group did.
-//!
-//! The failover starts in the same call:
-//!
-//! 5. `poll_failure_detector` calls [`Controller::mark_down`], which marks `agg-2` as down and queues its group.
-//!    `poll_failure_detector` also restarts the task of `agg-2`, which keeps trying to reconnect.
-//! 6. [`Controller::plan_group`] calls [`GroupPlanner::plan`]. There, [`choose_owners`] chooses `agg-1` for the
-//!    producers, and [`change_owners`] records the move. [`boosting::for_move`] requests temporary fast updaters for
-//!    the moved metric sets, on `agg-1` and on every downstream level. All affected daemons are queued. At intervals of
-//!    2 s or more, the updater on a storing level waits for the first tick that the stale copies have missed.
-//! 7. [`Controller::reconcile_daemon`] calls [`Reconciler::propose`] for each queued daemon. [`desired::changes`]
-//!    generates `prdcr_start_regex` for `agg-1`, and the commands from `updtr_add` to `updtr_start` for `agg-1` and
-//!    `top`. **⇒** When `agg-1` has responded, the group is planned again. [`Takeovers::poll`] checks whether all
-//!    producers are being collected. `TakeoverArrivals` reports the failover when their samples reach `top`.
-//!
-//! Next, `top` must disconnect from `agg-2`. Until it does, it keeps its stale copies of the metric sets and rejects
-//! the copies from `agg-1`:
-//!
-//! 8. `plan_group` calls [`ReplacedAggregators::on_planned`], which lists `agg-2` as replaced. The group of `top` is
-//!    queued. **⇒** That group is planned in this call of `handle`, or in the next call, which follows immediately.
-//! 9. [`is_stopped_until_back`] consults that list while the assignment of `top` is built. It requires one more
-//!    response that shows the same unfinished update, because stopping a healthy producer can crash `top`. **⇒**
-//!    `poll_failure_detector` therefore keeps querying for 1.5 s. When the response arrives, `on_sets_listed` queues
-//!    the group again.
-//! 10. `propose` generates a `prdcr_stop`. The gate releases this command immediately, whereas
-//!     other stop commands wait for a gap between updates. On the LDMS development branch only,
-//!     [`DeletionGuard::filter`] may delay it.
-//!
-//! Finally, `agg-2` recovers:
-//!
-//! 11. [`Driver::run`] reconnects until `agg-2` responds. **⇒** `on_agent_report` receives a [`Report::Up`] and queues
-//!     the group.
-//! 12. Planning begins with [`Eligibility::update`], which keeps `agg-2` without producers until it has been up for
-//!     5 s. [`find_misplaced`] finds the producers that are still running on `agg-2`, and [`next_step`] decides to stop
-//!     them. **⇒** Once they are stopped, or `agg-2` is assigned producers, `on_planned` removes `agg-2` from the list.
-//!     `top` then reconnects to it.
-//! 13. After the 5 s, a timer wakes the controller, and `choose_owners` assigns the producers back to `agg-2`. `agg-1`
-//!     also keeps collecting them until `next_step` has completed the handover phases, which are described at the top
-//!     of `handover.rs`. `top` then gets temporary fast updaters again.
-//!
 //! # From daemon responses to the first line of `maestro_ctrl status`
 //!
 //! 1. [`Session::on_response`] turns a daemon's responses into a [`Report`], and the loop passes it to
@@ -141,21 +80,14 @@
 //! [`Controller::apply_config`]: crate::controller::Controller::apply_config
 //! [`Controller::apply_reconciliation`]: crate::controller::Controller::apply_reconciliation
 //! [`Controller::handle`]: crate::controller::Controller::handle
-//! [`Controller::mark_down`]: crate::controller::Controller::mark_down
 //! [`Controller::on_agent_report`]: crate::controller::Controller::on_agent_report
 //! [`Controller::on_configured`]: crate::controller::Controller::on_configured
 //! [`Controller::on_sets_listed`]: crate::controller::Controller::on_sets_listed
 //! [`Controller::plan_group`]: crate::controller::Controller::plan_group
-//! [`Controller::poll_failure_detector`]: crate::controller::Controller::poll_failure_detector
-//! [`Controller::reconcile_daemon`]: crate::controller::Controller::reconcile_daemon
 //! [`Controller::status`]: crate::controller::Controller::status
 //! [`DaemonView`]: ../../controller/facts/view/struct.DaemonView.html
-//! [`DeletionGuard::filter`]: ../../controller/repairs/deletion_guard/struct.DeletionGuard.html#method.filter
 //! [`Diagnosis::problem_of`]: ../../controller/group/diagnosis/struct.Diagnosis.html#method.problem_of
-//! [`Driver::run`]: ../../agent/driver/struct.Driver.html#method.run
 //! [`Driver::serve`]: ../../agent/driver/struct.Driver.html#method.serve
-//! [`Eligibility::update`]: ../../controller/group/eligibility/struct.Eligibility.html#method.update
-//! [`FailureDetector::poll`]: ../../controller/failure_detector/struct.FailureDetector.html#method.poll
 //! [`Flow`]: ../../controller/facts/view/struct.Flow.html
 //! [`ConfigFollower::on_configuration`]: ../../runtime/etcd_source/struct.ConfigFollower.html#method.on_configuration
 //! [`GroupPlanner::plan`]: ../../controller/group/struct.GroupPlanner.html#method.plan
@@ -166,37 +98,23 @@
 //! [`Reconciler::assign`]: ../../controller/daemon/struct.Reconciler.html#method.assign
 //! [`Reconciler::propose`]: ../../controller/daemon/struct.Reconciler.html#method.propose
 //! [`Reconciler::record_observation`]: ../../controller/daemon/struct.Reconciler.html#method.record_observation
-//! [`ReplacedAggregators::on_planned`]: ../../controller/failover/replaced/struct.ReplacedAggregators.html#method.on_planned
-//! [`Report::Sets`]: crate::agent::Report::Sets
 //! [`Report::Up`]: crate::agent::Report::Up
 //! [`Report`]: crate::agent::Report
 //! [`Executor::execute`]: ../../runtime/struct.Executor.html#method.execute
 //! [`Session::next_batch`]: crate::agent::Session::next_batch
 //! [`Session::on_response`]: crate::agent::Session::on_response
-//! [`Session::on_timeout`]: crate::agent::Session::on_timeout
-//! [`SetCopies`]: ../../controller/facts/copies/struct.SetCopies.html
-//! [`Silence::Late`]: crate::agent::Silence::Late
 //! [`Status::join`]: crate::report::status::Status::join
 //! [`Status::verdict`]: crate::report::status::Status::verdict
 //! [`Status`]: crate::report::status::Status
-//! [`Takeovers::poll`]: ../../controller/group/takeover/struct.Takeovers.html#method.poll
 //! [`Watch::follow`]: ../../config_store/etcd/watch/struct.Watch.html#method.follow
 //! [`Writer::complete`]: ../../config_store/etcd/writer/struct.Writer.html#method.complete
 //! [`assignments::build`]: ../../controller/group/assignments/fn.build.html
-//! [`boosting::for_move`]: ../../controller/first_fetch/boosting/fn.for_move.html
 //! [`catalog`]: crate::report::catalog
-//! [`change_owners`]: ../../controller/group/handover/fn.change_owners.html
 //! [`choose_owners`]: ../../controller/group/balancer/fn.choose_owners.html
 //! [`conditions`]: ../../report/status/conditions/fn.conditions.html
-//! [`desired::changes`]: crate::desired::changes()
-//! [`evidence`]: ../../controller/failure_detector/fn.evidence.html
-//! [`find_misplaced`]: ../../controller/group/handover/fn.find_misplaced.html
-//! [`flows`]: ../../controller/data_health/sample_flow/fn.flows.html
 //! [`headline`]: ../../report/status/text/overview/fn.headline.html
-//! [`is_stopped_until_back`]: ../../controller/group/assignments/fn.is_stopped_until_back.html
 //! [`merged_status`]: ../../http/other_instances/fn.merged_status.html
 //! [`remove_advertised_producers`]: ../../config/parse/aggregators/struct.PendingGroups.html#method.remove_advertised_producers
-//! [`next_step`]: ../../controller/group/handover_progress/fn.next_step.html
 //! [`overview::build`]: ../../runtime/overview/fn.build.html
 //! [`query_and_format`]: ../../cli/commands/status/fn.query_and_format.html
 //! [`producers::changes`]: ../../desired/producers/fn.changes.html

@@ -8,7 +8,7 @@ use pulldown_cmark::{BrokenLink, Event, Options, Parser, Tag, TagEnd};
 
 use crate::{pages, root};
 
-/// The anchors that GitHub and rustdoc generate for the headings of a page.
+/// The anchors that GitHub and mdBook generate for the headings of a page.
 fn anchors(markdown: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     let mut heading = String::new();
@@ -79,13 +79,11 @@ fn relative_links_and_anchors_resolve() {
 }
 
 #[test]
-fn every_page_is_listed_in_the_summary_and_in_rustdoc() {
+fn every_page_is_listed_in_the_summary() {
     let summary = links(&fs::read_to_string(root().join("src/guide/SUMMARY.md")).unwrap());
-    let module = fs::read_to_string(root().join("src/guide/mod.rs")).unwrap();
     for (path, _) in pages().iter().filter(|(path, _)| !path.ends_with("README.md") && !path.ends_with("SUMMARY.md")) {
         let name = path.file_stem().unwrap().to_str().unwrap();
         let is_for_contributors = ["architecture", "contributing"].contains(&name);
         assert_ne!(summary.contains(&format!("{name}.md")), is_for_contributors, "{name} in SUMMARY.md");
-        assert!(module.contains(&format!("\n    {name},\n")), "src/guide/mod.rs does not declare {name}");
     }
 }

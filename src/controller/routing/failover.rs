@@ -11,12 +11,15 @@
 //! 4. In the same call of `handle`, [`Controller::plan_group`] gives the producers to the other aggregators and
 //!    requests boosts, and [`Controller::reconcile_daemon`] turns the new assignments into commands.
 //! 5. The downstream group is planned in the next call, and again when a probe confirms the stuck fetch. That plan
-//!    stops the producer for the hung aggregator.
-//! 6. The return of the aggregator arrives at [`Controller::on_up`]. The planner's [walk-through] continues from there
-//!    to the last command.
+//!    stops the producer for the hung aggregator, which makes room for the new owners' copies of its metric sets.
+//! 6. The planner waits until the new owners have every producer, and moves those that they fail to collect. The
+//!    failover is reported when the samples reach the last level.
+//! 7. The return of the aggregator arrives at [`Controller::on_up`]. It still runs its old producers, so the planner
+//!    stops them, and the downstream group then connects to it again.
+//! 8. After the return delay, each producer goes home in a handover, and the downstream levels get a boost for its
+//!    sets. Removing that updater is the last command.
 //!
 //! [`FailureDetector::poll`]: crate::controller::failure_detector::FailureDetector::poll
-//! [walk-through]: crate::controller::group
 
 use crate::agent::{FailureKind, LATE_REPLY_AGE, Message, Silence};
 use crate::controller::cluster::views::DaemonViews;
