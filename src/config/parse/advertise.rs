@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use super::daemons::Daemons;
 use crate::config::model::{Advertiser, AdvertiserTarget, Daemon, Endpoint};
 use crate::config::yaml::diagnostic::Report;
-use crate::config::yaml::fields::{Fields, Names, abbreviated};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::names::Names;
+use crate::config::yaml::node::Node;
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::Node;
+use crate::config::yaml::suggestions::abbreviated;
 use crate::util::Name;
 use crate::util::words::pluralize;
 

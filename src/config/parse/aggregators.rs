@@ -10,10 +10,12 @@ use super::plugins::{self, PluginTable, PluginUse};
 use super::{samplers, updaters};
 use crate::config::model::{AggregatorGroup, Producer, ProducerKind, Subscription, Updater};
 use crate::config::yaml::diagnostic::{Position, Report};
-use crate::config::yaml::fields::{Fields, Names, abbreviated};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::names::Names;
+use crate::config::yaml::node::Node;
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::Node;
+use crate::config::yaml::suggestions::abbreviated;
 use crate::util::words::are;
 use crate::util::{Interval, Name};
 

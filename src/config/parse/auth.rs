@@ -7,12 +7,14 @@ use serde_yaml::Value as YamlValue;
 
 use crate::config::model::AuthDomain;
 use crate::config::yaml::diagnostic::{Position, Report, nearest};
-use crate::config::yaml::fields::Field;
-use crate::config::yaml::fields::{Fields, find_ignoring_case, text_of};
+use crate::config::yaml::field::Field;
+use crate::config::yaml::field::text_of;
+use crate::config::yaml::fields::Fields;
 use crate::config::yaml::kinds::Plain;
+use crate::config::yaml::node::{Node, Value};
 use crate::config::yaml::record::{As, Form};
+use crate::config::yaml::suggestions::find_ignoring_case;
 use crate::config::yaml::text::{Map, scalar};
-use crate::config::yaml::tree::{Node, Value};
 use crate::util::HasVariable;
 
 impl As<Plain> for AuthDomain {

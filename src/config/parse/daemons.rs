@@ -10,10 +10,13 @@ use super::environment::Environment;
 use super::workload::WorkloadEntry;
 use crate::config::model::{AggregatorGroup, AuthDomain, Daemon, Endpoint};
 use crate::config::yaml::diagnostic::{DiagnosticLevel, Position, Report};
-use crate::config::yaml::fields::{Fields, Names, abbreviated, list_of, suggestion, text_of, warn_about_regex};
+use crate::config::yaml::field::{list_of, text_of, warn_about_regex};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::names::Names;
+use crate::config::yaml::node::{Node, Value};
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::{Node, Value};
+use crate::config::yaml::suggestions::{abbreviated, suggestion};
 use crate::util::{Name, Permission, hostlist};
 
 /// The approximate memory of a daemon, excluding its names and endpoints.

@@ -2,10 +2,13 @@
 
 use crate::config::model::Endpoint;
 use crate::config::yaml::diagnostic::{Position, Report};
-use crate::config::yaml::fields::{Fields, Names, abbreviated, parse_port};
+use crate::config::yaml::field::parse_port;
+use crate::config::yaml::fields::Fields;
 use crate::config::yaml::kinds::TRANSPORTS;
+use crate::config::yaml::names::Names;
+use crate::config::yaml::node::Node;
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::Node;
+use crate::config::yaml::suggestions::abbreviated;
 use crate::util::spread::stretch;
 use crate::util::{Name, hostlist};
 

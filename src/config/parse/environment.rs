@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::config::yaml::diagnostic::{Position, Report};
-use crate::config::yaml::fields::{Fields, Names, items_of, text_of};
-use crate::config::yaml::tree::{Node, Value};
+use crate::config::yaml::field::{items_of, text_of};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::names::Names;
+use crate::config::yaml::node::{Node, Value};
 use crate::util::spread::{Spread, spread};
 use crate::util::words::pluralize;
 

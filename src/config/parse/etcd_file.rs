@@ -3,8 +3,10 @@
 use std::fmt;
 
 use crate::config::yaml::diagnostic::{Diagnostic, Report, nearest};
-use crate::config::yaml::fields::{Field, Fields, items_of};
-use crate::config::yaml::tree::{self, Entry, Node, Value};
+use crate::config::yaml::field::{Field, items_of};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::node::{Entry, Node, Value};
+use crate::config::yaml::tree;
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct EtcdConfig {

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use super::daemons::Daemons;
 use crate::config::model::ProducerListener;
 use crate::config::yaml::diagnostic::{Position, Report};
-use crate::config::yaml::fields::{Fields, find_ignoring_case, suggestion};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::node::{Node, Value};
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::{Node, Value};
+use crate::config::yaml::suggestions::{find_ignoring_case, suggestion};
 use crate::util::Name;
 
 /// A parsed `prdcr_listen` entry, before an entry without `name` gets its default name.

@@ -37,8 +37,10 @@ use std::path::Path;
 
 use crate::config::yaml::diagnostic::Report;
 pub use crate::config::yaml::diagnostic::{Diagnostic, DiagnosticLevel, Position};
-use crate::config::yaml::fields::{Fields, items_of, list_of};
-use crate::config::yaml::tree::{Entry, Node, PRIVATE_PREFIX, Value};
+use crate::config::yaml::field::{items_of, list_of};
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::node::{Entry, Node, Value};
+use crate::config::yaml::tree::PRIVATE_PREFIX;
 use advertise::Advertisement;
 pub(crate) use cluster_file::{ClusterFile, ExtraWarning, Purpose};
 use daemons::Daemons;

@@ -8,8 +8,8 @@ use super::plugins::{self, PluginTable, PluginUse};
 use crate::config::model::{Plugin, SamplerGroup};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::fields::Fields;
+use crate::config::yaml::node::Node;
 use crate::config::yaml::places::ClusterPart;
-use crate::config::yaml::tree::Node;
 use crate::util::Name;
 
 /// A group of samplers whose plugin references have not been looked up in the [`PluginTable`] yet.

@@ -1,6 +1,7 @@
 //! Checks `interval` and `offset` of plugins and updaters.
 
-use crate::config::yaml::fields::{Fields, MIN_INTERVAL_US};
+use crate::config::yaml::field::MIN_INTERVAL_US;
+use crate::config::yaml::fields::Fields;
 use crate::util::Interval;
 
 /// Reports an interval below [`MIN_INTERVAL_US`], and an offset of more than half of the interval, which ldmsd rejects.

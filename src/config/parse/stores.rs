@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::plugins::{self, PluginTable, PluginUse};
 use crate::config::model::{AggregatorGroup, StoragePolicy};
 use crate::config::yaml::diagnostic::{Position, Report};
-use crate::config::yaml::fields::{Fields, Names, abbreviated, named_entries, suggestion};
+use crate::config::yaml::fields::{Fields, named_entries};
+use crate::config::yaml::names::Names;
+use crate::config::yaml::node::Node;
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::Node;
+use crate::config::yaml::suggestions::{abbreviated, suggestion};
 use crate::util::Name;
 
 /// A storage policy whose plugin reference has not been looked up in the [`PluginTable`] yet.

@@ -5,9 +5,9 @@ use crate::config::model::{Updater, UpdaterMode};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::fields::Fields;
 use crate::config::yaml::kinds::Plain;
+use crate::config::yaml::node::Node;
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::record::Record;
-use crate::config::yaml::tree::Node;
 use crate::util::Name;
 
 /// Reads the updaters of a peers or prdcr_listen entry, and numbers them from `count` on.

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::model::{AggregatorGroup, Daemon};
 use crate::config::yaml::diagnostic::{Position, Report};
-use crate::config::yaml::fields::{Fields, Names, abbreviated, names_of};
-use crate::config::yaml::tree::Value;
+use crate::config::yaml::fields::Fields;
+use crate::config::yaml::names::{Names, names_of};
+use crate::config::yaml::node::Value;
+use crate::config::yaml::suggestions::abbreviated;
 use crate::util::{Name, boolean};
 
 pub(super) struct WorkloadEntry {

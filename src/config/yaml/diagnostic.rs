@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use super::hostlist_cache::HostlistCache;
 use super::lines::Lines;
+use super::node::Node;
 use super::places::ClusterPart;
 pub use super::position::Position;
 use super::secret_values::secrets_of;
-use super::tree::Node;
 use crate::util::hostlist::MAX_BYTES;
 use crate::util::input::with_line_feeds;
 use crate::util::printable;

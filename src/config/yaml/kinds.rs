@@ -3,10 +3,11 @@
 
 use serde_yaml::Value;
 
-use super::fields::{Field, find_ignoring_case, warn_about_regex};
+use super::field::{Field, warn_about_regex};
+use super::node::{self, Entry, Node};
 use super::record::{As, Form, Key, Record, record};
+use super::suggestions::find_ignoring_case;
 use super::text::{folded, mapping, scalar};
-use super::tree::{self, Entry, Node};
 use crate::util::hostlist::Hostlist;
 use crate::util::{Interval, Permission, RelativeWeight, UpdaterMode, boolean, size};
 
@@ -197,8 +198,8 @@ impl<R: Record> As<Shorthand> for R {
         let Field { node, .. } = field;
         let first = |key: &Key| Entry { key: key.words[0].into(), key_position: node.position, value: node.clone() };
         let mapping = match node.value() {
-            tree::Value::Map(_) => node.clone(),
-            _ => Node::new(node.position, tree::Value::Map(R::KEYS.first().map(first).into_iter().collect())),
+            node::Value::Map(_) => node.clone(),
+            _ => Node::new(node.position, node::Value::Map(R::KEYS.first().map(first).into_iter().collect())),
         };
         R::read_whole(&mapping, field.report)
     }
@@ -282,7 +283,7 @@ impl As<Producers> for Vec<String> {
 }
 
 fn producers_of(field: Field<'_>) -> Vec<String> {
-    if let tree::Value::Text(text) = field.node.value() {
+    if let node::Value::Text(text) = field.node.value() {
         let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_:/.[,] ".contains(c));
         // The Python maestro stores regular expressions in etcd, not hostlists.
         if is_plain
@@ -349,7 +350,7 @@ impl As<WordList> for Vec<String> {
 macro_rules! words {
     ($type:ident, $wrong:literal, $($word:literal $(| $other:literal)* => $value:ident),+) => {
         impl $crate::config::yaml::record::As<$crate::config::yaml::kinds::Plain> for $type {
-            fn read(field: $crate::config::yaml::fields::Field<'_>) -> Option<$type> {
+            fn read(field: $crate::config::yaml::field::Field<'_>) -> Option<$type> {
                 let word = field.text()?;
                 match word.trim().to_ascii_lowercase().as_str() {
                     $($word $(| $other)* => Some($type::$value),)+

@@ -22,9 +22,10 @@
 use serde_yaml::Value;
 
 use super::diagnostic::Report;
-use super::fields::{Field, Fields};
+use super::field::Field;
+use super::fields::Fields;
+use super::node::Node;
 use super::text::plain;
-use super::tree::Node;
 
 /// The output format of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::tree::{Node, Value};
+use super::node::{Node, Value};
 use crate::util::secrets::{after_secret_name, is_secret, values_in};
 
 /// Returns the secret values of a document, wherever their anchors are.

@@ -7,14 +7,12 @@
 mod builder;
 mod cleanup;
 mod limits;
-mod node;
 mod typography;
-
-pub(crate) use node::{Entry, Node, Value};
 
 use std::cell::LazyCell;
 
 use super::diagnostic::Report;
+use super::node::Node;
 use crate::util::input::with_line_feeds;
 use crate::util::secrets;
 use builder::Builder;
@@ -55,6 +53,7 @@ pub(crate) fn parse(text: &str, report: &Report) -> Option<Node> {
 mod tests {
     use super::*;
     use crate::config::yaml::diagnostic::Position;
+    use crate::config::yaml::node::Value;
     use crate::config::yaml::syntax::MAX_DEPTH;
     use proptest::prelude::*;
 

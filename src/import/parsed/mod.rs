@@ -25,8 +25,8 @@ use crate::config::model::{
     AuthDomain, Endpoint, MessagingService, ProducerListener, StoragePolicy, Subscription, Updater,
 };
 use crate::config::yaml::diagnostic::{Position, Report};
+use crate::config::yaml::node::{Entry, Node, Value};
 use crate::config::yaml::record::{Key, Record};
-use crate::config::yaml::tree::{Entry, Node, Value};
 use crate::import::shell::find_command_substitution;
 use crate::ldmsd::{Command, Verb};
 use crate::util::HasVariable;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
-use crate::config::yaml::fields::suggestion;
+use crate::config::yaml::suggestions::suggestion;
 use crate::ldmsd::PluginProperty;
 use crate::util::HasVariable;
 use crate::util::Name;

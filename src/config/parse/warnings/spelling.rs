@@ -5,8 +5,9 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::config::yaml::diagnostic::Report;
-use crate::config::yaml::fields::{SET_OPERATION_HELP, items_of};
-use crate::config::yaml::tree::{Node, Value};
+use crate::config::yaml::field::items_of;
+use crate::config::yaml::names::SET_OPERATION_HELP;
+use crate::config::yaml::node::{Node, Value};
 use crate::util::hostlist::Hostlist;
 use crate::util::regex::expression;
 

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 
 use super::limits::{MAX_BYTES, MAX_MERGED_ENTRIES, MAX_NODES, check_tokens, too_large};
-use super::node::{Entry, Node, Value};
 use crate::config::yaml::diagnostic::Position;
+use crate::config::yaml::node::{Entry, Node, Value};
 use crate::config::yaml::syntax::{MAX_DEPTH, SyntaxError, explain, too_deep};
 
 /// Builds the tree from the parser's events, using an explicit stack instead of recursion.

@@ -2,8 +2,9 @@
 
 use std::collections::HashSet;
 
-use super::{Node, PRIVATE_PREFIX, Value};
+use super::PRIVATE_PREFIX;
 use crate::config::yaml::diagnostic::{Position, Report};
+use crate::config::yaml::node::{Node, Value};
 use crate::util::typography::Artifact;
 
 /// Warns once for each key and value that has a typographic character, such as a curly quote. `x-` sections count only

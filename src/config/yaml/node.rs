@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use crate::config::yaml::diagnostic::Position;
+use super::position::Position;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Node {
