@@ -51,8 +51,10 @@ fn modules_use_only_their_own_or_earlier_layers() {
 }
 
 #[test]
-fn parts_of_the_controller_use_only_earlier_parts() {
-    assert_layered(&["controller".to_owned()]);
+fn parts_of_an_indexed_module_use_only_earlier_parts() {
+    for module in ["controller", "desired", "runtime"] {
+        assert_layered(&[module.to_owned()]);
+    }
 }
 
 /// Asserts that each child of `parent` uses only itself and the children that the table of `parent` lists before it.

@@ -8,6 +8,27 @@
 //!
 //! Where the order of commands matters to a running daemon, the module that builds them documents it (producers,
 //! updaters, storage policies, plugins).
+//!
+//! Each module answers one question, and uses only the modules above it in this table. `tests/sources.rs` enforces that.
+//!
+//! | Module | Question |
+//! |---|---|
+//! | [`subject`], [`advertiser_names`], [`inventory`] | What are the objects of a daemon called, and which does maestro manage? |
+//! | [`config`], [`plugin_config`] | What does a desired state consist of? Which `config` does a plugin get on this node? |
+//! | [`comparison`] | Does a reported value equal the desired one? |
+//! | [`write_only`], [`applied_key`], [`change`], [`last_applied`] | What is a change, and what is recorded of the commands that a daemon does not report? |
+//! | [`services`], [`plugin_variables`] | When are the environment, the options and the listeners sent? Which plugin has read an outdated variable? |
+//! | [`advertising`] | To which aggregators does a daemon advertise itself, and which listeners accept it? |
+//! | [`indexed_cluster`], [`omitted_auth`] | What is derived once for each configuration? Which authentication applies if the file gives none? |
+//! | [`updaters`], [`producers`], [`policies`] | Which commands add, replace and remove these objects, in which order? |
+//! | [`destinations`], [`store_plugins`], [`plugins`] | When may a plugin be loaded, configured or unloaded? |
+//! | [`set_names`], [`renamed`] | What is a metric set called, and would a reload rename it? |
+//! | [`second_cluster`], [`unmanaged`], [`doubled_data`] | Which objects belong to someone else, and which of them double maestro's data? |
+//! | [`withholding`] | Which objects are left out, because they would crash the daemon? |
+//! | [`pruning`], [`review`](mod@review) | Which objects has the configuration lost? Which records no longer match the daemon? |
+//! | [`startup`] | What does the generated file of a daemon contain? |
+//! | [`daemon_config`] | What is the desired state of one daemon? |
+//! | [`edits`](mod@edits) | What becomes of each object that a daemon reports, for a preview? |
 
 mod advertiser_names;
 mod advertising;
