@@ -53,7 +53,7 @@ pub(crate) fn parse(text: &str, report: &Report) -> Option<Node> {
 mod tests {
     use super::*;
     use crate::config::yaml::diagnostic::Position;
-    use crate::config::yaml::node::Value;
+    use crate::config::yaml::node::{Entry, Value};
     use crate::config::yaml::syntax::MAX_DEPTH;
     use proptest::prelude::*;
 
