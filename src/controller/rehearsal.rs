@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::agent::{Report, Target};
+use crate::agent::{Report, Sections, Target};
 use crate::config::model::Cluster;
 use crate::controller::daemon::{Intent, Reconciler};
 use crate::controller::facts::finding::{Finding, FindingTotals};
@@ -34,9 +34,15 @@ impl Rehearsal {
         Rehearsal { controller, now }
     }
 
-    /// Returns the daemons that maestro would connect to.
+    /// Returns the daemons that maestro would connect to. If a group listens, all are asked for their advertisers, because
+    /// it would also accept those that the file lacks.
     pub fn targets(&self) -> Vec<Shared<Target>> {
-        self.controller.state.daemons.iter().map(|(_, daemon)| daemon.target().clone()).collect()
+        let listens = self.site().cluster.groups.values().any(|group| !group.listeners.is_empty());
+        let widen = |target: &Target| {
+            let sections = Sections { advertises: listens || target.sections.advertises, ..target.sections };
+            Target { sections, ..target.clone() }.into()
+        };
+        self.controller.state.daemons.iter().map(|(_, daemon)| widen(daemon.target())).collect()
     }
 
     /// Records that a daemon is up or down.

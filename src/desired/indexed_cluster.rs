@@ -1,6 +1,6 @@
 //! Holds a cluster together with the lookup tables that are derived from it once per configuration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use crate::config::model::{
     AdvertisedDaemons, AggregatorGroup, AuthDomain, Cluster, MatchField, Relations, UpdaterMode,
 };
 use crate::ldmsd::PluginProperty;
+use crate::ldmsd::observation::ObservedProducer;
 use crate::util::Name;
 use crate::util::regex::Pattern;
 use crate::util::shared::ShrinkToFit;
@@ -26,6 +27,8 @@ pub struct IndexedCluster {
     advertised_within: BTreeMap<Name, BTreeMap<Name, Arc<BTreeSet<u16>>>>,
     /// Derived on first use, because only the aggregators of a group need its producers.
     groups: BTreeMap<Name, OnceLock<GroupProducers>>,
+    /// The hosts with several daemons. Derived on first use, like `groups`.
+    shared_hosts: OnceLock<Arc<BTreeSet<String>>>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
     /// The result of [`Cluster::hint_delay`] for each group that has an `auto` updater.
@@ -61,10 +64,28 @@ impl IndexedCluster {
             advertisers,
             advertised_within,
             groups,
+            shared_hosts: OnceLock::new(),
             aggregators_below,
             per_node,
             set_patterns,
         }
+    }
+
+    pub(super) fn shared_hosts(&self) -> &Arc<BTreeSet<String>> {
+        self.shared_hosts.get_or_init(|| {
+            let mut first_daemons = HashMap::new();
+            let endpoints = self.cluster.daemons.values().flat_map(|daemon| {
+                daemon.endpoints.iter().map(move |endpoint| (daemon.host_of(endpoint), &daemon.name))
+            });
+            let shared = endpoints.filter(|(host, daemon)| first_daemons.entry(*host).or_insert(*daemon) != daemon);
+            Arc::new(shared.map(|(host, _)| host.to_owned()).collect())
+        })
+    }
+
+    /// Returns whether a producer of an aggregator has another address than the configuration gives it.
+    pub(crate) fn has_old_address(&self, aggregator: &Name, found: &ObservedProducer) -> bool {
+        let wanted = self.producers_of(aggregator).and_then(|group| group.definitions.get(&found.name));
+        wanted.is_some_and(|wanted| (&wanted.host, wanted.port, &wanted.xprt) != (&found.host, found.port, &found.xprt))
     }
 
     /// Returns whether an `auto` updater on any later level fetches the metric sets of an aggregator.

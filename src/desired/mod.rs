@@ -23,13 +23,14 @@
 //! | [`updaters`], [`producers`], [`policies`] | Which commands add, replace and remove these objects, in which order? |
 //! | [`destinations`], [`store_plugins`], [`plugins`] | When may a plugin be loaded, configured or unloaded? |
 //! | [`set_names`], [`renamed`] | What is a metric set called, and would a reload rename it? |
-//! | [`second_cluster`], [`unmanaged`], [`doubled_data`] | Which objects belong to someone else, and which of them double maestro's data? |
+//! | [`second_cluster`], [`advertiser_hosts`], [`unmanaged`], [`doubled_data`] | Which objects belong to someone else, and which of them double maestro's data? |
 //! | [`withholding`] | Which objects are left out, because they would crash the daemon? |
 //! | [`pruning`], [`review`](mod@review) | Which objects has the configuration lost? Which records no longer match the daemon? |
 //! | [`startup`] | What does the generated file of a daemon contain? |
 //! | [`daemon_config`] | What is the desired state of one daemon? |
 //! | [`edits`](mod@edits) | What becomes of each object that a daemon reports, for a preview? |
 
+mod advertiser_hosts;
 mod advertiser_names;
 mod advertising;
 mod applied_key;
@@ -65,6 +66,7 @@ mod updaters;
 mod withholding;
 mod write_only;
 
+pub(crate) use advertiser_hosts::AdvertiserHosts;
 pub(crate) use advertiser_names::advertiser_in_use;
 pub use applied_key::AppliedKey;
 pub use change::{AppliedEntry, Change, Step, WriteAhead};

@@ -55,12 +55,16 @@ impl IndexedCluster {
 
     /// Returns the daemon after which a metric set is named, if a group lists that daemon under `peers`.
     pub(crate) fn peer_named_by(&self, group: &Name, set: &str) -> Option<&Name> {
-        let (daemon, _) = self.cluster.daemons.get_key_value(&Name::from(set.split_once('/')?.0))?;
+        let daemon = self.daemon_named_by(set)?;
         // An advertisement replaces the entry under `peers` only if the group listens for it.
         let listens = !self.cluster.groups.get(group)?.listeners.is_empty();
         let is_received = listens && self.relations.is_advertising(daemon, group);
         let is_peer = !is_received && self.relations.collected_by(daemon).iter().any(|(by, _)| by == group);
         is_peer.then_some(daemon)
+    }
+
+    fn daemon_named_by(&self, set: &str) -> Option<&Name> {
+        Some(&self.cluster.daemons.get(&Name::from(set.split_once('/')?.0))?.name)
     }
 
     /// Returns the producers of an aggregator that do not belong to this cluster.
@@ -73,11 +77,11 @@ impl IndexedCluster {
         let addresses: HashSet<(&str, u16)> =
             own.into_iter().flat_map(BTreeMap::values).map(|own| (own.host.as_str(), own.port)).collect();
         let listens = self.group_of(aggregator).is_some_and(|group| !group.listeners.is_empty());
+        let is_listed = |set: &str| self.daemon_named_by(set).is_some();
         let is_own = |name: &Name, found: &ObservedProducer| {
             own.is_some_and(|own| own.contains_key(name))
-                || (listens && found.is_advertised())
+                || (found.is_advertised() && (listens || found.sets.iter().any(|set| is_listed(&set.instance))))
                 || addresses.contains(&(found.host.as_str(), found.port))
-                || self.is_former_advertiser(aggregator, found)
         };
         producers.iter().filter(|(name, found)| !is_own(name, found)).map(|(name, _)| name).collect()
     }

@@ -18,7 +18,7 @@ use super::updaters::ownership::{is_made_by_maestro, is_managed};
 use crate::config::model::{Coverage, SetCoverage};
 use crate::ldmsd::Numbering;
 use crate::ldmsd::Observation;
-use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
+use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater, ProducerState};
 use crate::util::{Name, NameSet};
 
 /// The maximum number of producers whose sets are compared. Producers are very similar, so a sample is enough.
@@ -62,6 +62,7 @@ impl IndexedCluster {
                 && found.kind == "active"
                 && !group.definitions.contains_key(name)
                 && !config.to_prune.producers.contains(name)
+                && !config.retired.contains(name)
         };
         let is_fetched = |name: &Name, found: &ObservedProducer| {
             found.ready_sets().next().is_some() || running().any(|(_, updater)| updater.producers.contains(name))
@@ -102,9 +103,14 @@ pub(crate) fn untouched_objects(
     };
     let mut objects: Vec<Subject> =
         observed.plugins.keys().filter(|name| !is_configured(name)).cloned().map(Subject::Plugin).collect();
-    for (name, found) in observed.producers.iter().filter(|(_, found)| found.state.is_started()) {
+    // An advertiser waits in STANDBY until an aggregator starts its producer.
+    let runs = |found: &ObservedProducer| {
+        found.state.is_started() || (found.kind == ADVERTISER && found.state == ProducerState::Standby)
+    };
+    for (name, found) in observed.producers.iter().filter(|(_, found)| runs(found)) {
         if !config.producers.contains_key(name)
             && !config.advertised.contains_key(name)
+            && !config.retired.contains(name)
             && !config.advertisers.contains_key(name)
         {
             objects.push(if found.kind == ADVERTISER {

@@ -149,8 +149,8 @@ impl DaemonViews for Daemons {
         self.get(aggregator).is_some_and(Reconciler::has_ignored_start)
     }
 
-    fn is_stranded(&self, aggregator: &Name, producer: &Name) -> bool {
-        self.get(aggregator).is_some_and(|aggregator| aggregator.is_stranded(producer))
+    fn is_undeletable(&self, aggregator: &Name, producer: &Name) -> bool {
+        self.get(aggregator).is_some_and(|aggregator| aggregator.is_undeletable(producer))
     }
 
     fn is_starting(&self, aggregator: &Name, producer: &Name) -> bool {

@@ -27,8 +27,8 @@ pub(in crate::controller) trait DaemonViews {
     /// Returns whether an aggregator of this maestro instance has accepted a start of producers without effect.
     fn has_ignored_start(&self, aggregator: &Name) -> bool;
 
-    /// Returns whether an aggregator of this maestro instance keeps a producer stopped that it refuses to delete.
-    fn is_stranded(&self, aggregator: &Name, producer: &Name) -> bool;
+    /// Returns whether an aggregator of this maestro instance refuses to delete a producer.
+    fn is_undeletable(&self, aggregator: &Name, producer: &Name) -> bool;
 
     /// Returns the temporary updaters of an aggregator of this maestro instance, if it is up.
     fn boosts(&self, aggregator: &Name) -> Option<&Boosts>;

@@ -1,13 +1,12 @@
 //! Turns the state of a group into one [`Assignment`] per aggregator: the producers to start, keep and stop.
 
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::advertised::{Roster, absent_daemons};
-use super::standbys;
+use super::advertised::Roster;
 use super::state::{GroupState, HandoverKey};
+use super::{retirement, standbys};
 use crate::controller::facts::view::{CollectionState, Health, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
@@ -39,7 +38,9 @@ pub(super) fn build(
         add_standbys(&mut assignments, state);
     }
     stop_disconnected(&mut assignments, context);
-    stop_retired(&mut assignments, roster, context);
+    for (aggregator, retired) in retirement::retired_producers(state, roster, previous, context) {
+        assignments.entry(aggregator.clone()).or_default().retired = retired;
+    }
     assignments
 }
 
@@ -147,36 +148,6 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
             let was_kept = assignment.kept.remove(producer);
             if was_started || was_kept {
                 assignment.stopped.insert(producer.clone());
-            }
-        }
-    }
-}
-
-/// Stops the advertised producers of daemons that have left the group, or that it now lists under `peers`. The latter
-/// hold the metric sets that the configured producers need.
-fn stop_retired(assignments: &mut Assignments, roster: &Roster, context: PlanContext<'_>) {
-    // A daemon that was renamed while no maestro ran is absent until its producer is identified again.
-    let may_be_renamed = LazyCell::new(|| absent_daemons(context).any(|daemon| context.views.may_be_up(daemon)));
-    for (aggregator, assignment) in assignments {
-        let Some((view, observed)) = context.views.up(aggregator).zip(context.views.observed(aggregator)) else {
-            continue;
-        };
-        let running = view.producers.iter().filter(|(_, view)| view.is_advertised && view.is_started);
-        for (name, producer) in running.filter(|(name, _)| !context.group.producers.contains_key(*name)) {
-            // Without a checkpoint, only the sets show the daemon. On a shared aggregator, they may be another cluster's.
-            let is_peer = || {
-                observed.producers.get(name).is_some_and(|found| context.site.is_former_advertiser(aggregator, found))
-                    && !context.site.is_shared(aggregator, observed)
-            };
-            // A renamed host leaves its old producer started and disconnected. A new advertisement restores it.
-            let is_abandoned = || {
-                !producer.is_connected
-                    && !context.group.listeners.is_empty()
-                    && !context.site.is_shared(aggregator, observed)
-            };
-            if (roster.daemons.contains_key(name) && !*may_be_renamed) || is_abandoned() || is_peer() {
-                Arc::make_mut(&mut assignment.advertised).insert(name.clone());
-                assignment.stopped.insert(name.clone());
             }
         }
     }

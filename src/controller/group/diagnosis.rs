@@ -238,6 +238,11 @@ impl<'a> Diagnosis<'a> {
             let owner = problem.aggregator.filter(|owner| context.views.has_ignored_start(owner));
             owner.and_then(|owner| context.views.up(owner)?.producers.get(name)).is_some_and(|view| view.is_waiting)
         };
+        let is_stranded_on = |owner: &Name| {
+            let found = context.views.observed(owner).and_then(|observed| observed.producers.get(name));
+            context.views.is_undeletable(owner, name)
+                && found.is_some_and(|found| context.site.has_old_address(owner, found))
+        };
         match (context.group.producers.get(name), &problem.why) {
             _ if self.planner.restarts.since(name).is_some() => Some(CollectionObstacle::KeepsRestarting),
             (Some(Producer { kind: ProducerKind::Advertised, .. }), UncollectedReason::NotPlanned) => {
@@ -251,9 +256,7 @@ impl<'a> Diagnosis<'a> {
                         .then_some(CollectionObstacle::MustAdvertiseAgain)
                 }
             }
-            (_, UncollectedReason::NotConnected)
-                if problem.aggregator.is_some_and(|owner| context.views.is_stranded(owner, name)) =>
-            {
+            (_, UncollectedReason::NotConnected) if problem.aggregator.is_some_and(is_stranded_on) => {
                 Some(CollectionObstacle::ProducerUndeletable)
             }
             // The shares of one producer also have the same daemon, but each has its own sets.
@@ -391,9 +394,25 @@ impl<'a> Diagnosis<'a> {
             || (self.works_since(daemon).is_some() && self.context.views.up(daemon).is_none_or(has_collected))
     }
 
-    /// Returns since when an aggregator of any group has had something to collect.
+    /// Returns since when an aggregator of any group has had something to collect. An upstream aggregator counts only
+    /// while it has something itself.
     fn works_since(&self, aggregator: &Name) -> Option<MonoTime> {
-        self.planners.get(self.context.site.relations.group_of(aggregator)?)?.works_since(aggregator)
+        let site = self.context.site;
+        let group = site.relations.group_of(aggregator)?;
+        let (planner, level) = (self.planners.get(group)?, site.relations.level_of(group));
+        let since = planner.works_since(aggregator)?;
+        if level == 1 {
+            return Some(since);
+        }
+        let source_works_since = |producer: &Name| {
+            let source = site.cluster.daemon_behind(group, producer)?;
+            let upstream = site
+                .relations
+                .group_of(source)
+                .filter(|upstream| site.relations.level_of(upstream) < level && self.planners.contains_key(*upstream));
+            if upstream.is_some() && !site.should_sample(source) { self.works_since(source) } else { Some(since) }
+        };
+        Some(planner.state.owned_by(aggregator).filter_map(source_works_since).min()?.max(since))
     }
 
     /// Returns when a daemon last came back up or got something to collect; `None` if neither has happened.

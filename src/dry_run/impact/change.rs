@@ -233,7 +233,7 @@ impl Consequence {
             Self::CollectionEnds => "Collection of the affected metric sets stops.",
             Self::ProducerMayNeedRestart => {
                 "If ldmsd refuses to re-create a producer, restart the aggregator. Until then, the producer keeps its \
-                 settings, or stays stopped if its address has changed."
+                 settings, or stays stopped if its old address may be another daemon's."
             }
             Self::StorageEnds => "Storing stops for the previous schemas, unless another storage policy covers them.",
             Self::SamplingEnds => "Its metric sets are no longer sampled.",

@@ -29,7 +29,7 @@ fn taken_over(version: LdmsVersion, running: &str, yaml: &str) -> (World, u64) {
     (world, begin_us)
 }
 
-/// At 1 s, the takeover of advertising samplers costs a sample (`known_issues.md`).
+/// At 1 s, the takeover of advertising samplers costs a sample (`failover_rules.md`).
 fn lossless_tree() -> String {
     TREE.replace("interval: 1s", "interval: 5s")
 }
@@ -130,18 +130,34 @@ fn idle_job_plugin_is_not_taken_for_a_rejected_one() {
     }
 }
 
-#[test]
-fn producer_that_cannot_get_its_new_address_asks_for_a_restart_of_its_aggregator() {
+/// Starts maestro beside aggregators that cannot delete their producers, because these were started from files. In those
+/// files, the samplers have another port, and `host_prefix` in front of their host names.
+fn taken_over_with_old_addresses(host_prefix: &str) -> World {
     as_written("only a configured producer has an address");
     let mut world = World::new(1, LdmsVersion::V45, read(&TREE.replace("10001", "10002")));
-    let files = commands_of_files(&world, LdmsVersion::V45);
+    let mut files = commands_of_files(&world, LdmsVersion::V45);
+    for command in files.values_mut().flatten().filter(|command| command.verb == Verb::PrdcrAdd) {
+        let line = command.to_string().replace("host=h-", &format!("host={host_prefix}h-"));
+        *command = Command::from_words(line.split(' ')).unwrap();
+    }
     assert_eq!(run_files(&mut world, &files), [""; 0]);
-    // The stranded producers lose samples until the restart.
+    // The producers keep their old addresses until the aggregators restart.
     world.skip_convergence_check();
     world.run_for(20 * SECOND_US);
     world.configure(read(TREE));
     world.start_maestro();
     world.run_for(30 * SECOND_US);
+    world
+}
+
+#[test]
+fn producer_that_cannot_get_its_new_port_collects_through_the_old_one() {
+    taken_over_with_old_addresses("").assert_spread("agg-[1-3]", &[4; 3]);
+}
+
+#[test]
+fn producer_that_cannot_get_its_new_host_asks_for_a_restart_of_its_aggregator() {
+    let mut world = taken_over_with_old_addresses("former-");
     let uncollected = world.status().groups.swap_remove(0).uncollected;
     let stranded = uncollected.iter().filter(|entry| entry.cause_key == CollectionObstacle::ProducerUndeletable.key());
     assert_eq!(stranded.map(|entry| entry.producers.len()).sum::<usize>(), 6, "{uncollected:#?}");
@@ -204,7 +220,7 @@ fn plugin_of_another_name_that_samples_the_same_data_is_reported_with_its_cure()
 }
 
 #[test]
-fn producers_of_daemons_that_now_advertise_are_reported_as_duplicates() {
+fn producers_of_daemons_that_now_advertise_are_stopped() {
     as_written("the running daemons use `peers`");
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     let files = commands_of_files(&world, LdmsVersion::V45);
@@ -213,8 +229,11 @@ fn producers_of_daemons_that_now_advertise_are_reported_as_duplicates() {
     world.run_for(10 * SECOND_US);
     world.start_maestro();
     world.run_for(90 * SECOND_US);
-    assert!(codes(&world).contains(&DuplicateProducers::CODE.to_string()), "{:?}", codes(&world));
-    world.history.excuse_findings(&DuplicateProducers::CODE);
+    for aggregator in ["agg-1", "agg-2", "agg-3"].map(name) {
+        let started = world.producers_on(&aggregator).into_values().filter(|found| found.state.is_started());
+        assert_eq!(started.map(|found| found.is_advertised()).collect::<Vec<_>>(), [true; 2], "{aggregator}");
+    }
+    assert!(!codes(&world).contains(&DuplicateProducers::CODE.to_string()), "{:?}", codes(&world));
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.skip_convergence_check();
 }

@@ -204,8 +204,8 @@ fn check_preview(world: &mut World) {
 
     let mut announced = BTreeSet::new();
     let mut ending = BTreeSet::new();
-    // The preview warns of two outcomes that it cannot know: whether ldmsd deletes a producer with an old address, and
-    // which sets another library samples.
+    // The preview warns of three outcomes that it cannot know: whether ldmsd deletes a producer with an old address,
+    // which sets another library samples, and what the operator's own objects select after a move.
     let may_strand = |change: &&Change| {
         change.consequences.contains(&Consequence::ProducerMayNeedRestart)
             && change.options.iter().any(|option| ["host", "port", "xprt"].contains(&&*option.name))
@@ -216,7 +216,8 @@ fn check_preview(world: &mut World) {
         configured.filter(|each| stranded.contains(&each.name)).map(|each| each.daemon.clone()).collect();
     for (change, object) in predicted.iter().filter_map(|change| Some((change, change.object.as_ref()?))) {
         for daemon in change.daemons.iter().cloned() {
-            if object.kind == ObjectKind::Plugin && change.loss == Loss::Data {
+            let is_unverified = change.consequences.contains(&Consequence::SelectionNotVerified);
+            if is_unverified || (object.kind == ObjectKind::Plugin && change.loss == Loss::Data) {
                 uncertain.insert(daemon.clone());
             }
             match object.kind {

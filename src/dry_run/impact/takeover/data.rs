@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use super::moves::Switches;
 use crate::config::model::{Coverage, PolicyFilter, SetCoverage, StoragePolicy, Updater};
 use crate::controller::Intent;
 use crate::desired::{DaemonConfig, IndexedCluster, Run, Subject};
@@ -22,6 +23,8 @@ struct CollectedSet {
     is_stored: bool,
     stays_collected: bool,
     stays_stored: bool,
+    /// The set leaves an updater or a policy of the operator's own. The new aggregator may have a similar one.
+    may_stay: bool,
 }
 
 /// Which objects of an aggregator stop taking a metric set.
@@ -80,17 +83,20 @@ impl DataFlow {
                     is_stored: false,
                     stays_collected: false,
                     stays_stored: false,
+                    may_stay: false,
                 });
                 collected.is_stored |= is_stored;
                 collected.stays_collected |= arrives;
                 collected.stays_stored |= arrives && is_selected;
+                collected.may_stay |= before.is_some_and(|before| before.may_stay)
+                    || (!stays && (untouched.pulls(name, set) || untouched.policies.iter().any(stores)));
             }
         }
         self.0.insert(group.clone(), sets);
         drops
     }
 
-    pub(super) fn record(&self, changes: &mut Changes) {
+    pub(super) fn record(&self, switches: &Switches, changes: &mut Changes) {
         for (group, sets) in &self.0 {
             for set in sets.values() {
                 let (kind, participle, consequence) = if set.is_stored && !set.stays_stored {
@@ -100,11 +106,14 @@ impl DataFlow {
                 } else {
                     continue;
                 };
-                let summary = format!("schema {} is no longer {participle} by {group}", set.schema);
+                let is_certain = !set.may_stay && !switches.may_receive(group, &set.origin);
+                let verb = if is_certain { "is no longer" } else { "may no longer be" };
+                let summary = format!("schema {} {verb} {participle} by {group}", set.schema);
                 let object = Some(Object { kind: ObjectKind::Schema, name: set.schema.to_string() });
                 let change =
                     Change { object, consequences: vec![consequence], ..Change::new(kind, Loss::Data, &summary) };
-                changes.record([&set.origin], change.in_group(group));
+                let doubt = (!is_certain).then_some(Consequence::SelectionNotVerified);
+                changes.record([&set.origin], change.causing(doubt).in_group(group));
             }
         }
     }

@@ -10,13 +10,13 @@ use serde::Serialize;
 
 use self::columns::SetWidths;
 use self::data::DataFlow;
+use self::moves::Switches;
 use self::remarks::Remarks;
 pub use self::remarks::{Remark, RemarkKind};
 use super::{Change, Changes};
 use crate::controller::Rehearsal;
 use crate::desired::untouched_objects;
 use crate::dry_run::configured;
-use crate::util::NameSet;
 
 /// The result of `diff --live`. Its JSON is a stable interface.
 #[derive(Debug, Serialize)]
@@ -41,25 +41,25 @@ pub fn predict_takeover(mut rehearsal: Rehearsal) -> Takeover {
         }
     }
     let (mut data, mut widths) = (DataFlow::default(), SetWidths::default());
-    let mut switching = NameSet::default();
+    let mut switches = Switches::default();
     let conditions = rehearsal.reconcile(|site, daemon, intent| {
         let untouched = untouched_objects(&intent.config, intent.observed, intent.last_applied, intent.numbering);
         let drops = data.follow(site, daemon, intent, &untouched);
         objects::record(site, daemon, intent, drops, &mut changes);
         widths.follow(daemon, intent, &mut changes);
-        switching.extend(moves::switching_group(site, daemon, intent).cloned());
+        switches.follow(site, daemon, intent, &untouched, &mut changes);
         moves::record_duplicates(site, daemon, intent, &placement, &mut changes);
         remarks.add_unreported(daemon, intent);
         remarks.add_untouched(daemon, intent.observed, untouched);
     });
     for (group, forecast) in &forecasts {
-        if switching.contains(group) {
+        if switches.has(group) {
             remarks.add_switch(rehearsal.site(), group);
         } else {
             moves::record(rehearsal.site(), group, forecast, &mut changes);
         }
     }
-    data.record(&mut changes);
+    data.record(&switches, &mut changes);
     remarks.add_uncompared(&rehearsal);
     Takeover { changes: changes.into_list(), remarks: remarks.into_list(&conditions) }
 }

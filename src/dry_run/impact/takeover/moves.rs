@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, HashSet};
 
 use crate::controller::Intent;
-use crate::desired::{IndexedCluster, Run};
+use crate::desired::{AdvertiserHosts, IndexedCluster, Run, Subject};
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, losses};
 use crate::dry_run::{Forecast, Move};
+use crate::ldmsd::observation::ObservedProducer;
 use crate::placement::PlacementInput;
-use crate::util::Name;
+use crate::util::{Name, NameSet};
 
 pub(super) fn new_owners(forecast: &Forecast) -> BTreeMap<Name, Name> {
     forecast
@@ -33,23 +34,64 @@ pub(super) fn record(site: &IndexedCluster, name: &Name, forecast: &Forecast, ch
     changes.record_unserved(name, forecast);
 }
 
-/// Returns the group of an aggregator if it collects a daemon through `peers` that is to advertise itself, or the
-/// reverse. The new producers do not exist yet, so their places cannot be predicted.
-pub(super) fn switching_group<'s>(site: &'s IndexedCluster, daemon: &Name, intent: &Intent<'_>) -> Option<&'s Name> {
-    let group = site.relations.group_of(daemon)?;
-    let advertising = site.relations.daemons_advertising_to(group).filter_map(|name| site.cluster.daemons.get(name));
-    let advertised: HashSet<(&str, u16)> = advertising
-        .flat_map(|daemon| daemon.endpoints.iter().map(|endpoint| (daemon.host_of(endpoint), endpoint.port)))
-        .collect();
-    let mut started = intent.observed.producers.values().filter(|found| found.state.is_started());
-    let switches = started.any(|found| {
-        if found.is_advertised() {
-            found.sets.iter().any(|set| site.peer_named_by(group, &set.instance).is_some())
-        } else {
-            advertised.contains(&(found.host.as_str(), found.port))
+/// Finds the groups that switch daemons between `peers` and `advertise`. Their new producers do not exist yet, so their
+/// places cannot be predicted.
+#[derive(Default)]
+pub(super) struct Switches {
+    groups: NameSet,
+    /// The groups that begin to listen for advertisements.
+    listening: NameSet,
+    /// The daemons that advertise themselves although the file does not say so.
+    advertising: NameSet,
+}
+
+impl Switches {
+    pub(super) fn follow(
+        &mut self,
+        site: &IndexedCluster,
+        daemon: &Name,
+        intent: &Intent<'_>,
+        untouched: &[Subject],
+        changes: &mut Changes,
+    ) {
+        if untouched.iter().any(|object| matches!(object, Subject::Advertiser(_))) {
+            self.advertising.insert(daemon.clone());
         }
-    });
-    switches.then_some(group)
+        let Some(group) = site.relations.group_of(daemon) else { return };
+        let Intent { config, observed, .. } = intent;
+        if !config.listeners.is_empty() && observed.listeners.is_empty() {
+            self.listening.insert(group.clone());
+        }
+        let started = || observed.producers.values().filter(|found| found.state.is_started());
+        let advertisers = AdvertiserHosts::of(site, group);
+        let former_peers: Vec<&Name> = started()
+            .filter(|found| !config.producers.contains_key(&found.name))
+            .filter(|found| advertisers.daemon_behind(found, |_| true).is_some())
+            .map(|found| &found.name)
+            .collect();
+        let peer_hosts: HashSet<&str> = config.producers.values().map(|wanted| wanted.host.as_str()).collect();
+        // Without metric sets, only its host suggests the daemon of a producer.
+        let is_former_advertiser = |found: &ObservedProducer| {
+            site.is_former_advertiser(daemon, found)
+                || (found.is_advertised() && found.sets.is_empty() && peer_hosts.contains(found.host.as_str()))
+        };
+        if !former_peers.is_empty() || started().any(is_former_advertiser) {
+            self.groups.insert(group.clone());
+        }
+        let summary = format!("replaced in group {group} once the daemon has advertised itself");
+        let change = Change::new(ChangeKind::ProducerChanged, losses::of_takeover(site, group), &summary);
+        let running = former_peers.into_iter().filter(|name| config.run_state_of(name) != Run::Stopped);
+        changes.record_for_producers(running, change.in_group(group).stating_loss());
+    }
+
+    pub(super) fn has(&self, group: &Name) -> bool {
+        self.groups.contains(group) || (self.listening.contains(group) && !self.advertising.is_empty())
+    }
+
+    /// Returns whether a group may begin to collect a daemon through an advertiser that the file does not have.
+    pub(super) fn may_receive(&self, group: &Name, daemon: &Name) -> bool {
+        self.listening.contains(group) && self.advertising.contains(daemon)
+    }
 }
 
 /// Records the producers that an aggregator stops although it does not hand them over.
