@@ -16,7 +16,7 @@ use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::facts::update_schedule::{
     MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_best_handover, until_deletion_is_safe,
 };
-use crate::controller::facts::view::{CollectionState, Health, ProducerView, offered_sets};
+use crate::controller::facts::view::{CollectionState, DaemonView, Health, ProducerView, offered_sets};
 use crate::controller::facts::workload::tick_work;
 use crate::controller::group::plan::{Disconnection, MovePhase, PlanContext, PlanOutcome};
 use crate::ldmsd::observation::ObservedProducerSet;
@@ -51,6 +51,8 @@ enum Step {
     },
     /// Stop a producer that only stands by there. No set moves.
     StopStandby,
+    /// Withdraw a stop that cannot be sent. Its moment and its boosts will have passed.
+    Withdraw,
     /// Restart the timeout, because the new owner is not the one that is late.
     Extend,
     /// Forget the handover: the previous owner no longer runs the producer.
@@ -123,6 +125,15 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                 }
             }
             Step::StopStandby => state.stop_previous(&key, false),
+            Step::Withdraw => {
+                state.withdraw_stop(&key);
+                state.holds.record(
+                    &key.from,
+                    Wait::until(Hold::Report, context.now.mono + MAX_OBSERVATION_DELAY),
+                    context,
+                    outcome,
+                );
+            }
             Step::Extend => {
                 state.extend(&key, context.now.mono);
                 let wait = Wait::until(Hold::NewOwner, context.now.mono + MAX_OBSERVATION_DELAY);
@@ -266,9 +277,13 @@ fn next_step(
     updaters: &[Option<Coverage>],
 ) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
+    let is_unreachable = context.failure_detector.has_timed_out(&key.from);
     let Phase::Overlapping { asked_downstream_at } = handover.phase else {
-        return Step::Wait(Wait::open_ended(Hold::Stop));
+        return if is_unreachable { Step::Withdraw } else { Step::Wait(Wait::open_ended(Hold::Stop)) };
     };
+    if is_unreachable {
+        return Step::Wait(Wait::until(Hold::Report, context.now.mono + MAX_OBSERVATION_DELAY));
+    }
     if previous.is_idle && !handover.is_planned() {
         // The producer was only a standby. If it were fetched until it stops, its sets would briefly appear downstream.
         return Step::StopStandby;
@@ -289,7 +304,7 @@ fn next_step(
         let up_since = context.views.up(&key.from).and_then(|view| view.since).unwrap_or_default();
         let catch_up = up_since + TICK_MARGIN - context.now.mono;
         let delay = catch_up + until_deletion_is_safe(context.now.wall + catch_up, &ticks, 0);
-        return if delay.is_zero() || context.is_down(&key.producer) {
+        return if delay.is_zero() {
             Step::Stop { may_race: false }
         } else {
             Step::wait(Hold::Tick, context.now.mono + delay)
@@ -420,6 +435,11 @@ impl PendingHandover<'_> {
             let successors = self.state.successors(context.group, &self.key.producer);
             if successors.iter().any(|(_, owner)| context.disconnections.contains_key(*owner)) {
                 return Step::wait(Hold::NewOwner, now.mono + MAX_OBSERVATION_DELAY);
+            }
+            // If the new owner has failed, the producer stays here without a loss.
+            let is_silent = |owner: &Name| context.views.of(owner).is_some_and(DaemonView::is_silent);
+            if now.mono < self.deadline() && successors.iter().any(|(_, owner)| is_silent(owner)) {
+                return Step::wait(Hold::NewOwner, now.mono + TICK_MARGIN);
             }
             if now.mono < self.deadline() && successors.iter().any(|(_, owner)| self.would_fetch_early(owner)) {
                 return Step::wait(Hold::FirstFetch, self.deadline());

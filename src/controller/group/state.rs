@@ -155,6 +155,10 @@ impl GroupState {
         self.set_phase(key, Phase::Stopping { may_race });
     }
 
+    pub(super) fn withdraw_stop(&mut self, key: &HandoverKey) {
+        self.set_phase(key, Phase::Overlapping { asked_downstream_at: None });
+    }
+
     /// Ends a handover, because the previous owner has stopped the producer or is down.
     pub(super) fn finish(&mut self, key: &HandoverKey) {
         self.handovers.remove(key);
