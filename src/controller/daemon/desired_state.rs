@@ -31,7 +31,7 @@ impl Reconciler {
         let mut config = site.daemon_config(self.name(), &roles, &self.observed);
         let to_delete =
             (!roles.boosts.is_empty()).then(|| producers_to_delete(&config, &self.observed, &self.last_applied));
-        let to_stop = roles.assignment.stopped.iter().chain(to_delete.into_iter().flatten());
+        let to_stop = roles.assignment.stopped.iter().chain(&config.retired).chain(to_delete.into_iter().flatten());
         let (gate, context) = self.gate(site, schedule, now);
         if let Some(until) = gate.stop_priority.boosts_suspended_until(to_stop, context) {
             roles.boosts.clear();
@@ -53,6 +53,7 @@ impl Reconciler {
 
         config.stale_producers = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());
+        outcome.resolved_late.extend(self.moved_hosts.take_resolved_late());
         (config, withheld)
     }
 

@@ -28,6 +28,8 @@ pub(super) struct MovedHosts {
     moves: BTreeMap<Name, Move>,
     /// The producers in `moves` whose daemons are down.
     down: BTreeSet<Name>,
+    /// The producers that have connected only after a retry. The resolver may have misled other aggregators too.
+    resolved_late: Vec<Name>,
 }
 
 /// The state of one producer since its host changed address.
@@ -73,9 +75,17 @@ impl MovedHosts {
             }
             let state = observed.producers.get(name).map(|producer| producer.state);
             let reconnect = Duration::from_micros(wanted.producer.reconnect.us().map_or(0, i64::unsigned_abs));
-            entry.advance(state, self.down.contains(name), reconnect, now)
+            let is_tracked = entry.advance(state, self.down.contains(name), reconnect, now);
+            if !is_tracked && entry.retries > 0 && state == Some(ProducerState::Connected) {
+                self.resolved_late.push(name.clone());
+            }
+            is_tracked
         });
         self.moves.iter().filter(|(_, entry)| entry.is_stale).map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(super) fn take_resolved_late(&mut self) -> Vec<Name> {
+        std::mem::take(&mut self.resolved_late)
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {

@@ -87,6 +87,8 @@ pub(in crate::controller) struct ReconcileOutcome {
     pub(in crate::controller) findings: Option<Vec<Finding>>,
     /// Set if no change is due, so that the checkpoint can record the daemon.
     pub(in crate::controller) checkpoint: Option<Activity>,
+    /// The producers whose new addresses the resolver has returned only after a retry.
+    pub(in crate::controller) resolved_late: Vec<Name>,
     /// Changes are waiting until the checkpoint has the daemon's current record.
     pub(in crate::controller) writes_ahead: bool,
 }

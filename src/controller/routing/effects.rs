@@ -325,6 +325,15 @@ impl Controller {
         }
     }
 
+    /// Lets the stopped copies of a producer resolve its host again, so that a failover finds them with the new address.
+    pub(super) fn on_resolved_late(&mut self, aggregator: &Name, producer: &Name, now: Now) {
+        let site = &self.state.site;
+        let daemon = site.relations.group_of(aggregator).and_then(|group| site.cluster.daemon_behind(group, producer));
+        if let Some(daemon) = daemon.cloned() {
+            self.on_host_moved(&daemon, Duration::ZERO, now);
+        }
+    }
+
     /// Rechecks the connections that may have been made before `source` enabled its stream or message services.
     /// `started` lists its own producers that were already running.
     pub(super) fn on_services_enabled(&mut self, source: &Name, started: &[Name], now: Now) {

@@ -133,6 +133,9 @@ impl Controller {
         if let Some(sets) = &outcome.returned_sets {
             self.on_sets_returned(daemon, sets);
         }
+        for producer in &outcome.resolved_late {
+            self.on_resolved_late(daemon, producer, now);
+        }
         if outcome.has_ended_boosts {
             self.on_boost_ended(daemon, now);
         }
