@@ -22,6 +22,8 @@ pub(in crate::controller) struct PluginFault {
     /// The schedule on which the plugin should have sampled, if it is known.
     pub(in crate::controller) schedule: Option<Ticks>,
     pub(in crate::controller) since: MonoTime,
+    /// The daemon's reply, if it rejects the plugin.
+    pub(in crate::controller) rejection: Option<Name>,
 }
 
 impl Reconciler {
@@ -129,13 +131,16 @@ impl Reconciler {
         let mut faults = Vec::new();
         for overdue in self.sampling.faults(plugin_stats, &refused) {
             let OverduePlugin { name: plugin, fault, schedule, last_sample_at: since } = overdue;
+            let (refusal, found) = (self.refusal_of(plugin), self.observed.plugins.get(plugin));
             // The refusal is the cause, and must not be taken for a device that the node lacks.
-            if fault == SamplingFault::Absent && self.is_refused_on_any_host(plugin) {
+            let is_cause = |refusal: &Refusal| found.is_none() || !refusal.may_mean_missing_device();
+            if fault == SamplingFault::Absent && refusal.is_some_and(is_cause) {
                 continue;
             }
-            let sets = self.observed.plugins.get(plugin).into_iter().flat_map(|observed| &observed.sets);
+            let rejection = refusal.map(|refusal| refusal.answer.to_string().into());
+            let sets = found.into_iter().flat_map(|observed| &observed.sets);
             let sets = sets.map(|set| set.instance.clone()).collect();
-            faults.push(PluginFault { plugin: plugin.clone(), fault, sets, schedule, since });
+            faults.push(PluginFault { plugin: plugin.clone(), fault, sets, schedule, since, rejection });
         }
         faults
     }
@@ -145,9 +150,9 @@ impl Reconciler {
         self.faults(plugin_stats).iter().any(|plugin| plugin.fault.is_interruption())
     }
 
-    fn is_refused_on_any_host(&self, plugin: &Name) -> bool {
+    fn refusal_of(&self, plugin: &Name) -> Option<&Refusal> {
         let subject = Subject::Plugin(plugin.clone());
-        self.gate.retries.refusals().any(|(refused, refusal)| *refused == subject && !refusal.may_mean_missing_device())
+        self.gate.retries.refusals().find(|(refused, _)| **refused == subject).map(|(_, refusal)| refusal)
     }
 
     pub(super) fn refused_plugins(&self) -> BTreeSet<Name> {

@@ -64,7 +64,7 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
         Cause::NotDelivered { aggregator, is_selected } => {
             SetsNotDelivered { group, aggregator, is_selected, sets }.into()
         }
-        Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets.samplers, sets.lost),
+        Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets.samplers, sets.lost, None),
         Cause::NotStored { aggregator, by, fault } => store_fault(
             fault,
             StoreSite { group, aggregator, store: by },
@@ -108,7 +108,13 @@ fn full_memory(
     SetMemoryFull { group, aggregator, sets, offered, total_kb: memory.total_kb, needed_kb }.into()
 }
 
-pub(crate) fn sampling_fault(fault: SamplingFault, plugin: Name, samplers: NameSet, lost_sets: usize) -> Condition {
+pub(crate) fn sampling_fault(
+    fault: SamplingFault,
+    plugin: Name,
+    samplers: NameSet,
+    lost_sets: usize,
+    rejection: Option<Name>,
+) -> Condition {
     match fault {
         SamplingFault::Stopped => PluginStopped { plugin, samplers, lost_sets }.into(),
         SamplingFault::Hung => PluginHung { plugin, samplers, lost_sets }.into(),
@@ -116,7 +122,7 @@ pub(crate) fn sampling_fault(fault: SamplingFault, plugin: Name, samplers: NameS
         SamplingFault::Silent | SamplingFault::Unproven => {
             PluginNoSamples { plugin, samplers, lost_sets, is_periodic: fault == SamplingFault::Silent }.into()
         }
-        SamplingFault::Absent => PluginIdle { plugin, samplers }.into(),
+        SamplingFault::Absent => PluginIdle { plugin, samplers, rejection }.into(),
     }
 }
 

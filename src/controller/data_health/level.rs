@@ -91,6 +91,8 @@ pub(crate) struct Missing {
     pub policy: Option<Name>,
     /// Why the policy refuses the set, if that is known.
     pub difference: Option<MetricDifference>,
+    /// The sampler's reply, if it rejects the plugin of the set.
+    pub rejection: Option<Name>,
     /// The set's sampling schedule, if it is known.
     pub sampled: Option<Ticks>,
     /// When the last sample that has arrived, or was stored, was first seen.
@@ -115,6 +117,7 @@ impl Missing {
             sampler,
             policy: None,
             difference: None,
+            rejection: None,
             sampled: interval.filter(|interval| !interval.is_zero()).map(|interval| copy.ticks(interval)),
             since: copy.since,
             size_bytes: 0,

@@ -230,12 +230,14 @@ impl Conditions {
             return condition.clone();
         };
         let places = alert.sets.iter().map(|missing| missing.sampler.clone()).collect();
-        let totals = FindingTotals { places, unstored_sets: alert.sets.len(), ..FindingTotals::default() };
+        let rejection = alert.sets.iter().filter_map(|missing| missing.rejection.clone()).min();
+        let totals =
+            FindingTotals { places, objects: rejection.into_iter().collect(), unstored_sets: alert.sets.len() };
         let all = with_remote(&self.remote, &condition.id(), &totals);
         self.own.push((condition.id(), totals));
         Condition {
             since_ms: condition.since_ms,
-            ..sampling_fault(*fault, plugin.clone(), all.places, all.unstored_sets)
+            ..sampling_fault(*fault, plugin.clone(), all.places, all.unstored_sets, all.objects.iter().next().cloned())
         }
     }
 }

@@ -122,11 +122,18 @@ conditions! {
     }
 
     /// A plugin samples on other daemons, but has nothing to sample on these.
-    PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet } => {
+    PLUGIN_IDLE = PluginIdle { plugin: Name, samplers: NameSet, rejection: Option<Name> } => {
         let what = format!("plugin {plugin} finds nothing to sample on {}", list(samplers));
-        let condition = Condition::new(Impact::None, what).advice(
-            "These nodes may lack the device or the service that it reads. If you expect this data, check the ldmsd log.",
-        );
+        let condition = Condition::new(Impact::None, what).advice(match rejection {
+            Some(reply) => format!(
+                "ldmsd rejects its `config` with error {}. These nodes may lack the device or the service that it \
+                 reads. If you expect this data, check the plugin's options and the ldmsd log.",
+                reply.trim_end_matches('.')
+            ),
+            None => "These nodes may lack the device or the service that it reads. If you expect this data, check the \
+                     ldmsd log."
+                .to_owned(),
+        });
         with_plugin_details(condition, plugin, samplers)
     }
 }

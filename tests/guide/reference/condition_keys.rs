@@ -265,7 +265,7 @@ impl Examples {
             PluginNoSamples { is_periodic: true, plugin: plugin(), samplers: nodes(), lost_sets: 2 },
             &key("samples nothing"),
         );
-        self.add(PluginIdle { plugin: plugin(), samplers: nodes() }, &key("finds nothing to sample"));
+        self.add(PluginIdle { plugin: plugin(), samplers: nodes(), rejection: None }, &key("finds nothing to sample"));
         self.add(NoPlugins { samplers: nodes() }, "found NO_PLUGINS");
         self.add(SamplersNotListed { samplers: nodes(), lost_sets: 2 }, "found SAMPLERS_NOT_LISTED");
         let (duration, fetch_delay) = (Duration::from_millis(600), Duration::from_millis(150));

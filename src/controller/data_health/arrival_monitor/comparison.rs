@@ -50,10 +50,7 @@ pub(super) fn compare_with_upstream(
         .collect();
     // The sets of a former standby have been unready for long, and rightly stay so until their missed tick.
     let awaits_tick = |aggregator: &Name, producer: &Name| {
-        state.daemons.get(aggregator).is_some_and(|daemon| {
-            daemon.boosts().is_deferred(producer)
-                && daemon.view().producers.get(producer).is_some_and(|view| view.ready == 0)
-        })
+        state.daemons.get(aggregator).is_some_and(|daemon| daemon.boosts().is_deferred(producer))
     };
     let pulled = LazyCell::new(|| pulled_schemas(state, routes));
     let policies =
@@ -170,7 +167,7 @@ pub(super) fn stuck_connection(state: &ClusterState, missing: &Missing) -> Optio
 pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
     let mut missing = Vec::new();
     for (sampler, daemon) in state.daemons.iter() {
-        for PluginFault { plugin, fault, mut sets, schedule, since } in daemon.faults(&state.plugin_stats) {
+        for PluginFault { plugin, fault, mut sets, schedule, since, rejection } in daemon.faults(&state.plugin_stats) {
             if sets.is_empty() {
                 sets.push(plugin.to_string());
             }
@@ -182,6 +179,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
                 sampler: sampler.clone(),
                 policy: None,
                 difference: None,
+                rejection: rejection.clone(),
                 sampled: schedule,
                 since,
                 size_bytes: 0,

@@ -74,6 +74,7 @@ fn unlisted_sets(state: &ClusterState, name: &Name, now: MonoTime) -> Vec<Missin
                 sampler: daemon.clone(),
                 policy: None,
                 difference: None,
+                rejection: None,
                 sampled: interval.map(|interval| Ticks::through(WallTime::ORIGIN, interval)),
                 since: now,
                 size_bytes: 0,

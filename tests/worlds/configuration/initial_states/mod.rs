@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use maestro::ldmsd::Attribute;
 use maestro::report::catalog::daemon_settings::ConfigWithheld;
 use maestro::report::catalog::events::daemons::AggregatorShared;
+use maestro::report::catalog::plugins::PluginIdle;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
@@ -121,7 +122,10 @@ fn is_handing_over(world: &World) -> bool {
 fn refused(world: &World, daemon: &Name) -> BTreeSet<String> {
     let refusals = world.status().refusals.into_iter().filter(|refusal| refusal.daemons.contains(daemon));
     let words = refusals.flat_map(|refusal| refusal.subject.split([' ', ':']).map(str::to_owned).collect::<Vec<_>>());
-    words.chain(withheld(world, daemon)).collect()
+    let findings = world.status().findings;
+    let idle = findings.iter().filter_map(|condition| condition.details.get::<PluginIdle>());
+    let quoted = idle.filter(|idle| idle.rejection.is_some() && idle.samplers.contains(daemon));
+    words.chain(quoted.map(|idle| idle.plugin.to_string())).chain(withheld(world, daemon)).collect()
 }
 
 /// Returns the names of the objects that maestro reports as withheld from a daemon.
