@@ -82,7 +82,11 @@ impl Reconciler {
         let is_periodic = self.observed.plugins.get(plugin)?.library().expectation() == Expectation::Periodic;
         let duration = Duration::from_micros(sample.duration_us);
         let keeps_up = |interval: &Duration| !sample.is_unfinished && duration < *interval;
-        Some(self.sampling.interval(plugin).filter(|interval| is_periodic && keeps_up(interval))? + duration)
+        // A change of the interval may still be waiting.
+        let hints = self.observed.plugins.get(plugin)?.sets.iter().filter_map(|set| set.hint);
+        let interval =
+            hints.map(|hint| Duration::from_micros(hint.interval_us)).fold(self.sampling.interval(plugin)?, Ord::max);
+        (is_periodic && keeps_up(&interval)).then(|| interval + duration)
     }
 
     /// Ends the boosts whose metric sets have a sample.

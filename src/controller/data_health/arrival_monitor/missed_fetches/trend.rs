@@ -93,7 +93,8 @@ impl Trend {
     fn has_ended(&self) -> bool {
         let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return true };
         let usual = (newest.due - oldest.due) as f64 / (self.recent().count() - 1).max(1) as f64;
-        let quiet = (self.due - newest.due) as f64;
+        // A gap that is not confirmed yet is no sign of an end.
+        let quiet = (self.due - self.occasions.back().unwrap_or(newest).due) as f64;
         quiet > usual * OCCASIONS as f64 && quiet * self.share() >= MIN_SPARED_SAMPLES
     }
 }
