@@ -142,7 +142,8 @@ impl<'a> PlacementRun<'a> {
             chosen.sort_unstable();
             alike.iter().zip(chosen).for_each(|(item, at)| self.at[*item].0 = at);
         }
-        self.lighten(Affinity::Nothing, self.total().relative_load(0.0) * TARGET_RATIO, &[]);
+        let goal = self.total().relative_load(0.0) * TARGET_RATIO;
+        self.lighten(Affinity::Nothing, goal, Some(goal), &[]);
     }
 
     /// Returns the eligible aggregator with the lowest relative load after adding `more`.
@@ -169,7 +170,7 @@ impl<'a> PlacementRun<'a> {
     /// Gives empty aggregators an even part of the load, a little from each of the others. Returns whether anything has
     /// moved.
     fn fill_newcomers(&mut self, newcomers: &[usize]) -> bool {
-        !newcomers.is_empty() && self.lighten(Affinity::Settled, self.even_share(), newcomers)
+        !newcomers.is_empty() && self.lighten(Affinity::Settled, self.even_share(), None, newcomers)
     }
 
     /// Returns the relative load of an even distribution, excluding the aggregators that a single item makes heavier.
@@ -202,15 +203,18 @@ impl<'a> PlacementRun<'a> {
         for hold in [Affinity::StandingBy, Affinity::Settled] {
             let may_move = hold < Affinity::Settled || purpose != Purpose::Standbys;
             if may_move && self.heaviest_load() > best * band.unwrap_or(1.0) {
-                self.lighten(hold, best, &[]);
+                // A swap moves two items, so it is worth only a permanent gain.
+                let limit =
+                    band.filter(|_| hold == Affinity::Settled && purpose == Purpose::Homes).map(|band| best * band);
+                self.lighten(hold, best, limit, &[]);
             }
         }
     }
 
     /// Moves items off aggregators whose relative load exceeds `goal`, heaviest first, as long as that helps. Only
-    /// items bound no more strongly than `hold` move, and only to `newcomers` if there are any. Returns whether any
-    /// moved.
-    fn lighten(&mut self, hold: Affinity, goal: f64, newcomers: &[usize]) -> bool {
+    /// items bound no more strongly than `hold` move, and only to `newcomers` if there are any. If no single
+    /// move helps, items are swapped while the load exceeds `swap_above`. Returns whether any moved.
+    fn lighten(&mut self, hold: Affinity, goal: f64, swap_above: Option<f64>, newcomers: &[usize]) -> bool {
         if self.heaviest_load() <= goal {
             return false;
         }
@@ -221,10 +225,9 @@ impl<'a> PlacementRun<'a> {
             }
         }
         let mut has_moved = false;
-        while let Some(shifts) = self.find_move(&movable, goal, newcomers).or_else(|| match hold {
-            Affinity::Nothing => self.find_exchange(&movable, goal),
-            _ => None,
-        }) {
+        while let Some(shifts) =
+            self.find_move(&movable, goal, newcomers).or_else(|| self.find_exchange(&movable, swap_above?))
+        {
             has_moved = true;
             for (from, to, item) in shifts {
                 movable[from].remove(&item);
