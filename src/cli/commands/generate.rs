@@ -65,7 +65,7 @@ pub async fn generate(selection: &Selection, arguments: &GenerateArguments) -> a
 /// # Errors
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
 async fn print(selection: &Selection, daemon: &str, version: Option<Numbering>) -> anyhow::Result<()> {
-    let (cluster, files) = prepare(selection, version).await?;
+    let (cluster, files) = prepare(selection, Purpose::GenerateOneFile, version).await?;
     let name = find_daemon_name(&cluster, daemon)?;
     let file = files.generate(name)?;
     warn_about_omissions(&[(name, file.omitted)]);
@@ -89,7 +89,8 @@ pub async fn write_files(
     daemon: Option<&str>,
     version: Option<Numbering>,
 ) -> anyhow::Result<()> {
-    let (cluster, files) = prepare(selection, version).await?;
+    let purpose = if daemon.is_some() { Purpose::GenerateOneFile } else { Purpose::GenerateFiles };
+    let (cluster, files) = prepare(selection, purpose, version).await?;
     let names: Vec<&Name> = match daemon {
         Some(daemon) => vec![find_daemon_name(&cluster, daemon)?],
         None => cluster.daemons.keys().collect(),
@@ -131,10 +132,14 @@ pub async fn write_files(
     Ok(())
 }
 
-async fn prepare(selection: &Selection, version: Option<Numbering>) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
+async fn prepare(
+    selection: &Selection,
+    purpose: Purpose<'_>,
+    version: Option<Numbering>,
+) -> anyhow::Result<(Arc<Cluster>, StartupFiles)> {
     let cluster = match &selection.ldms_config {
         Some(path) => {
-            let file = cli::read_cluster_file(path, Purpose::GenerateFiles)?;
+            let file = cli::read_cluster_file(path, purpose)?;
             cli::print_warnings(path, &file);
             file.cluster
         }

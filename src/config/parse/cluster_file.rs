@@ -18,6 +18,9 @@ pub(crate) enum Purpose<'a> {
     Upgrade(&'a Cluster),
     /// The daemons run from generated files, so nothing is reported that only concerns maestro's connections to them.
     GenerateFiles,
+    /// Like `GenerateFiles`, without the warnings about the cluster as a whole. Every node would repeat them at its boot,
+    /// and they take most of the time.
+    GenerateOneFile,
 }
 
 /// A warning about a part of a valid cluster, from a check that needs more than the configuration.
@@ -56,7 +59,8 @@ impl ClusterFile {
 }
 
 pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose<'_>) -> (Option<Cluster>, Vec<Diagnostic>) {
-    report.is_for_files = matches!(purpose, Purpose::GenerateFiles);
+    report.is_for_files = matches!(purpose, Purpose::GenerateFiles | Purpose::GenerateOneFile);
+    report.is_for_one_daemon = matches!(purpose, Purpose::GenerateOneFile);
     let cluster = tree::parse(text, &report).and_then(|root| read_document(&root, &report));
     match (purpose, &cluster) {
         (Purpose::Check(check), Some(cluster)) if !report.has_errors() => {

@@ -116,7 +116,7 @@ fn read_document(root: &Node, report: &Report) -> Option<Cluster> {
     workload::check(&daemons.workloads, &daemons.by_name, &groups, report);
     let plugins = table.into_plugins();
     let cluster = Cluster { daemons: daemons.by_name.into(), groups, samplers: samplers_resolved, plugins };
-    if !report.has_errors() {
+    if !report.has_errors() && !report.is_for_one_daemon {
         warnings::check(&cluster, report);
     }
     warnings::spelling::check(root, report);

@@ -115,6 +115,8 @@ pub(crate) struct Report {
     pub(crate) is_from_etcd: bool,
     /// Whether the document is read only to generate ldmsd configuration files, so that maestro connects to no daemon.
     pub(crate) is_for_files: bool,
+    /// Whether only the file of one daemon is generated.
+    pub(crate) is_for_one_daemon: bool,
     /// The position in the file of each [`ClusterPart`], for warnings that are found after parsing.
     positions: RefCell<BTreeMap<ClusterPart, Position>>,
 }
@@ -137,6 +139,7 @@ impl Report {
             file_exists: &|path| path.exists(),
             is_from_etcd: false,
             is_for_files: false,
+            is_for_one_daemon: false,
             positions: RefCell::default(),
         }
     }

@@ -34,6 +34,15 @@ fn options_of_the_python_parser_are_accepted() {
 }
 
 #[test]
+fn warnings_about_the_whole_cluster_are_not_repeated_on_each_node() {
+    let sandbox =
+        with_parser(&CLUSTER.replace("[ { interval: 1s } ]", "[ { interval: 1s, producers: [ { regex: absent } ] } ]"));
+    sandbox.run("maestro_ctrl generate c.yaml --output out").assert(0, &["will collect nothing"]);
+    let output = sandbox.run(AS_LDMSD_CALLS_IT);
+    assert!(output.stdout.contains("\nstart name=meminfo ") && output.stderr.is_empty(), "{}", output.stderr);
+}
+
+#[test]
 fn daemon_is_found_by_its_full_host_name() {
     let sandbox = with_parser(CLUSTER);
     let expected = sandbox.run(AS_LDMSD_CALLS_IT).stdout;
