@@ -56,6 +56,8 @@ pub struct ImportArguments {
 /// Advice for the case that scripts and systemd units do not reveal how ldmsd is started.
 const PDSH_ADVICE: &str = "To import the command lines of the running daemons instead, copy their configuration files \
                          to this directory and run: pdsh -w HOSTS 'ps -ww -C ldmsd -o args=' | maestro_ctrl import -";
+/// An address and a host name count as two hosts, because no name is resolved.
+const HOST_NAME_ADVICE: &str = ". If a daemon is listed twice, give --live the host names that the files use";
 
 /// Converts the input to a cluster YAML file, and prints or writes it. Lists omitted settings on standard error.
 ///
@@ -108,7 +110,9 @@ pub async fn import(arguments: &ImportArguments) -> anyhow::Result<()> {
     let name = arguments.output.as_deref().unwrap_or(Path::new("the YAML"));
     let (read, diagnostics) = parse::read_cluster(&name.display().to_string(), &yaml);
     if read.is_none() {
-        bail!("{}\nthe generated YAML file is invalid. Correct the errors above manually", parse::report(&diagnostics));
+        let hint = if files.is_empty() || running.is_empty() { "" } else { HOST_NAME_ADVICE };
+        let errors = parse::report(&diagnostics);
+        bail!("{errors}\nthe generated YAML file is invalid. Correct the errors above manually{hint}");
     }
     diagnostics.iter().for_each(|warning| errln!("{warning}"));
     let inputs = words::pluralize(files.len() + running.len(), if running.is_empty() { "file" } else { "source" });
