@@ -18,7 +18,9 @@ trap 'finish $?' EXIT
 check() {
     step="$*"
     echo "run.sh: $step"
+    local began=$SECONDS
     "$@"
+    echo "run.sh: took $((SECONDS - began)) s"
 }
 
 # Records a check that cannot run on this machine, and why.
@@ -35,6 +37,14 @@ targets_except() {
 step="finding or installing what is needed"
 . tests/prerequisites.sh
 need_all
+# The simulated worlds only compute: they get what everything else leaves of the processors, from the very start.
+# Optimizing them takes less time than running them unoptimized.
+log="$(mktemp)"
+# As a group of processes of its own, which ends together.
+set -m
+nice -n 19 cargo test --locked --profile long-run --test worlds >"$log" 2>&1 &
+background=$!
+set +m
 need_munge
 need_mdbook
 need chromium chromium
@@ -60,17 +70,9 @@ else
     fi
 fi
 check cargo clippy --all-targets --locked -- -D warnings
-# Without a selection, cargo also builds the simulated daemons that the tests start.
-check cargo test --locked --no-run
-# The simulated worlds only compute: they get what everything else leaves of the processors.
-# Optimizing them takes less time than running them unoptimized.
-log="$(mktemp)"
-# As a group of processes of its own, which ends together.
-set -m
-nice -n 19 cargo test --locked --profile long-run --test worlds >"$log" 2>&1 &
-background=$!
-set +m
 tests="$(targets_except test worlds)"
+# The tests start the simulated daemons, which are an example.
+check cargo build --locked --examples $tests
 check cargo test --locked --lib --bins $tests
 if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     # Every test that needs an ldmsd has "real" in its path.

@@ -23,3 +23,7 @@ mod simulator;
 mod stores;
 mod topology;
 mod wait_log;
+
+/// The large worlds spend a third of their time in the allocator of the C library.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
