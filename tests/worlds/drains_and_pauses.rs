@@ -73,7 +73,7 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
     world.end_pauses();
     world.run_for(5 * SECOND_US);
     if world.variant == Variant::Sets {
-        // See known_issues.md.
+        // maestro has also seen the stop of the plugin while its sampler was paused.
         assert_eq!(recoveries(&world).len(), 1);
     } else {
         let reverted = world.history.reported::<ExternalChangeReverted>();

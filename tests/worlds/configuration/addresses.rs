@@ -10,10 +10,10 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, generated, read};
+use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name, sent};
 use crate::harness::variants::{Variant, in_each, not_in};
 use crate::harness::world::{SECOND_US, World};
-use crate::regressions::open;
 
 #[test]
 fn advertiser_is_followed_to_a_new_host_and_back() {
@@ -143,7 +143,10 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
     world.run_for(90 * SECOND_US);
     let missing = world.samples_missing(world.now_us() - 10 * SECOND_US);
     assert_eq!(missing, [""; 0]);
-    world.assert_converges_without_failover(open::moves::failover_of_a_host_with_a_new_address_loses_nothing);
+    // The stopped producers had got the previous address too.
+    let owner = world.holder_of("agg-[1-3]", "node-2/meminfo");
+    world.fail_over(&owner, FaultKind::Dead);
+    world.judge().assert_passes();
 }
 
 #[test]

@@ -11,10 +11,16 @@ use maestro::util::Name;
 use crate::harness::clusters::{TREE, read, with_two_tops};
 use crate::harness::final_checks::REST_US;
 use crate::harness::scenarios::{converged_on, name};
+use crate::harness::variants::{Variant, in_each};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
-pub(crate) fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
+fn aggregators_with_two_collectors_of_a_split_sampler_survive_many_returns_and_drains() {
+    in_each(&[Variant::Sets], aggregators_with_two_collectors_survive_many_returns_and_drains);
+}
+
+#[test]
+fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
     let mut world = converged_on(LdmsVersion::Main, 1, with_two_tops());
     for round in 0..8 {
         let leaving = name(["agg-1", "agg-2", "agg-3"][round % 3]);

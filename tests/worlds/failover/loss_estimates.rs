@@ -52,7 +52,7 @@ fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
 
 /// The reported and the lost samples of one failure.
 #[derive(Debug)]
-pub(crate) struct Estimate {
+struct Estimate {
     counted: u64,
     lost: u64,
     /// The number of metric sets on the failed aggregator.
@@ -60,13 +60,13 @@ pub(crate) struct Estimate {
 }
 
 impl Estimate {
-    pub(crate) fn is_close(&self) -> bool {
+    fn is_close(&self) -> bool {
         (self.counted > 0) == (self.lost > 0) && self.counted.abs_diff(self.lost) <= self.sets
     }
 }
 
 /// Restarts an aggregator, and lets it hang `up_s` seconds later. Returns the estimates of the crash and of the hang.
-pub(crate) fn crash_and_hang(up_s: u64) -> [Estimate; 2] {
+fn crash_and_hang(up_s: u64) -> [Estimate; 2] {
     let mut world = converged_world(1, fixture("basic-current"));
     let aggregator = world.busiest("l1-agg-[1-3]");
     let sets = world.sets_on(&aggregator).len() as u64;
@@ -93,13 +93,9 @@ pub(crate) fn crash_and_hang(up_s: u64) -> [Estimate; 2] {
 
 #[test]
 fn aggregator_that_fails_twice_has_both_losses_counted() {
-    // The second failure comes before and after the return of its producers.
-    for up_s in [1, 15] {
+    // The second failure comes before, during and after the return of its producers.
+    for up_s in [1, 7, 15] {
         let [crash, hang] = crash_and_hang(up_s);
         assert!(crash.lost > 0 && crash.is_close() && hang.is_close(), "up for {up_s} s: {crash:?}, {hang:?}");
     }
-    // `open::status::hang_during_a_return_is_counted` has the stricter check for a failure during the return.
-    let [crash, hang] = crash_and_hang(7);
-    assert!(crash.lost > 0 && crash.is_close(), "{crash:?}");
-    assert!((crash.counted + hang.counted).abs_diff(crash.lost + hang.lost) <= 2 * hang.sets, "{crash:?}, {hang:?}");
 }

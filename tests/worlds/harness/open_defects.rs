@@ -5,9 +5,7 @@
 
 use std::cell::RefCell;
 
-use super::final_checks::SOON_US;
 use super::judgement::{Failure, Rule};
-use super::world::World;
 
 #[derive(Debug, Clone)]
 pub(super) struct Exception {
@@ -41,13 +39,4 @@ pub(super) fn enter_seed(exceptions: &[Exception], seed: u64) {
 pub(super) fn is_tolerated(failure: &Failure) -> bool {
     let covers = |exception: &Exception| exception.rule == failure.rule && failure.text.contains(exception.text);
     EXCEPTIONS.with_borrow(|exceptions| exceptions.iter().any(covers))
-}
-
-impl World {
-    /// Like [`World::assert_converges`], but without the last failover.
-    #[track_caller]
-    pub(crate) fn assert_converges_without_failover(mut self, _shown_by: fn()) {
-        self.recover(SOON_US);
-        self.judge().assert_passes();
-    }
 }

@@ -194,7 +194,7 @@ impl World {
         let moves = episode.iter().filter(|cause| cause.is_move()).count();
         let is_one_fault = faults.iter().all(|fault| std::ptr::eq(*fault, faults[0]));
         let last_hangs = events.iter().filter(|event| **event == Event::Hang { on_last_level: true }).count();
-        // known_issues.md: the development branch needs reconnections if several groups collect from one daemon.
+        // The development branch needs reconnections if several groups collect from one daemon.
         let needs_renewals = self.is_development_branch() && route.levels.iter().any(|level| level.len() > 1);
         // "Rarer losses" in failover_rules.md.
         if moves > 1 || (moves == 1 && (!is_one_fault || needs_renewals)) || last_hangs > 1 {

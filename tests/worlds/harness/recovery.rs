@@ -181,7 +181,13 @@ impl World {
         let is_configured =
             |policy: &String| cluster.groups.values().any(|one| one.stores.contains_key(&policy.as_str().into()));
         let uncollected = before.collected.difference(&after.collected).map(|(_, set)| set);
-        let unstored = before.stored.difference(&after.stored).filter(|(policy, _)| is_configured(policy));
+        // If sets with other metrics share its schema, each store takes only the kind that it happens to get first.
+        let has_rival = |set: &String| {
+            let Some((_, own)) = after.sets.get(set) else { return false };
+            after.sets.values().any(|(_, other)| other.schema == own.schema && other.metrics != own.metrics)
+        };
+        let unstored = before.stored.difference(&after.stored);
+        let unstored = unstored.filter(|(policy, set)| is_configured(policy) && !has_rival(set));
         let missing: BTreeSet<_> = uncollected.chain(unstored.map(|(_, set)| set)).filter(|set| is_due(set)).collect();
 
         let mut failures = Vec::new();

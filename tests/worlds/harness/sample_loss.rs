@@ -3,9 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use maestro::ldmsd::{Attribute, Verb};
 use maestro::util::Name;
 
 use super::excuses::RouteFaults;
+use super::history::Sent;
 use super::judgement::Rule;
 use super::routes::Route;
 use super::world::World;
@@ -130,6 +132,7 @@ impl World {
         let mut arrived: BTreeMap<&str, BTreeSet<u64>> = BTreeMap::new();
         for ((host, set), times) in &self.history.series {
             if hosts.contains(&**host) {
+                let since_us = since_us.max(self.rescheduled_us(set));
                 arrived.entry(set).or_default().extend(times.iter().filter(|time_us| **time_us >= since_us));
             }
         }
@@ -143,6 +146,20 @@ impl World {
             (set, holes.iter().map(|hole| hole.samples).sum())
         });
         lost.collect()
+    }
+
+    /// Returns when the plugin of a set last got another interval. A sampler that was out of reach gets an edit late, and
+    /// has never taken the samples that the new interval would have added.
+    fn rescheduled_us(&self, set: &str) -> u64 {
+        let starts_plugin = |sent: &&Sent| {
+            sent.command.verb == Verb::Start
+                && is_of(set, &sent.daemon)
+                && sent.command.get(Attribute::Name) == set.split('/').nth(1)
+        };
+        let newest_first: Vec<&Sent> = self.history.commands_since(0).filter(starts_plugin).collect();
+        let differs =
+            |pair: &&[&Sent]| pair[0].command.get(Attribute::Interval) != pair[1].command.get(Attribute::Interval);
+        newest_first.windows(2).find(differs).map_or(0, |pair| pair[0].at_us)
     }
 
     /// Returns the samples that no first-level aggregator has collected since `since_us`.

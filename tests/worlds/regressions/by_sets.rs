@@ -164,3 +164,58 @@ fn crash_and_hang_during_an_outage_of_maestro_converge() {
         "#,
     );
 }
+
+#[test]
+fn return_of_a_heavy_sampler_beside_an_unreachable_aggregator_loses_nothing() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: Uneven
+        version: Main
+        variant: Peers
+        latencies: 34
+        by_sets: true
+        faults:
+          - { at: 61.185334, fault: Toggled, on: [big-2] }
+          - { at: 92.039341, fault: Toggled, on: [big-2] }
+          - { at: 93.003872, fault: { OutOfReach: { refuses: false } }, on: [l1-agg-1] }
+        healed: 110.996953
+        "#,
+    );
+}
+
+#[test]
+fn sampler_that_wakes_during_a_handover_loses_no_set_downstream() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: Uneven
+        version: V45
+        variant: Peers
+        latencies: 51869339
+        by_sets: true
+        faults:
+          - { at: 31.531348, until: 46.921855, fault: Hanging, on: [big-1] }
+          - { at: 39.811652, until: 41.093327, fault: Dead, on: [l1-agg-1] }
+        healed: 95.0
+        "#,
+    );
+}
+
+#[test]
+fn whole_samplers_are_swapped_for_shares() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: sets-current }
+        version: V45
+        variant: Peers
+        latencies: 55660027
+        by_sets: true
+        faults:
+          - { at: 78.255069, fault: Toggled, on: [sampler-3] }
+          - { at: 91.525551, fault: Toggled, on: [sampler-1] }
+        healed: 110.0
+        "#,
+    );
+}

@@ -434,3 +434,21 @@ fn sampler_that_dies_before_a_handover_causes_no_deadlock() {
         "#,
     );
 }
+
+#[test]
+fn edit_for_an_unreachable_sampler_loses_nothing_once_it_is_reached() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: V45
+        variant: Advertise
+        latencies: 75670102
+        three_instances: true
+        faults:
+          - { at: 77.378815, fault: { OutOfReach: { refuses: true } }, on: [sampler-6] }
+          - { at: 78.664889, fault: { SampleEvery: 1 } }
+        healed: 110.656271
+        "#,
+    );
+}

@@ -271,3 +271,56 @@ fn hangs_and_a_drain_on_three_levels_cost_what_the_manual_promises() {
         "#,
     );
 }
+
+#[test]
+fn drain_at_a_short_automatic_interval_crashes_no_store() {
+    replay(
+        judge_lone_events,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 3
+            is_auto: true
+            interval_us: 250000
+            reconnect_s: 1
+            advertises: false
+        version: Main
+        variant: Aliased
+        latencies: 10140342
+        faults:
+          - { at: 41.969022, until: 41.979022, fault: Dead, on: [node-1] }
+          - { at: 116.462161, until: 129.462161, fault: Drained, on: [mid-1] }
+        healed: 165.962161
+        "#,
+    );
+}
+
+#[test]
+fn crash_below_three_levels_at_250_ms_keeps_the_loss_table() {
+    replay(
+        judge_lone_events,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 3
+            is_auto: false
+            interval_us: 250000
+            reconnect_s: 20
+            advertises: false
+        version: Main
+        variant: Peers
+        latencies: 42
+        faults:
+          - { at: 41.810959, until: 54.810959, fault: Drained, on: [top-2] }
+          - { at: 76.605108, until: 76.615108, fault: Dead, on: [node-1] }
+          - { at: 103.326744, until: 116.326744, fault: WithoutPower, on: [top-2] }
+        healed: 165.826744
+        "#,
+    );
+}

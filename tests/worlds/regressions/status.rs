@@ -1,8 +1,11 @@
 //! The status under faults.
 
+use crate::failover::intervals::exactly_once::judge_lone_events;
+use crate::failover::intervals::random::judge_two_faults;
 use crate::harness::replay::replay;
 use crate::reporting::status::judge_status;
 use crate::reporting::truth::judge_truth;
+use crate::reporting::truth::steady_losses::judge_steady_loss;
 
 #[test]
 fn status_is_true_while_crashed_and_hung_daemons_stay_down() {
@@ -92,6 +95,100 @@ fn stop_that_waits_for_a_tick_loses_no_set() {
           - { at: 182.673684, fault: Hanging, on: [sampler-3] }
           - { at: 198.673684, fault: Dead, on: [sampler-7] }
         healed: 220.673684
+        "#,
+    );
+}
+
+#[test]
+fn crash_of_a_store_after_the_return_of_a_node_raises_no_false_alarm() {
+    replay(
+        judge_two_faults,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 2
+            tops: 2
+            levels: 2
+            is_auto: false
+            interval_us: 60000000
+            reconnect_s: 120
+            advertises: false
+        version: V45
+        variant: Peers
+        latencies: 90911119
+        standby: true
+        faults:
+          - { at: 144.397788, until: 161.0129, fault: Dead, on: [node-1] }
+          - { at: 162.081682, until: 164.779112, fault: Dead, on: [top-1] }
+        healed: 314.779112
+        "#,
+    );
+}
+
+#[test]
+fn outage_of_a_whole_group_is_counted() {
+    replay(
+        judge_truth,
+        r#"
+        version: Main
+        variant: Peers
+        latencies: 1423
+        three_instances: false
+        background: null
+        change: { Outage: "agg-1,agg-2,agg-3" }
+        from_start: false
+        jobs:
+          - { on: node-6, from: 3, to: 8, tasks: 1 }
+          - { on: node-4, from: 5, to: 27, tasks: 2 }
+          - { on: node-5, from: 16, to: 300, tasks: 1 }
+          - { on: node-1, from: 18, to: 29, tasks: 4 }
+          - { on: node-3, from: 26, to: 300, tasks: 2 }
+          - { on: node-2, from: 27, to: 34, tasks: 3 }
+          - { on: node-1, from: 30, to: 35, tasks: 4 }
+          - { on: node-4, from: 33, to: 34, tasks: 1 }
+        "#,
+    );
+}
+
+#[test]
+fn return_below_an_idle_middle_level_raises_no_alarm() {
+    replay(
+        judge_lone_events,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 3
+            is_auto: false
+            interval_us: 20000000
+            reconnect_s: 20
+            advertises: false
+        version: V45
+        variant: Sets
+        latencies: 3046258
+        faults:
+          - { at: 610.269677, until: 702.269677, fault: Drained, on: [agg-3] }
+        healed: 857.269677
+        "#,
+    );
+}
+
+#[test]
+fn reading_in_the_middle_of_a_tick_does_not_end_a_steady_loss() {
+    replay(
+        judge_steady_loss,
+        r#"
+        version: Main
+        variant: Advertise
+        latencies: 84564443
+        interval_s: 10
+        strain: TightOffset
+        jobs:
+          - { on: node-1, from: 100, to: 105, tasks: 4 }
+          - { on: node-5, from: 98, to: 219, tasks: 1 }
         "#,
     );
 }

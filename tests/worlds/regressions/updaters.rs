@@ -1,15 +1,11 @@
 //! Changes of updaters and producers on running daemons.
 
-use super::open;
 use crate::configuration::initial_states::judge_initial_state;
 use crate::dry_run::takeover::judge_takeover;
-use crate::harness::judgement::Rule;
-use crate::harness::open_defects::tolerate;
 use crate::harness::replay::replay;
 
 #[test]
 fn new_expression_reaches_every_aggregator_that_ran_from_a_file() {
-    tolerate(Rule::WrongPreview, "Updater", open::takeovers::end_of_the_advertised_producers_is_predicted);
     replay(
         judge_takeover,
         r#"

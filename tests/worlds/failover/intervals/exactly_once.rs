@@ -7,14 +7,12 @@ use crate::harness::clusters::Layout;
 use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::final_checks::REST_US;
 use crate::harness::judgement::{Judgement, Rule};
-use crate::harness::open_defects::tolerate_in_seed;
 use crate::harness::random_worlds::VERSIONS;
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds, run_seeds};
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::timeline::{Incident, Time, Timeline};
 use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
-use crate::regressions::open;
 
 const DEFAULT_SEED_COUNT: usize = 12;
 /// The status may report a loss for this long after a fault has begun.
@@ -109,11 +107,6 @@ pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn drains_failures_and_returns_cost_what_the_manual_promises() {
-    tolerate_in_seed(
-        42,
-        &[Rule::LostBeyondTable],
-        open::moves::crash_below_three_levels_at_250_ms_keeps_the_loss_table,
-    );
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_lone_events);
 }
 

@@ -1,95 +1,115 @@
-//! Histories after which a daemon crashes, or keeps a wrong configuration.
+//! Histories after which a daemon keeps a wrong state.
 
 use crate::configuration::initial_states::judge_initial_state;
+use crate::configuration::initial_states::judge_maestros_own_state;
 use crate::harness::replay::replay;
 
 #[test]
-#[ignore = "maestro keeps starting a plugin that has refused its `config`, and reports no rejection"]
-fn plugin_with_a_refused_config_is_reported_after_a_lost_checkpoint() {
+#[ignore = "its policy keeps the metrics of its first set, and nothing reports that before the failover"]
+fn drained_store_that_has_seen_earlier_metrics_can_take_over() {
     replay(
         judge_initial_state,
         r#"
         version: V45
-        latencies: 1
+        latencies: 78171347
         first:
-          - peers: 3
+          -
+            peers: 2
             splits_last_peer: true
             port: 10003
-            reconnect: "2s"
-            rail: 1
-            unreported_option: "perm : '0750'"
-            updaters: [{ interval: "1s", mode: auto, sets: [] }]
-            listener: ""
-            plugins: [[meminfo, "2s", "0s"], [meminfo, "1s", "0s"]]
-            schema: other
-            config: "{ schema : SCHEMA }"
-          - { drained: null, standby: true }
-        steps:
-          - { RestartWithCheckpoint: [null, { drained: null, standby: true }] }
-          - { Foreign: [sampler-1, "load name=net plugin=store_csv"] }
-          - { Wait: { us: 100 } }
-          - RestartWithoutCheckpoint
-          - { Wait: { us: 100 } }
-          - { Foreign: [sampler-1, "prdcr_stop name=node-2-ep"] }
-          - { Wait: { us: 20000 } }
-          - { Foreign: [sampler-1, "stop name=vmstat"] }
-          - { Foreign: [sampler-1, "updtr_prdcr_add name=updtr_0.1 regex=node"] }
-          - { Foreign: [sampler-1, "strgp_start name=policy"] }
-          - { Foreign: [aggregator-1, "prdcr_start_regex regex=^node-1-ep$"] }
-          - { DaemonRestarts: sampler-1 }
-          - { Foreign: [sampler-1, "load name=op-plugin plugin=store_csv"] }
-          - { Foreign: [sampler-1, "strgp_prdcr_add name=policy regex=^node"] }
-          - { Foreign: [aggregator-1, "prdcr_listen_del name=listen"] }
-          - RestartWithoutCheckpoint
-        last:
-          - peers: 4
-            splits_last_peer: true
-            port: 10002
             reconnect: "1s"
-            unreported_option: "cache_ip : true"
             updaters:
-              - interval: "2s"
-                offset: "0s"
-                mode: auto
-                producers: ".*-[13]-ep$"
-                perm: "0770"
-                sets: [["^node", inst], [v, schema]]
-            subscribes: true
-            listener: ""
-            store: { library: store_csv, container: c2, selection: "schema : meminfo", perm: "0770", path: "/one" }
-            plugins: [[meminfo, "2s", "50ms"]]
-            schema: other
-            config: "'instance=x schema=SCHEMA'"
-            advertises: "1s"
-            environment: "A=1"
+              - { interval: "2s", offset: "100ms", mode: onchange, perm: "0750", sets: [["^node", inst], [v, schema]] }
+            plugins: [[vmstat, "2s", "50ms"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
           - { drained: null, standby: false }
-        last_maestro: NewWithoutCheckpoint
+        steps:
+          - { Pass: { interrupted: null } }
+        last:
+          -
+            peers: 3
+            port: 10002
+            reconnect: "2s"
+            updaters: [{ interval: "1s", offset: "0s", mode: push, sets: [[meminfo, schema]] }]
+            store:
+              library: store_csv
+              container: c1
+              selection: "schema : meminfo"
+              flush: "10s"
+              perm: "0750"
+              path: "/one"
+            plugins: [[meminfo, "1s", "0s"], [meminfo, "1s", "50ms"]]
+            schema: meminfo
+            config: "'schema=SCHEMA'"
+          - { drained: aggregator-2, standby: false }
+        last_maestro: NewWithCheckpoint
         "#,
     );
 }
 
 #[test]
-#[ignore = "maestro repeats a `load` that has no effect, and reports no rejection"]
-fn plugin_whose_library_another_client_has_loaded_is_reported() {
+#[ignore = "the checkpoint predates the producers, and ldmsd does not report their `perm`"]
+fn permission_of_a_killed_maestro_is_reverted_with_its_edit() {
     replay(
-        judge_initial_state,
+        judge_maestros_own_state,
         r#"
-        version: V45
-        latencies: 1
+        version: V44
+        latencies: 7660001
         first:
-          - peers: 2
+          -
+            peers: 4
             port: 10003
-            reconnect: "1s"
-            updaters: [{ interval: "1s", offset: "0s", mode: pull, sets: [[meminfo, schema]] }]
-            plugins: [[vmstat, "2s", "50ms"]]
+            reconnect: "2s"
+            updaters: [{ interval: "1s", offset: "100ms", mode: onchange, sets: [] }]
+            plugins: [[vmstat, "1s", "0s"], [meminfo, "1s", "0s"]]
             schema: meminfo
             config: "'schema=SCHEMA'"
-          - { drained: aggregator-1, standby: false }
+          - { drained: null, standby: true }
         steps:
-          - { Foreign: [sampler-1, "load name=vmstat plugin=vmstat"] }
+          -
+            RestartWithCheckpoint:
+              -
+                peers: 3
+                port: 10002
+                reconnect: "2s"
+                rail: 2
+                unreported_option: "perm : '0770'"
+                updaters:
+                  - { interval: "1s", offset: "100ms", mode: onchange, sets: [[meminfo, schema]] }
+                  -
+                    interval: "2s"
+                    offset: "100ms"
+                    mode: onchange
+                    producers: "node-[2-3]-ep"
+                    perm: "0770"
+                    sets: []
+                subscribes: true
+                listener: ""
+                plugins: [[vmstat, "1s", "50ms"], [vmstat, "2s", "50ms"]]
+                schema: meminfo
+                config: "'schema=SCHEMA'"
+                advertises: "1s"
+              - { drained: null, standby: true }
+          - { Wait: { us: 1200000 } }
+          -
+            Reconfigure:
+              -
+                peers: 3
+                splits_last_peer: true
+                port: 10003
+                reconnect: "2s"
+                unreported_option: "perm : '0750'"
+                updaters: [{ interval: "2s", mode: onchange, perm: "0770", sets: [[".*", inst]] }]
+                subscribes: true
+                plugins: [[meminfo, "1s", "0s"]]
+                schema: meminfo
+                config: "{ schema : SCHEMA }"
+                environment: "B=1"
+              - { drained: null, standby: true }
         last:
           - null
-          - { drained: aggregator-1, standby: true }
+          - { drained: null, standby: false }
         last_maestro: NewWithCheckpoint
         "#,
     );

@@ -5,4 +5,3 @@
 mod daemons;
 pub(crate) mod moves;
 mod status;
-pub(super) mod takeovers;

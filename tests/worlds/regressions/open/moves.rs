@@ -1,58 +1,13 @@
 //! Handovers and failovers that lose rows, or stop a producer without need.
 
-use crate::configuration::set_deletions;
 use crate::dry_run::plan::judge_plans;
-use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::random::judge_two_faults;
 use crate::failover::intervals::recovery;
 use crate::failover::standby::judge_standbys;
-use crate::harness::clusters::{TREE, read};
-use crate::harness::faults::FaultKind;
 use crate::harness::replay::replay;
-use crate::harness::scenarios::{converged_world, name};
 use crate::harness::timeline::judge_timeline;
-use crate::harness::variants::{Variant, as_written, in_each};
-use crate::harness::world::SECOND_US;
+use crate::harness::variants::{Variant, in_each};
 use crate::regressions::instances::{crashes_above_a_slow_store, lookup_race_on_a_slow_aggregator};
-
-#[test]
-#[ignore = "its shares lose two samples on the first level; the mechanism is not traced"]
-fn return_of_a_heavy_sampler_beside_an_unreachable_aggregator_loses_nothing() {
-    replay(
-        judge_timeline,
-        r#"
-        cluster: Uneven
-        version: Main
-        variant: Peers
-        latencies: 34
-        by_sets: true
-        faults:
-          - { at: 61.185334, fault: Toggled, on: [big-2] }
-          - { at: 92.039341, fault: Toggled, on: [big-2] }
-          - { at: 93.003872, fault: { OutOfReach: { refuses: false } }, on: [l1-agg-1] }
-        healed: 110.996953
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "the late change of the interval costs a sample"]
-fn edit_for_an_unreachable_sampler_loses_nothing_once_it_is_reached() {
-    replay(
-        judge_timeline,
-        r#"
-        cluster: { Fixture: three-levels-current }
-        version: V45
-        variant: Advertise
-        latencies: 75670102
-        three_instances: true
-        faults:
-          - { at: 77.378815, fault: { OutOfReach: { refuses: true } }, on: [sampler-6] }
-          - { at: 78.664889, fault: { SampleEvery: 1 } }
-        healed: 110.656271
-        "#,
-    );
-}
 
 #[test]
 #[ignore = "its return loses samples of a split sampler on 4.4; the mechanism is not traced"]
@@ -155,86 +110,9 @@ fn crash_beside_an_unreachable_aggregator_causes_no_stop_of_a_working_producer()
 }
 
 #[test]
-#[ignore = "the stopped producers keep the address that the resolver had cached"]
-pub(crate) fn failover_of_a_host_with_a_new_address_loses_nothing() {
-    as_written("an aggregator does not connect to the address of an advertised producer");
-    let mut world = converged_world(1, read(TREE));
-    world.network.cached_hosts.insert("h-2".to_owned());
-    world.readdress(&name("node-2"));
-    world.run_for(60 * SECOND_US);
-    world.excuse_loss("node-2", 60);
-    world.network.cached_hosts.clear();
-    world.run_for(90 * SECOND_US);
-    let owner = world.holder_of("agg-[1-3]", "node-2/meminfo");
-    world.fail_over(&owner, FaultKind::Dead);
-    world.judge().assert_passes();
-}
-
-#[test]
-#[ignore = "maestro renews the connections twice if an aggregator hands over several producers"]
-fn renewals_for_two_collectors_of_a_split_sampler_cost_one_sample() {
-    in_each(&[Variant::Sets], set_deletions::aggregators_with_two_collectors_survive_many_returns_and_drains);
-}
-
-#[test]
 #[ignore = "it costs five, if the new owner hangs before the downstream aggregator has fetched from it"]
 pub(crate) fn hang_at_the_end_of_a_handover_costs_four_samples() {
     in_each(&Variant::ALL, recovery::hang_at_the_end_of_a_handover);
-}
-
-#[test]
-#[ignore = "the stop deletes sets while an `auto_interval` updater of the development branch is fetching them"]
-fn drain_at_a_short_automatic_interval_crashes_no_store() {
-    replay(
-        judge_lone_events,
-        r#"
-        cluster:
-          Shape:
-            nodes: 4
-            aggregators: 3
-            tops: 2
-            levels: 3
-            is_auto: true
-            interval_us: 250000
-            reconnect_s: 1
-            advertises: false
-        version: Main
-        variant: Aliased
-        latencies: 10140342
-        faults:
-          - { at: 41.969022, until: 41.979022, fault: Dead, on: [node-1] }
-          - { at: 116.462161, until: 129.462161, fault: Drained, on: [mid-1] }
-        healed: 165.962161
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "a connection that takes ldmsd almost a second, and a third level, cost one sample more than the table says"]
-pub(crate) fn crash_below_three_levels_at_250_ms_keeps_the_loss_table() {
-    replay(
-        judge_lone_events,
-        r#"
-        cluster:
-          Shape:
-            nodes: 4
-            aggregators: 3
-            tops: 2
-            levels: 3
-            is_auto: false
-            interval_us: 250000
-            reconnect_s: 20
-            advertises: false
-        version: Main
-        variant: Peers
-        latencies: 42
-        faults:
-          - { at: 41.810959, until: 54.810959, fault: Drained, on: [top-2] }
-          - { at: 76.605108, until: 76.615108, fault: Dead, on: [node-1] }
-          - { at: 103.326744, until: 116.326744, fault: WithoutPower, on: [top-2] }
-        healed: 165.826744
-        "#,
-    );
 }
 
 #[test]

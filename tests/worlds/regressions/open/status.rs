@@ -2,9 +2,8 @@
 
 use crate::configuration::initial_states::judge_initial_state;
 use crate::failover::intervals::random::judge_two_faults;
-use crate::failover::loss_estimates::crash_and_hang;
 use crate::harness::replay::replay;
-use crate::reporting::truth::judge_truth;
+use crate::reporting::truth::steady_losses::judge_steady_loss;
 
 #[test]
 #[ignore = "the second offer of a set is reported as a name conflict that loses data"]
@@ -39,62 +38,46 @@ fn aggregator_that_advertises_to_itself_is_no_loss() {
 }
 
 #[test]
-#[ignore = "a set that waits for its first tick is reported as not ready"]
-fn crash_of_a_store_after_the_return_of_a_node_raises_no_false_alarm() {
+#[ignore = "the counters of a blocked aggregator are read only about every fourth interval"]
+fn loss_of_a_blocked_store_is_reported_in_time() {
+    replay(
+        judge_steady_loss,
+        r#"
+        version: Main
+        variant: Sets
+        latencies: 33843820
+        interval_s: 20
+        strain: { SlowStore: 172 }
+        jobs:
+          - { on: node-1, from: 123, to: 236, tasks: 4 }
+          - { on: node-6, from: 13, to: 298, tasks: 3 }
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the loss on a dead connection is counted only from when maestro finds it"]
+fn outage_of_both_stores_is_counted() {
     replay(
         judge_two_faults,
         r#"
         cluster:
           Shape:
             nodes: 4
-            aggregators: 2
+            aggregators: 3
             tops: 2
             levels: 2
             is_auto: false
-            interval_us: 60000000
-            reconnect_s: 120
+            interval_us: 2000000
+            reconnect_s: 1
             advertises: false
-        version: V45
-        variant: Peers
-        latencies: 90911119
-        standby: true
+        version: V44
+        variant: Advertise
+        latencies: 47066771
         faults:
-          - { at: 144.397788, until: 161.0129, fault: Dead, on: [node-1] }
-          - { at: 162.081682, until: 164.779112, fault: Dead, on: [top-1] }
-        healed: 314.779112
+          - { at: 25.428863, until: 65.33736, fault: WithoutPower, on: [top-1] }
+          - { at: 29.425998, until: 63.609984, fault: WithoutNetwork, on: [top-2] }
+        healed: 99.33736
         "#,
     );
-}
-
-#[test]
-#[ignore = "the estimate is too low if the aggregators return together"]
-fn outage_of_a_whole_group_is_counted() {
-    replay(
-        judge_truth,
-        r#"
-        version: Main
-        variant: Peers
-        latencies: 1423
-        three_instances: false
-        background: null
-        change: { Outage: "agg-1,agg-2,agg-3" }
-        from_start: false
-        jobs:
-          - { on: node-6, from: 3, to: 8, tasks: 1 }
-          - { on: node-4, from: 5, to: 27, tasks: 2 }
-          - { on: node-5, from: 16, to: 300, tasks: 1 }
-          - { on: node-1, from: 18, to: 29, tasks: 4 }
-          - { on: node-3, from: 26, to: 300, tasks: 2 }
-          - { on: node-2, from: 27, to: 34, tasks: 3 }
-          - { on: node-1, from: 30, to: 35, tasks: 4 }
-          - { on: node-4, from: 33, to: 34, tasks: 1 }
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "the loss of producers that are being handed to the failed aggregator is not counted"]
-fn hang_during_a_return_is_counted() {
-    let [_, hang] = crash_and_hang(7);
-    assert!(hang.is_close(), "{hang:?}");
 }

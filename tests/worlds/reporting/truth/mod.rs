@@ -6,7 +6,7 @@ mod oracle;
 mod remedies;
 mod scenarios;
 mod site;
-mod steady_losses;
+pub(crate) mod steady_losses;
 
 use maestro::ldmsd::LdmsVersion;
 use serde::{Deserialize, Serialize};

@@ -35,7 +35,7 @@ enum Strain {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct StrainedSite {
+pub(crate) struct StrainedSite {
     #[serde(with = "VersionText")]
     version: LdmsVersion,
     variant: Variant,
@@ -117,7 +117,7 @@ impl Site {
     }
 }
 
-fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
+pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     let StrainedSite { interval_s, strain, .. } = *scenario;
     let variant = Variant::forced().unwrap_or(scenario.variant);
     let world = World::in_variant(scenario.latencies, scenario.version, variant, with_interval(YAML, interval_s));
