@@ -48,15 +48,21 @@ fn ldms_version() -> impl TypedValueParser<Value = Numbering> {
     PossibleValuesParser::new(["4.4", "4.5"]).map(|text| if text == "4.4" { Numbering::V44 } else { Numbering::V45 })
 }
 
-/// Writes or prints configuration files.
+/// Writes or prints configuration files. A printed file comes with the warnings about the cluster as a whole only if
+/// `wants_all_warnings`.
 ///
 /// # Errors
 /// See [`write_files`].
-pub async fn generate(selection: &Selection, arguments: &GenerateArguments) -> anyhow::Result<()> {
+pub async fn generate(
+    selection: &Selection,
+    arguments: &GenerateArguments,
+    wants_all_warnings: bool,
+) -> anyhow::Result<()> {
+    let purpose = if wants_all_warnings { Purpose::GenerateFiles } else { Purpose::GenerateOneFile };
     let version = arguments.ldms_version;
     match (&arguments.output, arguments.daemon_name.as_deref()) {
         (Some(directory), daemon) => write_files(selection, directory, daemon, version).await,
-        (None, daemon) => print(selection, daemon.context("give --output or --daemon_name")?, version).await,
+        (None, daemon) => print(selection, purpose, daemon.context("give --output or --daemon_name")?, version).await,
     }
 }
 
@@ -64,8 +70,13 @@ pub async fn generate(selection: &Selection, arguments: &GenerateArguments) -> a
 ///
 /// # Errors
 /// The cluster cannot be read or has no such daemon, or a v4 file cannot express the daemon's configuration.
-async fn print(selection: &Selection, daemon: &str, version: Option<Numbering>) -> anyhow::Result<()> {
-    let (cluster, files) = prepare(selection, Purpose::GenerateOneFile, version).await?;
+async fn print(
+    selection: &Selection,
+    purpose: Purpose<'_>,
+    daemon: &str,
+    version: Option<Numbering>,
+) -> anyhow::Result<()> {
+    let (cluster, files) = prepare(selection, purpose, version).await?;
     let name = find_daemon_name(&cluster, daemon)?;
     let file = files.generate(name)?;
     warn_about_omissions(&[(name, file.omitted)]);

@@ -45,6 +45,10 @@ impl MessageOptions {
         self.log_level.unwrap_or(if is_parser { LogLevel::Error } else { usual })
     }
 
+    pub(super) fn asks_for_warnings(&self) -> bool {
+        self.debug || matches!(self.log_level, Some(LogLevel::Debug | LogLevel::Info | LogLevel::Warning))
+    }
+
     /// Redirects standard error to the log file, if one is given.
     ///
     /// # Errors

@@ -133,7 +133,9 @@ async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCo
         Command::Undrain(arguments) => return commands::undrain(selection, arguments).await,
         Command::Pause(arguments) => return commands::pause(selection, arguments).await,
         Command::Resume(arguments) => return commands::resume(selection, arguments).await,
-        Command::Generate(arguments) => commands::generate(selection, &arguments.options).await?,
+        Command::Generate(arguments) => {
+            commands::generate(selection, &arguments.options, invocation.messages.asks_for_warnings()).await?;
+        }
         Command::Local(_) => unreachable!("`local` runs as a daemon"),
         Command::Import(arguments) => commands::import(arguments).await?,
         Command::Dump => commands::dump(selection).await?,

@@ -38,7 +38,7 @@ fn warnings_about_the_whole_cluster_are_not_repeated_on_each_node() {
     let sandbox =
         with_parser(&CLUSTER.replace("[ { interval: 1s } ]", "[ { interval: 1s, producers: [ { regex: absent } ] } ]"));
     sandbox.run("maestro_ctrl generate c.yaml --output out").assert(0, &["will collect nothing"]);
-    let output = sandbox.run(AS_LDMSD_CALLS_IT);
+    let output = sandbox.run("maestro_ctrl generate c.yaml --daemon_name node-2");
     assert!(output.stdout.contains("\nstart name=meminfo ") && output.stderr.is_empty(), "{}", output.stderr);
 }
 
@@ -98,7 +98,7 @@ fn parser_reports_warnings_only_on_request() {
     let sandbox = with_parser(&CLUSTER.replace("schema: meminfo", "schema: memnfo"));
     assert_eq!(sandbox.run(AS_LDMSD_CALLS_IT).stderr, "");
     sandbox.run(&format!("{AS_LDMSD_CALLS_IT} -l WARNING")).assert(0, &["warning", "memnfo"]);
-    sandbox.run("maestro_ctrl -y c.yaml -n node-2").assert(0, &["warning", "memnfo"]);
+    sandbox.run("maestro_ctrl -y c.yaml -n node-2 -l warning").assert(0, &["warning", "memnfo"]);
 }
 
 #[test]
