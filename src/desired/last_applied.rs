@@ -116,10 +116,28 @@ impl LastApplied {
         self.sent.get(key).is_some_and(|sent| sent.digest == UNKNOWN_DIGEST)
     }
 
+    /// Returns whether the entry gives a producer or an updater attributes that no other one has.
+    pub(super) fn has_new_attributes(&self, entry: &AppliedEntry) -> bool {
+        match &entry.0 {
+            Entry::Sent { .. } => false,
+            Entry::Producer(_, given) => self.producers.contradicts_all(*given),
+            Entry::Updater(_, given) => self.updaters.contradicts_all(*given),
+        }
+    }
+
     /// Makes the record of the entry's object contradict every configuration.
     pub(crate) fn mark_unknown(&mut self, entry: AppliedEntry) {
         if let Entry::Sent { key, .. } = entry.0 {
             self.sent.insert(key, Sent::unknown());
+        }
+    }
+
+    /// Records that a change has begun, and may or may not have ended.
+    pub(crate) fn mark_begun(&mut self, entry: AppliedEntry) {
+        match entry.0 {
+            Entry::Sent { .. } => self.mark_unknown(entry),
+            // The object either does not exist or is in its new state.
+            Entry::Producer(..) | Entry::Updater(..) => self.enter(entry),
         }
     }
 
@@ -237,8 +255,7 @@ impl LastApplied {
                 Entry::Sent { .. } if any(&[Verb::Config]) && self.was_refused(&entry) => self.mark_unknown(entry),
                 // A plugin that was being removed is either gone or as it was.
                 Entry::Sent { .. } if any(&[Verb::Term]) => {}
-                // The object either does not exist or is in its new state.
-                Entry::Producer(..) | Entry::Updater(..) => self.enter(entry),
+                Entry::Producer(..) | Entry::Updater(..) => self.mark_begun(entry),
                 Entry::Sent { .. } if any(&[Verb::StrgpAdd]) => self.enter(entry),
                 Entry::Sent { .. } => {}
             }

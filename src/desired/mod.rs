@@ -127,5 +127,11 @@ pub fn changes(
     plugins.prune(true, &mut changes);
     updaters::changes(config, observed, last_applied, &to_delete, &mut changes);
     producers::start_standbys(config, observed, &to_delete, &mut changes);
+    // Attributes that the daemon has already do not wait, because a failover may need them.
+    for change in &mut changes {
+        if change.remember.as_ref().is_some_and(|entry| last_applied.has_new_attributes(entry)) {
+            change.write_ahead = WriteAhead::IfPossible;
+        }
+    }
     changes
 }

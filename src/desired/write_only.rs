@@ -131,6 +131,13 @@ impl AppliedAttributes {
         self.of(name).is_some_and(|known| known.contradicts(wanted))
     }
 
+    /// Returns whether the `wanted` attributes differ from all that are recorded, as they do after an edit. Without
+    /// a record, they are compared with the defaults.
+    pub(super) fn contradicts_all(&self, wanted: WriteOnlyAttributes) -> bool {
+        let mut known = std::iter::once(self.most.unwrap_or_default()).chain(self.others.values().copied());
+        known.all(|known| known.contradicts(wanted))
+    }
+
     /// Records that a producer has explicit values for the flagged limits, whoever set them.
     pub(super) fn record_limit_flags(&mut self, name: &Name, limits: LimitFlags) {
         if let Some(known) = self.of(name).filter(|known| known.limits.and(limits) != known.limits) {

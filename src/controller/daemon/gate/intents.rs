@@ -1,8 +1,8 @@
 //! Holds a change until the checkpoint shows that it has begun ([`WriteAhead`]).
 //!
-//! The checkpoint is written behind, so a killed maestro leaves the record of an earlier state. An *intent* replaces that
-//! record by "unknown" beforehand. The next maestro then recovers as it would from a broken connection. Earlier releases
-//! can read that value, but may unload the plugin.
+//! The checkpoint is written behind, so a killed maestro leaves the record of an earlier state. An *intent* marks the change
+//! as begun beforehand. The next maestro then recovers as it would from a broken connection. Earlier releases can read
+//! such a record, but may unload the plugin.
 
 use std::time::Duration;
 
@@ -50,7 +50,20 @@ impl Intents {
         };
     }
 
-    pub(super) fn wait_of(&self, change: &Change, now: MonoTime) -> Option<Wait> {
+    /// Returns the filter for the changes in their order. Any later change may need a producer or an updater, and so
+    /// waits with it.
+    pub(super) fn filter(&self, now: MonoTime) -> impl FnMut(&Change) -> Option<Wait> {
+        let mut earlier = None;
+        move |change| {
+            let own = self.wait_of(change, now);
+            if own.is_some() && matches!(change.subject, Subject::Producer(_) | Subject::Updater(_)) {
+                earlier.clone_from(&own);
+            }
+            own.or_else(|| earlier.clone())
+        }
+    }
+
+    fn wait_of(&self, change: &Change, now: MonoTime) -> Option<Wait> {
         let pending = self.unsaved()?;
         let until = match change.write_ahead {
             WriteAhead::No => return None,
@@ -79,7 +92,7 @@ impl Intents {
     /// Returns the record for the checkpoint.
     pub(in crate::controller::daemon) fn apply_to(&self, mut record: LastApplied) -> LastApplied {
         for entry in self.0.iter().flat_map(|pending| &pending.entries) {
-            record.mark_unknown(entry.clone());
+            record.mark_begun(entry.clone());
         }
         record
     }

@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | Adds a policy to a store that needs a configuration | That configuration | [`is_premature_policy`] |
 //! | Stops or starts a sampler plugin | A report that shows no hang | [`hung_plugins`] |
-//! | Would leave a plugin in a state that the next maestro cannot see | A write of the checkpoint | [`intents`] |
+//! | Would leave an object in a state that the next maestro cannot see | A write of the checkpoint | [`intents`] |
 //! | Was refused, or had no effect | Its retry | [`retries`] |
 //! | Removes an updater that is being replaced | The first tick of its successor, or a bridge for its pushes | [`succession`] |
 //! | Deletes metric sets | A gap between ticks, or the end of a store's updates | [`ticks`] |
@@ -88,7 +88,7 @@ impl Gate {
         reloads.into_iter().for_each(|restart| changes.add_unless_covered(restart));
         self.retries.set_needed(changes.due().chain(&starts), now);
         self.intents.review(changes.due(), now);
-        changes.hold(|change| self.intents.wait_of(change, now));
+        changes.hold(self.intents.filter(now));
         // A plugin that has stopped does not stay so because its reload waits for the checkpoint.
         starts.into_iter().for_each(|restart| changes.add_unless_covered(restart));
         changes.hold(|change| self.retries.wait_of(change, now));
