@@ -74,8 +74,9 @@ pub struct Session {
     stale: Scope,
     /// The metric sets of the last [`Message::QuerySets`]. They are queried with the next probe, so they delay nothing.
     requested_sets: Vec<String>,
-    /// Whether the last batch was a probe.
-    has_just_probed: bool,
+    batches_since_probe: u8,
+    /// Whether the last batch took longer than the deadline of a probe.
+    was_blocked: bool,
     /// The [`Message::ListSets`] that has not been sent yet.
     requested_listing: Option<SetListing>,
     queued_orders: VecDeque<QueuedRequest>,
@@ -128,7 +129,8 @@ impl Session {
             schedule: PollSchedule::new(now),
             stale: Scope::default(),
             requested_sets: Vec::new(),
-            has_just_probed: false,
+            batches_since_probe: 1,
+            was_blocked: false,
             requested_listing: None,
             queued_orders: VecDeque::new(),
             execution: None,

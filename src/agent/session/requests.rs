@@ -17,6 +17,9 @@ struct Request {
     commands: Vec<Command>,
 }
 
+/// A blocked aggregator answers one batch after each tick. Most of these go to its counters, which show its loss.
+const READINGS_PER_PROBE: u8 = 3;
+
 impl Session {
     /// Returns the next commands to send, or `None` if a batch is in flight or nothing is due. Call this after each
     /// input to the session.
@@ -37,7 +40,8 @@ impl Session {
             Purpose::ReadBack(_) => self.execution.as_ref().is_some_and(|execution| execution.has_slow_commands),
             _ => self.stage != Stage::Up,
         };
-        self.has_just_probed = matches!(purpose, Purpose::Probe { .. });
+        let is_probe = matches!(purpose, Purpose::Probe { .. });
+        self.batches_since_probe = if is_probe { 0 } else { self.batches_since_probe.saturating_add(1) };
         let batch = Batch { commands: commands.into(), directory };
         self.exchange = Some(Box::new(Exchange::new(purpose, batch.clone(), expects_slow_responses, now)));
         Some(batch)
@@ -70,7 +74,8 @@ impl Session {
     /// Returns whether a probe of metric sets goes before the other queries. A slow daemon always has one of those
     /// waiting, and only the probes reveal that one of its producers hangs.
     fn is_turn_of_probe(&self, now: MonoTime) -> bool {
-        !self.has_just_probed
+        let awaits_counters = self.requested_listing.as_ref().is_some_and(|listing| listing.include_fetches);
+        self.batches_since_probe >= if self.was_blocked && awaits_counters { READINGS_PER_PROBE } else { 1 }
             && !self.requested_sets.is_empty()
             && now >= self.schedule.next_probe()
             && self.queued_orders.iter().all(|queued| queued.order.changes.is_empty())

@@ -32,6 +32,7 @@ impl Session {
         let Exchange { purpose, batch, responses, directory, sent_at, .. } = *exchange;
         let directory = directory.unwrap_or_default();
         let duration = now - sent_at;
+        self.was_blocked = duration > self.settings.probe_deadline;
         if !matches!(purpose, Purpose::Probe { .. }) {
             for (command, response) in batch.commands.iter().zip(&responses) {
                 self.hazards.learn(command, response);

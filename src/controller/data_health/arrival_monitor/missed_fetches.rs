@@ -167,9 +167,13 @@ impl Account {
         let mut by_producer: BTreeMap<&Name, (u64, u64)> = BTreeMap::new();
         for set in sets {
             let CountedSet { producer, counts, .. } = set.counted;
-            let known = previous
-                .remove(set.name)
-                .filter(|known| known.producer == *producer && known.interval == set.interval && !set.was_disturbed);
+            let is_comparable = |known: &Ledger| {
+                known.producer == *producer
+                    && known.interval == set.interval
+                    && !set.was_disturbed
+                    && !(set.follows_boost && known.has_early_fetches(*counts))
+            };
+            let known = previous.remove(set.name).filter(is_comparable);
             let recorded = known.and_then(|mut ledger| Some((ledger.record(*counts, elapsed, now.mono)?, ledger)));
             let Some((entry, ledger)) = recorded else {
                 self.sets.insert(Arc::clone(set.name), Ledger::new(producer.clone(), set.interval, *counts, now.mono));

@@ -69,6 +69,11 @@ impl Ledger {
         Ledger { producer, interval, counts, since: now, read_at: now, missed_at: None, unconfirmed: None, stalled: 0 }
     }
 
+    /// Returns whether `counts` show fetches without a new sample since the previous reading.
+    pub(super) fn has_early_fetches(&self, counts: FetchCounts) -> bool {
+        counts.oversampled != self.counts.oversampled
+    }
+
     /// Takes in the counters, which the daemon has read `elapsed` after the previous ones. Returns `None` if the set has
     /// been looked up again, or another updater has fetched it meanwhile.
     pub(super) fn record(&mut self, counts: FetchCounts, elapsed: Duration, now: MonoTime) -> Option<Entry> {

@@ -22,6 +22,8 @@ pub(super) struct JudgedSet<'a> {
     pub(super) is_periodic: bool,
     /// Whether maestro has done something since the previous reading that raises the counters without a loss.
     pub(super) was_disturbed: bool,
+    /// Whether a regular fetch may have found a sample that a temporary updater had already fetched.
+    pub(super) follows_boost: bool,
 }
 
 /// `previous_reading` is when the aggregator's counters were last read.
@@ -65,16 +67,16 @@ pub(super) fn judged_sets<'a>(
         let plugin = report.plugin.as_ref().and_then(|instance| plugin_of(state, sampler, instance));
         let is_periodic =
             source == sampler && plugin.is_some_and(|plugin| plugin.library().expectation() == Expectation::Periodic);
-        // The next regular fetch finds the sample that a temporary updater has already fetched.
         let is_recent = |time: MonoTime| time + interval >= previous_reading;
-        let was_boosted = daemon.view().producers.get(&counted.producer)?.boosted_until.is_some_and(is_recent);
+        let boosted_until = daemon.view().producers.get(&counted.producer)?.boosted_until;
+        let follows_boost = boosted_until.is_some_and(is_recent);
         // A plugin that maestro has had to start or change has not taken all its samples.
         let was_changed = state.daemons.of(sampler).is_some_and(|view| is_recent(view.responsiveness.given_work_at));
-        let was_disturbed = has_overlapped || was_boosted || was_changed;
+        let was_disturbed = has_overlapped || boosted_until >= Some(previous_reading) || was_changed;
         (is_due_at_each_fetch
             && plugin.is_none_or(|plugin| plugin.buffered_samples() == 1)
             && !state.is_drained_sampler(sampler))
-        .then_some(JudgedSet { name, counted, sampler, interval, is_periodic, was_disturbed })
+        .then_some(JudgedSet { name, counted, sampler, interval, is_periodic, was_disturbed, follows_boost })
     };
     let selected_once = |set: &&CountedSet| selections[&*set.instance] == 1 && !with_set_groups.contains(&set.producer);
     stats.0.iter().filter(selected_once).filter_map(judge).collect()

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use super::ledger::{Gap, Misses};
 use crate::util::{MonoTime, Name, NameSet};
 
-/// A loss is lasting once it has shown in this many readings. A single interruption shows in at most two.
+/// A loss is lasting once it has shown in this many readings in a row, or at this many separate times. A single
+/// interruption shows in at most two readings, which follow each other.
 const OCCASIONS: usize = 3;
 /// Some of the newest readings with misses may never be confirmed.
 const MAX_READINGS: usize = 3 * OCCASIONS;
@@ -18,7 +19,8 @@ pub(super) struct Occasion {
     /// The time of the previous reading.
     pub(super) after: MonoTime,
     pub(super) seen_at: MonoTime,
-    /// The value of [`Trend::due`] after this reading.
+    /// The values of [`Trend::readings`] and [`Trend::due`] after this reading.
+    reading: usize,
     due: u64,
     pub(super) lost: Misses,
     pub(super) samplers: NameSet,
@@ -26,6 +28,7 @@ pub(super) struct Occasion {
 
 #[derive(Debug, Default)]
 pub(super) struct Trend {
+    readings: usize,
     /// The number of all fetches that were due.
     due: u64,
     /// When that number last rose.
@@ -39,6 +42,7 @@ impl Trend {
     /// no occasion: among many sets, they would make every single interruption look lasting.
     #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     pub(super) fn add(&mut self, due: u64, suspected: u64, threshold: f64, now: MonoTime) {
+        self.readings += 1;
         if due > 0 {
             (self.due, self.due_at) = (self.due + due, now);
         }
@@ -47,7 +51,8 @@ impl Trend {
                 self.occasions.pop_front();
             }
             let (lost, samplers) = (Misses::default(), NameSet::default());
-            self.occasions.push_back(Occasion { after: now, seen_at: now, due: self.due, lost, samplers });
+            let (reading, due) = (self.readings, self.due);
+            self.occasions.push_back(Occasion { after: now, seen_at: now, reading, due, lost, samplers });
         }
     }
 
@@ -61,10 +66,15 @@ impl Trend {
 
     /// Updates whether the loss is lasting. It begins at a share of `threshold`, and ends below half of that.
     pub(super) fn review(&mut self, threshold: f64, now: MonoTime) {
-        let goes_on = self.occasions.back().is_some_and(|newest| newest.seen_at == now);
-        let has_recurred = self.recent().count() + usize::from(goes_on) >= OCCASIONS;
         let least = if self.is_lasting { threshold / 2.0 } else { threshold };
-        self.is_lasting = (self.is_lasting || has_recurred) && self.share() >= least && !self.has_ended();
+        self.is_lasting = (self.is_lasting || self.has_recurred(now)) && self.share() >= least && !self.has_ended();
+    }
+
+    fn has_recurred(&self, now: MonoTime) -> bool {
+        let with_loss = self.occasions.iter().filter(|occasion| occasion.lost.total() > 0 || occasion.seen_at == now);
+        let readings: Vec<usize> = with_loss.map(|occasion| occasion.reading).collect();
+        let runs = || readings.chunk_by(|earlier, later| earlier + 1 == *later);
+        runs().count() >= OCCASIONS || runs().any(|run| run.len() >= OCCASIONS)
     }
 
     pub(super) fn is_lasting(&self) -> bool {
@@ -123,5 +133,11 @@ mod tests {
     fn single_interruption_among_stray_misses_is_not_lasting() {
         assert!(!becomes_lasting(&[1, 2, 1, 30_000, 20_000, 1, 1, 3]));
         assert!(becomes_lasting(&[1, 3_000, 3_000, 3_000]));
+    }
+
+    #[test]
+    fn two_interruptions_are_not_lasting_and_three_are() {
+        assert!(!becomes_lasting(&[30_000, 20_000, 0, 0, 30_000, 20_000, 0]));
+        assert!(becomes_lasting(&[30_000, 20_000, 0, 30_000, 0, 30_000]));
     }
 }
