@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::alerts::Alert;
-use self::comparison::{Comparison, compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
+use self::comparison::{compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
 use self::file_columns::FileColumns;
 use self::hidden_sets::HiddenSets;
 use self::missed_fetches::MissedFetches;
@@ -125,8 +125,8 @@ pub(in crate::controller) struct Evaluation {
     pub(in crate::controller) endings: Endings,
     pub(in crate::controller) events: Vec<ClusterEvent>,
     pub(in crate::controller) inquiries: Vec<(Name, Inquiry)>,
-    /// The storage policies that cannot be checked, by group.
-    pub(in crate::controller) unverified: BTreeMap<Name, Vec<Finding>>,
+    /// The storage policies that cannot be checked or would fail after a failover, by group.
+    pub(in crate::controller) findings: BTreeMap<Name, Vec<Finding>>,
     /// The metric sets that have reached each group.
     pub(in crate::controller) arrived: BTreeMap<Name, ArrivedSets>,
     /// The connections on which the fetch of a metric set never completes.
@@ -295,19 +295,18 @@ impl ArrivalMonitor {
         let previous_suspects = std::mem::take(&mut self.suspects);
         let routes = Routes::of(&state.site.cluster, &state.site.relations);
         let mut arrived = BTreeMap::new();
-        let (mut intakes, mut unverified) = (Vec::new(), BTreeMap::new());
+        let (mut intakes, mut findings) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
         let mut changed_columns = Vec::new();
         for (group, planner) in planners {
-            let comparison = compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived);
-            let Comparison { mut missing, arrived: arrived_here, intakes: intakes_here, changed_columns: columns } =
-                comparison;
-            unverified.insert(group.clone(), policy_facts::unverified(state, &intakes_here, &arrived_here));
-            intakes.extend(intakes_here);
-            arrived.insert(group, arrived_here);
-            changed_columns.extend(columns);
-            missing.extend(self.hidden_sets.find(state, group, now.mono));
-            missing_by_group.push((group, planner, missing));
+            let mut here = compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived);
+            here.findings.extend(policy_facts::unverified(state, &here.intakes, &here.arrived));
+            findings.insert(group.clone(), here.findings);
+            intakes.extend(here.intakes);
+            arrived.insert(group, here.arrived);
+            changed_columns.extend(here.changed_columns);
+            here.missing.extend(self.hidden_sets.find(state, group, now.mono));
+            missing_by_group.push((group, planner, here.missing));
         }
         let explained = missing_by_group.iter().flat_map(|(.., missing)| missing).map(|each| Arc::clone(&each.set));
         let mut undelivered = self.undelivered_sets.find(state, &routes, &arrived, &explained.collect(), now.mono);
@@ -347,7 +346,7 @@ impl ArrivalMonitor {
             endings,
             events,
             inquiries,
-            unverified,
+            findings,
             arrived,
             stuck,
             groups_to_replan,

@@ -72,6 +72,14 @@ fn is_pulled(level: &Level<'_>, set: &str, copy: &SetCopy) -> Option<bool> {
     level.routes.is_pulled(level.name, &copy.producer, SetIdentity { name: set, schema: &copy.schema })
 }
 
+/// Returns whether a producer that the file does not list has advertised itself from the host of one of the group's
+/// aggregators. If it offers the name of another producer's set, it is that aggregator with its copy.
+fn is_own_aggregator(level: &Level<'_>, producer: &Name) -> bool {
+    let is_unlisted = level.group.producers.get(producer).is_some_and(|found| found.daemon == *producer);
+    let mut members = level.group.aggregators.iter().filter_map(|member| level.cluster.daemons.get(member));
+    is_unlisted && producer.rsplit_once(':').is_some_and(|(host, _)| members.any(|member| member.host == host))
+}
+
 /// An aggregator's copy of a metric set, together with that aggregator.
 struct LocatedCopy<'a> {
     set: &'a Arc<str>,
@@ -157,7 +165,7 @@ impl SetCheck<'_> {
         let mut samplers = self
             .copies
             .iter()
-            .filter(|located| located.copy.is_known)
+            .filter(|located| located.copy.is_known && !is_own_aggregator(self.level, &located.copy.producer))
             .filter_map(|located| self.sampler_of(located.copy));
         let Some(first) = samplers.next() else { return false };
         samplers.any(|sampler| sampler != first)

@@ -69,9 +69,9 @@ impl Controller {
         for (aggregator, inquiry) in evaluation.inquiries {
             self.inquire(aggregator, inquiry, now);
         }
-        for (group, unverified) in evaluation.unverified {
+        for (group, of_policies) in evaluation.findings {
             if let Some(mut findings) = self.group_audit.audit(&self.state, &group, &evaluation.arrived) {
-                findings.extend(unverified);
+                findings.extend(of_policies);
                 self.conditions.replace(Location::Group(group), findings, now.mono);
             }
         }

@@ -207,6 +207,19 @@ conditions! {
         }
     }
 
+    /// A storage policy without metric sets has kept other metrics than the rest of its group stores.
+    SPARE_STORE_MISMATCH = SpareStoreMismatch { aggregators: NameSet, policy: Name } => {
+        let places = list(aggregators);
+        Condition::warning(format!("storage policy {policy} would store nothing on {places} after a failover"))
+            .advice(
+                "The policy keeps the metrics of its first set there, and the sets have changed since. Give it a new \
+                 `container`.",
+            )
+            .resolution(format!("storage policy {policy} no longer has outdated metrics on {places}"))
+            .affecting(aggregators)
+            .object(policy)
+    }
+
     /// A storage policy selects metrics by name, and metric sets lack one of them.
     STORE_METRIC_MISSING = StoreMetricMissing {
         site: StoreSite,

@@ -425,6 +425,10 @@ impl Examples {
             "found DECOMPOSITION_CHANGED /rows.json",
         );
         self.add(
+            SpareStoreMismatch { aggregators: only("top"), policy: "mem".into() },
+            "found SPARE_STORE_MISMATCH mem",
+        );
+        self.add(
             DuplicateStoragePolicies { aggregators: only("top"), policies: only("old") },
             "found DUPLICATE_STORAGE_POLICIES",
         );

@@ -10,9 +10,10 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::PluginFault;
 use crate::controller::data_health::{
     Arrived, Cause, Demand, Intake, Level, ListOrigin, Missing, MissingSets, Shape, current_columns, find_missing_sets,
-    group_by_cause, memory_warning,
+    group_by_cause, memory_warning, mismatched_spares,
 };
 use crate::controller::facts::copies::{Columns, SetCopies};
+use crate::controller::facts::finding::Finding;
 use crate::controller::facts::update_schedule::fetch_interval;
 use crate::controller::state::{ClusterState, Connection};
 use crate::desired::is_made_by_maestro;
@@ -27,6 +28,7 @@ pub(super) struct Comparison {
     pub(super) missing: Vec<Missing>,
     pub(super) arrived: ArrivedSets,
     pub(super) intakes: Vec<Intake>,
+    pub(super) findings: Vec<Finding>,
     /// The columns of each aggregator's store tables, if they differ from the recorded ones.
     pub(super) changed_columns: Vec<(Name, Columns)>,
 }
@@ -92,7 +94,8 @@ pub(super) fn compare_with_upstream(
         let columns = current_columns(&level, aggregator, copies, &arrived, &intakes);
         (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
     });
-    Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes }
+    let findings = mismatched_spares(&level, &intakes);
+    Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes, findings }
 }
 
 fn foreign_updaters<'a>(
