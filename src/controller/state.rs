@@ -1,6 +1,6 @@
 //! The state that all components of the controller read. Only [`crate::controller::routing`] changes it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -150,6 +150,18 @@ impl ClusterState {
         groups.extend(self.site.relations.all_upstream_groups(group));
         let others = groups.into_iter().flat_map(|group| self.members(group)).filter_map(|name| self.daemons.get(name));
         others.filter(|other| other.is_up()).map(|other| other.rescheduled(&self.site, now)).max().unwrap_or_default()
+    }
+
+    /// Updates the ticks at which stores on the development branch fetch, although the configuration no longer has them.
+    pub(super) fn update_outdated_ticks(&mut self) {
+        let mut outdated = BTreeSet::new();
+        for (name, group) in self.site.cluster.groups.iter().filter(|(_, group)| !group.stores.is_empty()) {
+            let members = group.aggregators.iter().filter_map(|member| self.daemons.get(member));
+            let fragile = members.filter(|member| member.is_up() && member.observed().is_development_branch);
+            let running = fragile.flat_map(|member| member.running_ticks());
+            outdated.extend(running.filter(|ticks| !self.schedule.has_ticks(name, *ticks)));
+        }
+        self.schedule.outdated = outdated;
     }
 
     /// Returns the producer of a connection; `None` if the aggregator's group does not have it.

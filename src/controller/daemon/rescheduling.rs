@@ -3,8 +3,8 @@
 
 use super::Reconciler;
 use super::gate::{Rescheduled, has_other_offset};
-use crate::config::model::{Updater, UpdaterMode};
-use crate::desired::IndexedCluster;
+use crate::config::model::{Ticks, Updater, UpdaterMode};
+use crate::desired::{BoostConfig, IndexedCluster, is_made_by_maestro};
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::util::{Now, WallTime};
 
@@ -26,6 +26,15 @@ impl Reconciler {
         } else {
             Rescheduled::Since(self.updaters_running_since(now))
         }
+    }
+
+    /// Returns the ticks of the regular updaters that maestro has created, whatever the configuration says now.
+    pub(in crate::controller) fn running_ticks(&self) -> impl Iterator<Item = Ticks> {
+        let own = self.regular_updaters().filter(|found| is_made_by_maestro(&found.name));
+        own.filter(|found| !found.name.starts_with(BoostConfig::PREFIX) && found.interval_us > 0).filter_map(|found| {
+            let offset_us = found.offset_us?.rem_euclid(found.interval_us).unsigned_abs();
+            Some(Ticks { offset_us, interval_us: found.interval_us.unsigned_abs() })
+        })
     }
 
     pub(super) fn updaters_running_since(&self, now: Now) -> WallTime {

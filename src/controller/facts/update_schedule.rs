@@ -43,6 +43,8 @@ pub(in crate::controller) struct UpdateSchedule {
     exact: BTreeMap<Name, ExactTiming>,
     /// The fetches of each group that receives no samples at other times.
     fetches: BTreeMap<Name, Vec<Fetch>>,
+    /// The ticks of an earlier configuration at which a store that a deletion can crash still fetches.
+    pub(in crate::controller) outdated: BTreeSet<Ticks>,
 }
 
 impl UpdateSchedule {
@@ -102,6 +104,10 @@ impl UpdateSchedule {
     /// Returns the latest tick of a group's own updaters.
     pub(in crate::controller) fn last_tick(&self, group: &Name, time: WallTime) -> Option<WallTime> {
         self.fetches.get(group)?.iter().map(|fetch| time - fetch.ticks.since_last(time)).max()
+    }
+
+    pub(in crate::controller) fn has_ticks(&self, group: &Name, ticks: Ticks) -> bool {
+        self.groups.get(group).is_some_and(|all| all.contains(&ticks))
     }
 
     /// Returns the longest interval of the updaters that fetch a group's sets, on any level.

@@ -83,7 +83,8 @@ fn until_gap(sets: usize, context: GateContext<'_>) -> Duration {
     let GateContext { site, schedule, now, .. } = context;
     // A process that was suspended first serves the fetches that have queued up meanwhile.
     let catch_up = context.up_since + TICK_MARGIN - now.mono;
-    let ticks = schedule.ticks_affecting(&site.relations, context.daemon);
+    let mut ticks = schedule.ticks_affecting(&site.relations, context.daemon);
+    ticks.extend(&schedule.outdated);
     catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks, sets)
 }
 
