@@ -77,7 +77,7 @@ impl ConnectionRepair {
         connections.retain(|connection| state.daemons.manages(&connection.aggregator));
         let mut repairs = Vec::new();
         for connection in connections {
-            if connection.aggregator != *daemon && was_started_when_dead(state, &connection) {
+            if connection.aggregator != *daemon && cannot_be_probed(state, &connection, daemon) {
                 repairs.push(reconnect(state, connection.aggregator, [connection.producer].into()));
             } else {
                 self.suspects.insert(connection.clone(), now);
@@ -169,11 +169,12 @@ enum Liveness {
     Undecided,
 }
 
-/// Returns whether an advertised producer may have been started on a connection that was dead already. It then has no
-/// metric sets, so no fetch can reveal that, and a restart loses nothing.
-fn was_started_when_dead(state: &ClusterState, connection: &Connection) -> bool {
+/// Returns whether a connection to `source` may be dead although no fetch can reveal that, because it has no metric
+/// sets. A restart loses nothing. Other sources are left out, because their sets may be about to appear.
+fn cannot_be_probed(state: &ClusterState, connection: &Connection, source: &Name) -> bool {
     let view = state.daemons.running(&connection.aggregator, &connection.producer);
-    view.is_some_and(|view| view.is_advertised && view.state() == CollectionState::NoSets)
+    let is_idle_aggregator = state.is_aggregator(source) && !state.has_work(source);
+    view.is_some_and(|view| (view.is_advertised || is_idle_aggregator) && view.state() == CollectionState::NoSets)
 }
 
 /// Judges a connection by the fetches observed since it became suspect.

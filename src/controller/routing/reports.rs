@@ -80,8 +80,9 @@ impl Controller {
         if let Some(drain) = exemptions::ended_drain(&self.state, daemon, has_restarted, down_since) {
             self.actions.push(Action::EndDrain { daemon: daemon.clone(), drain });
         }
+        let was_silent = self.failure_detector.has_timed_out(daemon);
         self.clear_suspicion(daemon, may_have_lost);
-        if was_down {
+        if was_down || was_silent {
             self.probe_for_dead_connections(daemon, now);
         }
         if was_down || has_restarted {

@@ -92,7 +92,10 @@ impl Attempt {
         // `ExponentialBackoff` does not fit: the limits depend on the result, so the previous delay is doubled instead.
         let delay = match &previous {
             Some(previous) if previous.delays(change) => {
-                previous.delay.saturating_mul(2).clamp(initial_delay, max_delay)
+                // The removal of a stopped boost can wait, and must leave a slow daemon time for the probes.
+                let retry_time =
+                    if matches!(change.subject, Subject::Boost(_)) { now - previous.retry_at } else { Duration::ZERO };
+                previous.delay.max(retry_time).saturating_mul(2).clamp(initial_delay, max_delay)
             }
             _ => initial_delay,
         };
