@@ -516,13 +516,20 @@ impl PendingHandover<'_> {
             Some(tick) => now.mono + (tick - now.wall),
             None => start + regular_update_delay(context),
         };
-        if self.all_successors(|view| view.boosted_until > Some(start)) {
+        let fetched_at = if self.all_successors(|view| view.boosted_until > Some(start)) {
             now.mono
         } else if !handover.is_planned() && self.all_successors(|view| view.flow.age.is_some()) {
             by_regular_updaters.min(ready_since + BOOSTED_UPDATE_DELAY)
         } else {
             by_regular_updaters
-        }
+        };
+        // A paused aggregator gets no boost, so its own tick must look the sets up.
+        let successors = self.state.successors(context.group, &self.key.producer);
+        let paused: Vec<_> = successors.into_iter().map(|(_, owner)| context.paused_downstream(owner)).collect();
+        let ticks = paused.iter().flatten().filter_map(|aggregator| {
+            context.schedule.next_slow_tick(context.site.relations.group_of(aggregator)?, now.wall_at(start))
+        });
+        ticks.map(|tick| now.mono + (tick + TICK_MARGIN - now.wall)).fold(fetched_at, MonoTime::max)
     }
 
     /// Returns whether the producer, or each of its parts if it is split, meets a condition on its new owner.

@@ -28,6 +28,8 @@ pub(super) struct Link<'a> {
     updaters: &'a [Updater],
     /// When the aggregator had looked the moving sets up on this path, unless their names were taken.
     looked_up_by: MonoTime,
+    /// Since when this path has offered the moving sets, if that is known.
+    offered_since: Option<MonoTime>,
 }
 
 /// An aggregator that collects the moving sets.
@@ -37,6 +39,14 @@ pub(super) struct Owner<'a> {
     pub(super) ready_since: MonoTime,
 }
 
+impl Owner<'_> {
+    /// An aggregator that maestro could not reach may have had its sets for much longer than the view shows.
+    fn offered_since(self, context: PlanContext<'_>) -> Option<MonoTime> {
+        let returned_at = context.views.up(self.name).and_then(|view| view.since);
+        Some(self.ready_since).filter(|since| Some(*since) > returned_at)
+    }
+}
+
 /// Returns the links on which the path from the `previous` owner meets that of a successor. There is no race where the
 /// successor's sets had been looked up before the previous owner had any.
 pub(super) fn contested_links<'a>(
@@ -44,9 +54,7 @@ pub(super) fn contested_links<'a>(
     previous: Owner<'a>,
     successors: impl Iterator<Item = Owner<'a>>,
 ) -> Vec<Link<'a>> {
-    // An aggregator that maestro could not reach may have had its sets for much longer than the view shows.
-    let returned_at = context.views.up(previous.name).and_then(|view| view.since);
-    let offered_since = Some(previous.ready_since).filter(|since| Some(*since) > returned_at);
+    let offered_since = previous.offered_since(context);
     let rivals = successors.flat_map(|owner| links_from(context, owner));
     let rivals: Vec<Link<'_>> = rivals.filter(|link| Some(link.looked_up_by) > offered_since).collect();
     let mut links = links_from(context, previous);
@@ -63,7 +71,7 @@ fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
     // An aggregator that maestro cannot reach may still be passing the sets on.
     let may_carry_sets = |hop: &Hop<'_>| !context.views.is_up(hop.aggregator) || carrying_view(hop).is_some();
     let mut has_sets_by = BTreeMap::from([(owner.name, owner.ready_since)]);
-    let mut links = Vec::new();
+    let (mut links, offered_since) = (Vec::new(), owner.offered_since(context));
     for hop in downstream::walk(context.site, owner.name, Edges::Configured, may_carry_sets) {
         let Hop { upstream, aggregator, producer } = hop;
         let mut looked_up_by = has_sets_by[upstream];
@@ -71,7 +79,7 @@ fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
             let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
             let connected_at = view.connection_since.filter(|_| view.is_connected).unwrap_or(context.now.mono);
             looked_up_by = looked_up_by.max(connected_at) + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
-            links.push(Link { upstream, aggregator, producer, view, updaters, looked_up_by });
+            links.push(Link { upstream, aggregator, producer, view, updaters, looked_up_by, offered_since });
         }
         has_sets_by.entry(aggregator).or_insert(looked_up_by);
     }
@@ -88,7 +96,24 @@ impl Link<'_> {
             coverages.iter().any(|coverage| coverage.as_ref().is_none_or(covers))
         };
         let mut unready = found.into_iter().flat_map(|found| &found.sets).filter(|set| !set.state.is_ready());
+        let taken = LazyCell::new(|| self.names_taken_earlier(context));
         !self.view.is_connected
-            || unready.any(|set| moving.contains(&*set.instance) && is_fetched(&set.instance, &set.schema))
+            || unready.any(|set| {
+                moving.contains(&*set.instance)
+                    && is_fetched(&set.instance, &set.schema)
+                    && !taken.contains(&*set.instance)
+            })
+    }
+
+    /// Returns the sets that other producers have held since before this path offered any. A lookup of those fails at
+    /// once, which does no harm.
+    fn names_taken_earlier<'c>(&self, context: PlanContext<'c>) -> HashSet<&'c str> {
+        let is_older = |producer: &Name| {
+            let view = context.views.running(self.aggregator, producer);
+            view.is_some_and(|view| Some(view.ready_since + MAX_OBSERVATION_DELAY) < self.offered_since)
+        };
+        let producers = context.views.observed(self.aggregator).into_iter().flat_map(|observed| &observed.producers);
+        let sets = producers.filter(|(name, _)| is_older(name)).flat_map(|(_, found)| &found.sets);
+        sets.filter(|set| set.state.is_ready()).map(|set| &*set.instance).collect()
     }
 }
