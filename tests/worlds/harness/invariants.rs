@@ -30,7 +30,7 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 26] = [
+pub(crate) const FINDINGS: [Code; 27] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -51,6 +51,7 @@ pub(crate) const FINDINGS: [Code; 26] = [
     metric_sets::UpdaterOffsetConflict::CODE,
     plugins::PluginTooSlow::CODE,
     storage::DecompositionChanged::CODE,
+    storage::SpareStoreMismatch::CODE,
     storage::StoreChangeBlocked::CODE,
     storage::StoreColumnsChanged::CODE,
     storage::StoreNeedsRestart::CODE,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use maestro::config::model::{AggregatorGroup, MatchField, Producer, SetMatch, Updater};
+use maestro::report::catalog::storage::SpareStoreMismatch;
 use maestro::report::status::{DaemonState, Verdict};
 use maestro::simulation::PosixRegex;
 use maestro::simulation::daemon::MetricSet;
@@ -151,6 +152,10 @@ impl World {
         let (mut before, alarms, begin_us) = (self.flow(), self.reported_losses(), self.now_us());
         let stranded = self.stranded_samplers(aggregator);
         before.sets.retain(|_, (sampler, _)| !stranded.contains(sampler));
+        // Only the operator can give a policy another container, so the status must have asked for that.
+        let findings = self.joined_status().findings;
+        let outdated = findings.iter().filter(|condition| condition.code == SpareStoreMismatch::CODE);
+        before.stored.retain(|(policy, _)| outdated.clone().all(|condition| condition.object != *policy));
         self.begin_fault(aggregator, fault);
         self.run_for(FAILOVER_US + 2 * self.slowest_us());
         let deadline_us = begin_us + DEADLINE_US + 5 * self.slowest_us();

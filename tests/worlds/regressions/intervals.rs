@@ -324,3 +324,55 @@ fn crash_below_three_levels_at_250_ms_keeps_the_loss_table() {
         "#,
     );
 }
+
+#[test]
+fn pause_of_a_store_during_a_drain_loses_nothing() {
+    replay(
+        judge_two_faults,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 2
+            is_auto: false
+            interval_us: 20000000
+            reconnect_s: 1
+            advertises: false
+        version: V44
+        variant: Advertise
+        latencies: 24086606
+        faults:
+          - { at: 73.815536, until: 84.478267, fault: Drained, on: [agg-1] }
+          - { at: 73.846767, until: 102.272888, fault: Paused, on: [top-2] }
+        healed: 172.272888
+        "#,
+    );
+}
+
+#[test]
+fn reset_of_an_idle_aggregator_leaves_no_dead_connection() {
+    replay(
+        judge_two_faults,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 2
+            tops: 2
+            levels: 2
+            is_auto: false
+            interval_us: 1000000
+            reconnect_s: 20
+            advertises: false
+        version: Main
+        variant: Peers
+        latencies: 64086465
+        faults:
+          - { at: 22.024403, until: 22.486517, fault: WithoutPower, on: [agg-2] }
+          - { at: 25.150033, until: 26.525558, fault: WithoutPower, on: [agg-2] }
+        healed: 58.525558
+        "#,
+    );
+}

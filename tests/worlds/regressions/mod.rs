@@ -2,6 +2,7 @@
 
 mod by_sets;
 mod daemon_faults;
+mod edits;
 mod initial_states;
 mod instances;
 mod intervals;

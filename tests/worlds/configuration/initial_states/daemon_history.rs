@@ -2,6 +2,7 @@
 
 use maestro::controller::CheckpointEntries;
 use maestro::ldmsd::Command;
+use maestro::report::catalog::storage::SpareStoreMismatch;
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 use proptest::prelude::*;
@@ -168,7 +169,7 @@ impl InitialState {
         // The states are drawn with and without advertisers, and with commands that name producers.
         let mut world = World::in_variant(self.latencies, self.version, Variant::Peers, self.first.0.cluster());
         // Random configurations have mistakes, which maestro rightly reports.
-        world.history.expected_findings = [MISTAKES.as_slice(), &LEFTOVERS].concat();
+        world.history.expected_findings = [MISTAKES.as_slice(), &LEFTOVERS, &[SpareStoreMismatch::CODE]].concat();
         world.begin(&self.first);
         for step in &self.steps {
             match step {

@@ -170,8 +170,11 @@ fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<
     let lost: usize = shape.lost(world, during_us).values().map(Vec::len).sum();
     let reported: u64 = world.history.events.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
     let tolerance = shape.nodes * episodes.iter().filter(|episode| episode.is_failure()).count();
+    // Beside a loss that is reported as unknown, the others are a lower bound.
+    let is_partial = world.history.events.iter().any(|(_, event)| event.is_loss_unknown);
+    let error = if is_partial { (reported as usize).saturating_sub(lost) } else { lost.abs_diff(reported as usize) };
     // The losses of handovers at short intervals are not reported.
-    let is_wrong = shape.interval_us >= SECOND_US && lost.abs_diff(reported as usize) > tolerance;
+    let is_wrong = shape.interval_us >= SECOND_US && error > tolerance;
     is_wrong.then(|| format!("{lost} samples were lost, and {reported} reported"))
 }
 

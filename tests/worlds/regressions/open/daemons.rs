@@ -1,116 +1,106 @@
 //! Histories after which a daemon keeps a wrong state.
 
 use crate::configuration::initial_states::judge_initial_state;
-use crate::configuration::initial_states::judge_maestros_own_state;
+use crate::dry_run::takeover::judge_takeover;
 use crate::harness::replay::replay;
+use crate::reporting::truth::judge_truth;
 
 #[test]
-#[ignore = "its policy keeps the metrics of its first set, and nothing reports that before the failover"]
-fn drained_store_that_has_seen_earlier_metrics_can_take_over() {
+#[ignore = "ldmsd cannot replace the listener, and the aggregator stays a candidate for a failover"]
+fn aggregator_with_a_foreign_listener_takes_over() {
     replay(
         judge_initial_state,
         r#"
-        version: V45
-        latencies: 78171347
+        version: V44
+        latencies: 86278513
         first:
           -
-            peers: 2
-            splits_last_peer: true
+            peers: 4
             port: 10003
             reconnect: "1s"
-            updaters:
-              - { interval: "2s", offset: "100ms", mode: onchange, perm: "0750", sets: [["^node", inst], [v, schema]] }
-            plugins: [[vmstat, "2s", "50ms"]]
-            schema: meminfo
-            config: "{ schema : SCHEMA }"
-          - { drained: null, standby: false }
-        steps:
-          - { Pass: { interrupted: null } }
-        last:
-          -
-            peers: 3
-            port: 10002
-            reconnect: "2s"
-            updaters: [{ interval: "1s", offset: "0s", mode: push, sets: [[meminfo, schema]] }]
-            store:
-              library: store_csv
-              container: c1
-              selection: "schema : meminfo"
-              flush: "10s"
-              perm: "0750"
-              path: "/one"
-            plugins: [[meminfo, "1s", "0s"], [meminfo, "1s", "50ms"]]
+            updaters: [{ interval: "2s", offset: "100ms", mode: pull, perm: "0770", sets: [[".*", inst]] }]
+            plugins: [[vmstat, "1s", "50ms"], [meminfo, "1s", "50ms"]]
             schema: meminfo
             config: "'schema=SCHEMA'"
           - { drained: aggregator-2, standby: false }
+        steps:
+          - { Foreign: [aggregator-1, "prdcr_listen_add name=listen regex=^x"] }
+        last:
+          -
+            peers: 3
+            port: 10003
+            reconnect: "1s"
+            updaters: [{ interval: "1s", offset: "100ms", mode: pull, perm: "0770", sets: [[".*", inst]] }]
+            listener: "^node"
+            plugins: [[meminfo, "2s", "50ms"], [meminfo, "2s", "0s"]]
+            schema: other
+            config: "'schema=SCHEMA'"
+            advertises: "1s"
+          - { drained: aggregator-1, standby: false }
         last_maestro: NewWithCheckpoint
         "#,
     );
 }
 
 #[test]
-#[ignore = "the checkpoint predates the producers, and ldmsd does not report their `perm`"]
-fn permission_of_a_killed_maestro_is_reverted_with_its_edit() {
+#[ignore = "the policy has a name prefix there; it is not traced whether maestro or the oracle is wrong"]
+fn takeover_of_a_shared_aggregator_stores_its_sets() {
     replay(
-        judge_maestros_own_state,
+        judge_takeover,
         r#"
-        version: V44
-        latencies: 7660001
-        first:
-          -
+        version: V45
+        variant: Peers
+        latencies: 9210371
+        origin: GeneratedFiles
+        earlier:
+          Drawn:
             peers: 4
-            port: 10003
-            reconnect: "2s"
-            updaters: [{ interval: "1s", offset: "100ms", mode: onchange, sets: [] }]
-            plugins: [[vmstat, "1s", "0s"], [meminfo, "1s", "0s"]]
+            splits_last_peer: true
+            port: 10002
+            reconnect: "1s"
+            updaters:
+              - { interval: "1s", offset: "100ms", mode: push, perm: "0770", sets: [["^node", inst], [v, schema]] }
+            listener: ""
+            plugins: [[meminfo, "1s", "0s"], [meminfo, "2s", "50ms"]]
             schema: meminfo
             config: "'schema=SCHEMA'"
-          - { drained: null, standby: true }
-        steps:
-          -
-            RestartWithCheckpoint:
-              -
-                peers: 3
-                port: 10002
-                reconnect: "2s"
-                rail: 2
-                unreported_option: "perm : '0770'"
-                updaters:
-                  - { interval: "1s", offset: "100ms", mode: onchange, sets: [[meminfo, schema]] }
-                  -
-                    interval: "2s"
-                    offset: "100ms"
-                    mode: onchange
-                    producers: "node-[2-3]-ep"
-                    perm: "0770"
-                    sets: []
-                subscribes: true
-                listener: ""
-                plugins: [[vmstat, "1s", "50ms"], [vmstat, "2s", "50ms"]]
-                schema: meminfo
-                config: "'schema=SCHEMA'"
-                advertises: "1s"
-              - { drained: null, standby: true }
-          - { Wait: { us: 1200000 } }
-          -
-            Reconfigure:
-              -
-                peers: 3
-                splits_last_peer: true
-                port: 10003
-                reconnect: "2s"
-                unreported_option: "perm : '0750'"
-                updaters: [{ interval: "2s", mode: onchange, perm: "0770", sets: [[".*", inst]] }]
-                subscribes: true
-                plugins: [[meminfo, "1s", "0s"]]
-                schema: meminfo
-                config: "{ schema : SCHEMA }"
-                environment: "B=1"
-              - { drained: null, standby: true }
-        last:
-          - null
-          - { drained: null, standby: false }
-        last_maestro: NewWithCheckpoint
+        later:
+          Drawn:
+            peers: 2
+            port: 10002
+            reconnect: "2s"
+            updaters: [{ interval: "2s", mode: onchange, producers: "node-[2-3]-ep", sets: [[".*", inst]] }]
+            store:
+              library: store_csv
+              container: c1
+              selection: "regex : '^m', decomposition : /d.json"
+              flush: "5s"
+              path: "/two"
+            plugins: [[meminfo, "1s", "0s"], [vmstat, "1s", "50ms"]]
+            schema: meminfo
+            config: "'schema=SCHEMA'"
+            advertises: "3s"
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the backoff delays the restart by more than five minutes"]
+fn stopped_plugin_is_restarted_soon_after_its_repair() {
+    replay(
+        judge_truth,
+        r#"
+        version: V45
+        variant: Peers
+        latencies: 2896014
+        three_instances: false
+        background: NodesAreOff
+        change: { PluginFails: meminfo }
+        from_start: false
+        interval_s: 10
+        keeps_maestro: false
+        remedy: RestartNodes
+        jobs: []
         "#,
     );
 }

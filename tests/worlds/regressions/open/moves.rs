@@ -1,7 +1,7 @@
 //! Handovers and failovers that lose rows, or stop a producer without need.
 
 use crate::dry_run::plan::judge_plans;
-use crate::failover::intervals::random::judge_two_faults;
+use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::recovery;
 use crate::failover::standby::judge_standbys;
 use crate::harness::replay::replay;
@@ -40,52 +40,6 @@ pub(crate) fn drain_upstream_of_a_slow_aggregator_loses_nothing() {
         faults:
           - { at: 90.370708, until: 120.370708, fault: Drained, on: [l1-agg-4] }
         healed: 290.370708
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "the handover goes on although the paused store gets no temporary updater"]
-fn pause_of_a_store_during_a_drain_loses_nothing() {
-    replay(
-        judge_two_faults,
-        r#"
-        cluster:
-          Shape:
-            nodes: 4
-            aggregators: 3
-            tops: 2
-            levels: 2
-            is_auto: false
-            interval_us: 20000000
-            reconnect_s: 1
-            advertises: false
-        version: V44
-        variant: Advertise
-        latencies: 24086606
-        faults:
-          - { at: 73.815536, until: 84.478267, fault: Drained, on: [agg-1] }
-          - { at: 73.846767, until: 102.272888, fault: Paused, on: [top-2] }
-        healed: 172.272888
-        "#,
-    );
-}
-
-#[test]
-#[ignore = "after a failover from a running aggregator, maestro disconnects a working path"]
-fn unreachable_aggregators_cause_no_stop_of_a_working_producer() {
-    replay(
-        judge_timeline,
-        r#"
-        cluster: Uneven
-        version: Main
-        variant: Sets
-        latencies: 45226312
-        by_sets: true
-        faults:
-          - { at: 39.625944, until: 77.706779, fault: { OutOfReach: { refuses: true } }, on: [l1-agg-3] }
-          - { at: 55.727611, until: 91.738222, fault: { OutOfReach: { refuses: true } }, on: [l1-agg-1] }
-        healed: 110.580802
         "#,
     );
 }
@@ -175,4 +129,33 @@ fn hang_above_a_slow_store_is_repaired_in_time() {
 #[ignore = "the last handover costs a sample; the mechanism is not traced"]
 fn handover_above_a_slow_aggregator_loses_nothing() {
     judge_timeline(&lookup_race_on_a_slow_aggregator(8_263_831)).assert_passes();
+}
+
+#[test]
+#[ignore = "the handover never finds a safe moment for its stop"]
+fn handover_above_three_levels_at_250_ms_ends() {
+    replay(
+        judge_lone_events,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 3
+            is_auto: false
+            interval_us: 250000
+            reconnect_s: 1
+            advertises: false
+        version: V44
+        variant: Peers
+        latencies: 67857119
+        three_instances: true
+        faults:
+          - { at: 41.760922, until: 54.760922, fault: Dead, on: [agg-2] }
+          - { at: 76.571817, until: 89.571817, fault: Drained, on: [top-1] }
+          - { at: 116.260783, until: 129.260783, fault: Hanging, on: [agg-2] }
+        healed: 165.760783
+        "#,
+    );
 }

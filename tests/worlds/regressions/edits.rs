@@ -1,0 +1,187 @@
+//! Edits that reach several daemons at once.
+
+use crate::configuration::initial_states::judge_initial_state;
+use crate::configuration::initial_states::judge_maestros_own_state;
+use crate::harness::replay::replay;
+
+#[test]
+fn drained_store_that_has_seen_earlier_metrics_is_reported() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: V45
+        latencies: 78171347
+        first:
+          -
+            peers: 2
+            splits_last_peer: true
+            port: 10003
+            reconnect: "1s"
+            updaters:
+              - { interval: "2s", offset: "100ms", mode: onchange, perm: "0750", sets: [["^node", inst], [v, schema]] }
+            plugins: [[vmstat, "2s", "50ms"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
+          - { drained: null, standby: false }
+        steps:
+          - { Pass: { interrupted: null } }
+        last:
+          -
+            peers: 3
+            port: 10002
+            reconnect: "2s"
+            updaters: [{ interval: "1s", offset: "0s", mode: push, sets: [[meminfo, schema]] }]
+            store:
+              library: store_csv
+              container: c1
+              selection: "schema : meminfo"
+              flush: "10s"
+              perm: "0750"
+              path: "/one"
+            plugins: [[meminfo, "1s", "0s"], [meminfo, "1s", "50ms"]]
+            schema: meminfo
+            config: "'schema=SCHEMA'"
+          - { drained: aggregator-2, standby: false }
+        last_maestro: NewWithCheckpoint
+        "#,
+    );
+}
+
+#[test]
+fn permission_of_a_killed_maestro_is_reverted_with_its_edit() {
+    replay(
+        judge_maestros_own_state,
+        r#"
+        version: V44
+        latencies: 7660001
+        first:
+          -
+            peers: 4
+            port: 10003
+            reconnect: "2s"
+            updaters: [{ interval: "1s", offset: "100ms", mode: onchange, sets: [] }]
+            plugins: [[vmstat, "1s", "0s"], [meminfo, "1s", "0s"]]
+            schema: meminfo
+            config: "'schema=SCHEMA'"
+          - { drained: null, standby: true }
+        steps:
+          -
+            RestartWithCheckpoint:
+              -
+                peers: 3
+                port: 10002
+                reconnect: "2s"
+                rail: 2
+                unreported_option: "perm : '0770'"
+                updaters:
+                  - { interval: "1s", offset: "100ms", mode: onchange, sets: [[meminfo, schema]] }
+                  -
+                    interval: "2s"
+                    offset: "100ms"
+                    mode: onchange
+                    producers: "node-[2-3]-ep"
+                    perm: "0770"
+                    sets: []
+                subscribes: true
+                listener: ""
+                plugins: [[vmstat, "1s", "50ms"], [vmstat, "2s", "50ms"]]
+                schema: meminfo
+                config: "'schema=SCHEMA'"
+                advertises: "1s"
+              - { drained: null, standby: true }
+          - { Wait: { us: 1200000 } }
+          -
+            Reconfigure:
+              -
+                peers: 3
+                splits_last_peer: true
+                port: 10003
+                reconnect: "2s"
+                unreported_option: "perm : '0750'"
+                updaters: [{ interval: "2s", mode: onchange, perm: "0770", sets: [[".*", inst]] }]
+                subscribes: true
+                plugins: [[meminfo, "1s", "0s"]]
+                schema: meminfo
+                config: "{ schema : SCHEMA }"
+                environment: "B=1"
+              - { drained: null, standby: true }
+        last:
+          - null
+          - { drained: null, standby: false }
+        last_maestro: NewWithCheckpoint
+        "#,
+    );
+}
+
+#[test]
+fn reload_avoids_the_ticks_of_an_outdated_updater() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: Main
+        latencies: 70369883
+        first:
+          -
+            peers: 4
+            port: 10003
+            reconnect: "2s"
+            updaters:
+              -
+                interval: "1s"
+                offset: "100ms"
+                mode: pull
+                producers: ".*-[13]-ep$"
+                perm: "0770"
+                sets: [[meminfo, schema]]
+            plugins: [[meminfo, "1s", "50ms"]]
+            schema: other
+            config: "'schema=SCHEMA'"
+          - { drained: aggregator-1, standby: false }
+        steps:
+          -
+            Reconfigure:
+              -
+                peers: 3
+                splits_last_peer: true
+                port: 10003
+                reconnect: "1s"
+                rail: 1
+                unreported_option: "perm : '0770'"
+                updaters: [{ interval: "2s", mode: pull, producers: ".*-[13]-ep$", perm: "0770", sets: [] }]
+                subscribes: true
+                listener: "^node"
+                plugins: [[vmstat, "1s", "50ms"], [vmstat, "2s", "50ms"]]
+                schema: meminfo
+                config: "'schema=SCHEMA'"
+                environment: "A=2"
+              - { drained: aggregator-2, standby: false }
+          - { Pass: { interrupted: [aggregator-1, 470] } }
+          -
+            Reconfigure:
+              -
+                peers: 2
+                port: 10003
+                reconnect: "2s"
+                rail: 1
+                updaters:
+                  -
+                    interval: "2s"
+                    offset: "0s"
+                    mode: onchange
+                    producers: ".*-[13]-ep$"
+                    sets: [[meminfo, schema]]
+                store: { library: store_sos, selection: "schema : vmstat", flush: "5s", path: "/one" }
+                plugins: [[meminfo, "1s", "0s"]]
+                schema: meminfo
+                config: "'instance=x schema=SCHEMA'"
+                advertises: "3s"
+                environment: "A=2"
+              - { drained: aggregator-2, standby: true }
+          - { Pass: { interrupted: null } }
+        last:
+          - null
+          - { drained: aggregator-2, standby: false }
+        last_maestro: NewWithCheckpoint
+        "#,
+    );
+}
