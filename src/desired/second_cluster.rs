@@ -40,7 +40,15 @@ impl IndexedCluster {
             return false;
         }
         let others = self.foreign_producers(aggregator, producers);
-        others.len() == producers.len()
+        others.len() == producers.len() && !producers.values().any(|found| self.is_of_managed_daemon(found))
+    }
+
+    /// Returns whether a producer collects a daemon that this cluster manages, even if no group lists that daemon.
+    fn is_of_managed_daemon(&self, found: &ObservedProducer) -> bool {
+        let named = found.sets.iter().filter_map(|set| self.daemon_named_by(&set.instance));
+        let mut managed =
+            named.filter(|name| self.cluster.is_managed(name)).filter_map(|name| self.cluster.daemons.get(name));
+        managed.any(|daemon| daemon.endpoints.iter().any(|endpoint| daemon.host_of(endpoint) == found.host))
     }
 
     /// Returns whether a producer has advertised itself, and belongs to a daemon that the aggregator's group lists
