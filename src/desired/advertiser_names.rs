@@ -1,7 +1,7 @@
-//! The names under which a configured advertiser can run.
+//! The names under which a configured advertiser or producer listener can run.
 
 use crate::ldmsd::Observation;
-use crate::ldmsd::observation::ProducerState;
+use crate::ldmsd::observation::{ObservedListener, ProducerState};
 use crate::util::Name;
 
 /// An advertiser can be neither changed nor deleted, so the other authentication needs a second advertiser.
@@ -17,4 +17,18 @@ pub(crate) fn advertiser_in_use<'a>(configured: &'a Name, observed: &'a Observat
         return second;
     }
     configured
+}
+
+/// The stand-ins of a listener are numbered from 1.
+pub(super) fn stand_in_name(listener: &Name, number: usize) -> Name {
+    format!("{listener}.stand-in-{number}").into()
+}
+
+/// Returns the listener with a configured name, and then its stand-ins.
+pub(super) fn listeners_for<'a>(
+    configured: &'a Name,
+    observed: &'a Observation,
+) -> impl Iterator<Item = &'a ObservedListener> {
+    let stand_ins = (1..).map(|number| stand_in_name(configured, number));
+    std::iter::once(configured.clone()).chain(stand_ins).map_while(|name| observed.listeners.get(&name))
 }

@@ -4,6 +4,7 @@
 //! same comparisons, and returns the result of all rounds.
 
 use super::comparison::Difference;
+use super::producer_listeners;
 use super::{DaemonConfig, DaemonPlugins, LastApplied, Subject, advertising, policies, producers, updaters};
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
@@ -54,7 +55,7 @@ pub(crate) fn edits(
     }
     for (name, wanted) in &config.listeners {
         let found = observed.listeners.get(name);
-        let found = found.map(|found| (advertising::listener_differences(config, wanted, found), found.running));
+        let found = found.map(|found| (producer_listeners::listener_differences(config, wanted, found), found.running));
         add(Subject::ProducerListener(name.clone()), found);
     }
     for (name, wanted) in &config.policies {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::advertiser_names::advertiser_in_use;
+use super::advertiser_names::{advertiser_in_use, listeners_for};
 use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::{Numbering, Observation};
 use crate::util::Name;
@@ -79,7 +79,7 @@ impl Inventory {
         left.producers.retain(|name| observed.producers.contains_key(name));
         left.policies.retain(|name| observed.policies.contains_key(name));
         left.advertisers.retain(advertises);
-        left.listeners.retain(|name| observed.listeners.get(name).is_some_and(|found| found.running));
+        left.listeners.retain(|name| listeners_for(name, observed).any(|found| found.running));
         left.plugins.retain(|plugin| plugin.is_loaded(observed, numbering));
         left
     }

@@ -18,7 +18,7 @@
 //! | [`comparison`] | Does a reported value equal the desired one? |
 //! | [`write_only`], [`applied_key`], [`change`], [`last_applied`] | What is a change, and what is recorded of the commands that a daemon does not report? |
 //! | [`services`], [`plugin_variables`] | When are the environment, the options and the listeners sent? Which plugin has read an outdated variable? |
-//! | [`advertising`] | To which aggregators does a daemon advertise itself, and which listeners accept it? |
+//! | [`advertising`], [`producer_listeners`] | To which aggregators does a daemon advertise itself, and which listeners accept it? |
 //! | [`indexed_cluster`], [`omitted_auth`] | What is derived once for each configuration? Which authentication applies if the file gives none? |
 //! | [`updaters`], [`producers`], [`policies`] | Which commands add, replace and remove these objects, in which order? |
 //! | [`destinations`], [`store_plugins`], [`plugins`] | When may a plugin be loaded, configured or unloaded? |
@@ -49,6 +49,7 @@ mod plugin_config;
 mod plugin_variables;
 mod plugins;
 mod policies;
+mod producer_listeners;
 mod producers;
 mod pruning;
 mod renamed;
@@ -122,6 +123,7 @@ pub fn changes(
     let to_delete = producers::to_delete(config, observed, last_applied);
     producers::changes(config, observed, last_applied, &to_delete, &mut changes);
     advertising::changes(config, observed, last_applied, &mut changes);
+    producer_listeners::changes(config, observed, last_applied, &mut changes);
     policies::changes(config, observed, last_applied, numbering, &mut changes);
     // A store plugin can be unloaded only when no policy uses it.
     plugins.prune(true, &mut changes);

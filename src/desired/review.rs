@@ -7,6 +7,7 @@ use super::applied_key::AppliedKey;
 use super::change::Change;
 use super::config::DaemonConfig;
 use super::last_applied::LastApplied;
+use super::producer_listeners;
 use super::subject::Subject;
 use super::updaters::ownership::{adopt, implemented_by};
 use super::write_only::{LimitFlags, WriteOnlyAttributes};
@@ -56,7 +57,7 @@ pub fn review(config: &DaemonConfig, observed: &Observation, last_applied: &mut 
         last_applied.assume(advertising::advertiser_entry(name, wanted));
     }
     for (name, wanted) in config.listeners.iter().filter(|(name, _)| observed.listeners.contains_key(*name)) {
-        last_applied.assume(advertising::listener_entry(name, wanted));
+        last_applied.assume(producer_listeners::listener_entry(name, wanted));
     }
 }
 

@@ -8,6 +8,7 @@
 use std::cell::LazyCell;
 use std::collections::HashSet;
 
+use super::advertiser_names::listeners_for;
 use super::advertising::ADVERTISER;
 use super::config::DaemonConfig;
 use super::indexed_cluster::IndexedCluster;
@@ -120,8 +121,8 @@ pub(crate) fn untouched_objects(
             });
         }
     }
-    let listeners =
-        observed.listeners.values().filter(|found| found.running && !config.listeners.contains_key(&found.name));
+    let managed: Vec<_> = config.listeners.keys().flat_map(|name| listeners_for(name, observed)).collect();
+    let listeners = observed.listeners.values().filter(|found| found.running && !managed.contains(found));
     objects.extend(listeners.map(|found| Subject::ProducerListener(found.name.clone())));
     let updaters = observed.updaters.values().filter(|found| found.running && !is_managed(&found.name, last_applied));
     objects.extend(updaters.map(|found| Subject::Updater(found.name.clone())));

@@ -34,7 +34,7 @@ use self::writer::FileWriter;
 use super::config::ListenWanted;
 use super::{
     Advertising, Change, DaemonConfig, DaemonPlugins, IndexedCluster, LastApplied, Roles, SetNaming, Withheld,
-    advertising, policies, producers, services, updaters,
+    advertising, policies, producer_listeners, producers, services, updaters,
 };
 use crate::config::model::{Cluster, Daemon, MessagingService, PluginConfig};
 use crate::ldmsd::{Attribute, Command, LineError, Numbering, Observation, Verb};
@@ -165,7 +165,10 @@ impl StartupFiles {
         let subscriptions = others.into_iter().filter(|command| command.verb == Verb::PrdcrSubscribe);
         file.section("Stream and message subscriptions", subscriptions)?;
         file.section("Start the producers", starts)?;
-        let advertising = commands(|all| advertising::changes(&config, &nothing, &nothing_sent, all));
+        let advertising = commands(|all| {
+            advertising::changes(&config, &nothing, &nothing_sent, all);
+            producer_listeners::changes(&config, &nothing, &nothing_sent, all);
+        });
         file.section("Advertising", advertising)?;
         let policies = commands(|all| policies::changes(&config, &nothing, &nothing_sent, version, all));
         file.section("Storage policies", policies)?;
