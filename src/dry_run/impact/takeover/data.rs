@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::moves::Switches;
 use crate::config::model::{Coverage, PolicyFilter, SetCoverage, StoragePolicy, Updater};
 use crate::controller::Intent;
-use crate::desired::{DaemonConfig, IndexedCluster, Run, Subject};
+use crate::desired::{AdvertiserHosts, DaemonConfig, IndexedCluster, Run, Subject};
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, ObjectKind};
 use crate::ldmsd::observation::{ObservedProducer, ObservedProducerSet, ObservedUpdater};
 use crate::ldmsd::{Observation, PluginLibrary};
@@ -23,7 +23,8 @@ struct CollectedSet {
     is_stored: bool,
     stays_collected: bool,
     stays_stored: bool,
-    /// The set leaves an updater or a policy of the operator's own. The new aggregator may have a similar one.
+    /// The set leaves an updater or a policy of the operator's own, and the new aggregator may have a similar one. Or
+    /// the name of its new producer is a guess.
     may_stay: bool,
 }
 
@@ -58,11 +59,21 @@ impl DataFlow {
         let policies: Vec<_> = policies.iter().map(|policy| policy.as_ref().map(filter_of)).collect();
 
         let mut sets = self.0.remove(group).unwrap_or_default();
+        let of_updaters = config.updaters.iter().flat_map(|wanted| &wanted.producers);
+        let of_policies = config.policies.values().flat_map(|wanted| &wanted.policy.producers);
+        let selects_producers = of_updaters.chain(of_policies).any(|regex| regex != ".*");
+        let advertisers = AdvertiserHosts::of(site, group);
         for (name, producer) in &observed.producers {
             let (source, successor) = source_and_successor(site, group, producer);
+            // The daemon chooses the name of its advertised producer, which is usually its address.
+            let will_advertise =
+                !config.producers.contains_key(name) && advertisers.daemon_behind(producer, |_| true).is_some();
+            let advertised = will_advertise.then(|| Name::from(format!("{}:{}", producer.host, producer.port)));
+            let is_guess = will_advertise && selects_producers;
+            let successor = advertised.as_ref().unwrap_or(successor);
             let upstream = site.relations.group_of(source).and_then(|group| self.0.get(group));
             // A producer that moves meets the same desired objects on its new aggregator, but not the untouched ones.
-            let stays = config.run_state_of(name) != Run::Stopped;
+            let stays = !will_advertise && config.run_state_of(name) != Run::Stopped;
             for set in producer.sets.iter().filter(|set| set.state.is_ready() && running.pulls(name, set)) {
                 let pulls = |updater: &Coverage| updater.has(successor) && updater.fetches(set);
                 let is_pulled = updaters.iter().any(|updater| updater.as_ref().is_none_or(pulls))
@@ -88,7 +99,8 @@ impl DataFlow {
                 collected.is_stored |= is_stored;
                 collected.stays_collected |= arrives;
                 collected.stays_stored |= arrives && is_selected;
-                collected.may_stay |= before.is_some_and(|before| before.may_stay)
+                collected.may_stay |= is_guess
+                    || before.is_some_and(|before| before.may_stay)
                     || (!stays && (untouched.pulls(name, set) || untouched.policies.iter().any(stores)));
             }
         }
