@@ -12,6 +12,8 @@ const OCCASIONS: usize = 3;
 const MAX_READINGS: usize = 3 * OCCASIONS;
 /// A loss has ended if it would have cost this many more samples by now, and would have shown in [`OCCASIONS`] readings.
 const MIN_SPARED_SAMPLES: f64 = 5.0;
+/// A loss is large at this multiple of the smallest reported one.
+const LARGE_LOSS_FACTOR: f64 = 3.0;
 
 /// A reading in which a gap began.
 #[derive(Debug)]
@@ -19,8 +21,9 @@ pub(super) struct Occasion {
     /// The time of the previous reading.
     pub(super) after: MonoTime,
     pub(super) seen_at: MonoTime,
-    /// The values of [`Trend::readings`] and [`Trend::due`] after this reading.
+    /// The values of [`Trend::readings`], [`Trend::rises`] and [`Trend::due`] after this reading.
     reading: usize,
+    rises: u64,
     due: u64,
     pub(super) lost: Misses,
     pub(super) samplers: NameSet,
@@ -31,7 +34,9 @@ pub(super) struct Trend {
     readings: usize,
     /// The number of all fetches that were due.
     due: u64,
-    /// When that number last rose.
+    /// The readings in which that number has risen.
+    rises: u64,
+    /// When it last rose.
     pub(super) due_at: MonoTime,
     occasions: VecDeque<Occasion>,
     is_lasting: bool,
@@ -45,14 +50,15 @@ impl Trend {
         self.readings += 1;
         if due > 0 {
             (self.due, self.due_at) = (self.due + due, now);
+            self.rises += 1;
         }
         if suspected as f64 > due as f64 * threshold / 2.0 {
             if self.occasions.len() == MAX_READINGS {
                 self.occasions.pop_front();
             }
             let (lost, samplers) = (Misses::default(), NameSet::default());
-            let (reading, due) = (self.readings, self.due);
-            self.occasions.push_back(Occasion { after: now, seen_at: now, reading, due, lost, samplers });
+            let (reading, rises, due) = (self.readings, self.rises, self.due);
+            self.occasions.push_back(Occasion { after: now, seen_at: now, reading, rises, due, lost, samplers });
         }
     }
 
@@ -67,14 +73,18 @@ impl Trend {
     /// Updates whether the loss is lasting. It begins at a share of `threshold`, and ends below half of that.
     pub(super) fn review(&mut self, threshold: f64, now: MonoTime) {
         let least = if self.is_lasting { threshold / 2.0 } else { threshold };
-        self.is_lasting = (self.is_lasting || self.has_recurred(now)) && self.share() >= least && !self.has_ended();
+        self.is_lasting =
+            (self.is_lasting || self.has_recurred(threshold, now)) && self.share() >= least && !self.has_ended();
     }
 
-    fn has_recurred(&self, now: MonoTime) -> bool {
+    fn has_recurred(&self, threshold: f64, now: MonoTime) -> bool {
         let with_loss = self.occasions.iter().filter(|occasion| occasion.lost.total() > 0 || occasion.seen_at == now);
         let readings: Vec<usize> = with_loss.map(|occasion| occasion.reading).collect();
         let runs = || readings.chunk_by(|earlier, later| earlier + 1 == *later);
-        runs().count() >= OCCASIONS || runs().any(|run| run.len() >= OCCASIONS)
+        // The newest gap may be a set that stands still. Only a large loss is reported before that is known.
+        let is_large = self.share() >= LARGE_LOSS_FACTOR * threshold;
+        runs().filter(|run| is_large || run[0] != self.readings).count() >= OCCASIONS
+            || runs().any(|run| run.len() >= OCCASIONS)
     }
 
     pub(super) fn is_lasting(&self) -> bool {
@@ -102,10 +112,12 @@ impl Trend {
     #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     fn has_ended(&self) -> bool {
         let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return true };
-        let usual = (newest.due - oldest.due) as f64 / (self.recent().count() - 1).max(1) as f64;
+        // A blocked aggregator is read rarely, so the fetches between its readings do not show how often it loses one.
+        let usual = (newest.rises - oldest.rises) as f64 / (self.recent().count() - 1).max(1) as f64;
         // A gap that is not confirmed yet is no sign of an end.
-        let quiet = (self.due - self.occasions.back().unwrap_or(newest).due) as f64;
-        quiet > usual * OCCASIONS as f64 && quiet * self.share() >= MIN_SPARED_SAMPLES
+        let last = self.occasions.back().unwrap_or(newest);
+        (self.rises - last.rises) as f64 > usual * OCCASIONS as f64
+            && (self.due - last.due) as f64 * self.share() >= MIN_SPARED_SAMPLES
     }
 }
 
