@@ -168,6 +168,13 @@ impl SamplingTracker {
         self.unfinished = LiteMap::new();
     }
 
+    /// Handles a new process, which has not earned the backoff of the previous one. It may have started a plugin itself.
+    pub(crate) fn on_restarted(&mut self) {
+        for (_, plugin) in self.plugins.iter_mut() {
+            plugin.start_attempts = plugin.start_attempts.min(1);
+        }
+    }
+
     /// Gives each plugin that is not known to have stopped the full time for its next sample, counted from `now`.
     pub(crate) fn extend_waits(&mut self, now: MonoTime) {
         for (_, plugin) in self.plugins.iter_mut().filter(|(_, plugin)| !plugin.is_interrupted) {
@@ -333,7 +340,7 @@ impl SamplingTracker {
             Expectation::Unknown if !plugin.has_ever_sampled() => is_silent.then_some(SamplingFault::Unproven),
             // A plugin can fail before it has taken enough samples to be classified.
             Expectation::Unknown if !plugin.is_on_tick => None,
-            _ if !is_overdue && !is_refused => None,
+            _ if !is_overdue && (plugin.has_ever_sampled() || !is_refused) => None,
             _ if plugin.has_ever_sampled() && !has_deleted_its_sets => Some(SamplingFault::Stopped),
             _ if samples_elsewhere || plugin.has_ever_sampled() => Some(SamplingFault::Absent),
             _ => is_silent.then_some(SamplingFault::Silent),
