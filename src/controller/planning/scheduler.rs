@@ -32,10 +32,17 @@ pub(in crate::controller) struct Scheduler {
     urgent_groups: DelayQueue,
     groups: DelayQueue,
     daemons: DelayQueue,
-    last_planned_at: BTreeMap<Name, MonoTime>,
+    last_plans: BTreeMap<Name, LastPlan>,
     /// When the current step began, if it has planned a group.
     planning_since: Option<MonoTime>,
     resting_until: MonoTime,
+}
+
+#[derive(Debug)]
+struct LastPlan {
+    at: MonoTime,
+    /// When the group was queued for, at the planner's request.
+    requeued_for: Option<MonoTime>,
 }
 
 impl Scheduler {
@@ -93,8 +100,7 @@ impl Scheduler {
         now: MonoTime,
     ) {
         let Some(planner) = state.planners.get(group) else { return };
-        let allowed_at =
-            self.last_planned_at.get(group).map_or(now, |last| *last + plan_interval(state, group, planner));
+        let allowed_at = self.last_plans.get(group).map_or(now, |last| last.at + plan_interval(state, group, planner));
         self.groups.schedule(group, allowed_at.max(now), reason);
     }
 
@@ -123,17 +129,21 @@ impl Scheduler {
 
     /// Records that a group has been planned. The planner's own deadline replaces any other.
     pub(in crate::controller) fn on_planned(&mut self, group: &Name, requeue_at: Option<MonoTime>, now: MonoTime) {
-        self.last_planned_at.insert(group.clone(), now);
+        // A plan just before a deadline must not postpone it. The gap between two ticks can be shorter than the limit.
+        let pending = self.last_plans.get(group).and_then(|last| last.requeued_for).filter(|time| now < *time);
+        let earliest = pending.into_iter().fold(now + MIN_PLAN_INTERVAL, MonoTime::min);
+        let requeued_for = requeue_at.map(|deadline| deadline.max(earliest));
+        self.last_plans.insert(group.clone(), LastPlan { at: now, requeued_for });
         self.urgent_groups.remove(group);
         self.groups.remove(group);
-        if let Some(deadline) = requeue_at {
-            self.groups.schedule(group, deadline.max(now + MIN_PLAN_INTERVAL), "its deadline has passed");
+        if let Some(deadline) = requeued_for {
+            self.groups.schedule(group, deadline, "its deadline has passed");
         }
     }
 
     /// Forgets the groups and daemons that this maestro instance no longer manages.
     pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
-        self.last_planned_at.retain(|group, _| state.planners.contains_key(group));
+        self.last_plans.retain(|group, _| state.planners.contains_key(group));
         self.urgent_groups.retain(|group| state.planners.contains_key(group));
         self.groups.retain(|group| state.planners.contains_key(group));
         self.daemons.retain(|daemon| state.daemons.manages(daemon));
