@@ -1,6 +1,7 @@
 //! The parts of a daemon that can be queried, and the results that the controller receives.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use litemap::LiteMap;
 
@@ -62,6 +63,8 @@ pub struct Collected {
     pub sets: Vec<CollectedSet>,
     /// The names of the sets that were queried; `None` if all sets were.
     pub queried_sets: Option<Vec<String>>,
+    /// The time between the request and the response. The daemon has read the sets at some moment in between.
+    pub latency: Duration,
     /// The list of all sets exceeded the limit on a response, so no set counts as queried.
     pub is_too_large: bool,
     /// The aggregator's memory for metric sets; `None` if it was not reported.

@@ -13,7 +13,7 @@
 //!
 //! Without evidence, two cases wait longer, because maestro itself may be cut off. If at least two members, and at
 //! least half of a group, become unresponsive together, the verdict waits for [`PARTITION_GRACE`]. If the whole group
-//! is unresponsive, it waits until a member responds.
+//! is unresponsive, it waits until [`GROUP_RETURN_GRACE`] after a member responds.
 //!
 //! While a suspect may only be busy ([`crate::controller::failover::patience`]), nothing but a closed connection counts
 //! against it. If it has been busy before, its silence is no sign that maestro is cut off either.
@@ -31,6 +31,7 @@ use crate::agent::{FailureKind, LATE_REPLY_AGE, Silence};
 use crate::controller::cluster::daemons::Daemons;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::update_schedule::longest_arrival_interval;
+use crate::controller::facts::view::DaemonView;
 use crate::desired::IndexedCluster;
 use crate::report::ClusterEvent;
 use crate::report::DownCause;
@@ -54,8 +55,9 @@ const CORRELATION_WINDOW: Duration = Duration::from_secs(10);
 /// How long a failover is delayed if maestro may be cut off. It counts from the timeout or, after a [`ProofOfLife`],
 /// from when the next sample is due.
 const PARTITION_GRACE: Duration = Duration::from_secs(30);
-/// When one member of a completely unresponsive group returns, the others get this long to return too.
-const GROUP_RETURN_GRACE: Duration = Duration::from_secs(5);
+/// When one member of a completely unresponsive group returns, the others get this long to return too. TCP repeats
+/// their requests up to 6.4 s later.
+const GROUP_RETURN_GRACE: Duration = Duration::from_secs(7);
 /// How long a working aggregator must be unresponsive before a warning. An aggregator that is only slow responds
 /// sooner.
 const WARNING_DELAY: Duration = Duration::from_secs(10);
@@ -117,6 +119,8 @@ enum Partners {
     /// None responds, but one is only busy.
     Busy,
     Unresponsive,
+    /// All have closed their connections, which shows no fault of the network.
+    Exited,
 }
 
 #[derive(Debug)]
@@ -338,8 +342,13 @@ impl FailureDetector {
             Partners::Available
         } else if others.iter().any(|member| is_busy(views, member, now)) {
             Partners::Busy
-        } else {
+        } else if others
+            .iter()
+            .any(|member| views.of(member).is_some_and(DaemonView::is_silent) || self.suspects.contains_key(*member))
+        {
             Partners::Unresponsive
+        } else {
+            Partners::Exited
         }
     }
 
@@ -352,7 +361,7 @@ impl Suspect {
     fn set_partners(&mut self, partners: Partners, now: MonoTime) {
         let has_member_returned = self.partners == Partners::Unresponsive && partners == Partners::Available;
         if has_member_returned && let Phase::TimedOut { deadline, .. } = &mut self.phase {
-            *deadline = (*deadline).max(now + GROUP_RETURN_GRACE);
+            *deadline = now + GROUP_RETURN_GRACE;
         }
         self.partners = partners;
     }

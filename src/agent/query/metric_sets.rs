@@ -52,12 +52,12 @@ pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) 
         .filter_map(|(command, response)| Some((command.get(Attribute::Name)?.into(), response.json().ok()?)));
     Some(Collected {
         sets: parse_json(sets)?,
-        queried_sets: None,
-        is_too_large: false,
+
         memory: parse_json(memory),
         stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
         fetches: responses_to(Verb::UpdateTimeStats).find_map(|(_, response)| parse_json(response)),
         senders: senders.collect(),
+        ..Collected::default()
     })
 }
 

@@ -6,7 +6,7 @@ use super::exchange::{Exchange, Purpose};
 use super::{ConnectionInfo, Session, Stage};
 use crate::agent::execution::ExecutionResult;
 use crate::agent::query::{StatusQuery, full_scope, metric_sets, probe};
-use crate::agent::{Observed, Report};
+use crate::agent::{Collected, Observed, Report};
 use crate::ldmsd::Response;
 use crate::ldmsd::status::SetInfo;
 use crate::util::MonoTime;
@@ -42,7 +42,7 @@ impl Session {
             Purpose::Probe { .. } if self.stage == Stage::FirstProbe => self.on_first_probe(&responses, duration, now),
             Purpose::Probe { sets } => self.on_probe(sets, &responses, duration, now),
             Purpose::SetListing => {
-                let collected = metric_sets::parse_all(&batch.commands, &responses)?;
+                let collected = Collected { latency: duration, ..metric_sets::parse_all(&batch.commands, &responses)? };
                 Some(Report::Sets { session: self.connection.session, collected })
             }
             Purpose::Status(query) => Some(self.on_status(&query, &responses, directory, duration, now)),
@@ -84,7 +84,7 @@ impl Session {
             return None;
         }
         let set_responses = &responses[responses.len() - sets.len()..];
-        let collected = metric_sets::parse_named(sets, set_responses);
+        let collected = Collected { latency: duration, ..metric_sets::parse_named(sets, set_responses) };
         Some(Report::Sets { session: self.connection.session, collected })
     }
 

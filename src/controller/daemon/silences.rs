@@ -16,14 +16,14 @@ const MIN_LAST_LEVEL_LIMIT: Duration = Duration::from_secs(15);
 /// Returns the longest silence that counts as the work of an aggregator. One that stands still for more than an interval
 /// loses samples, so it is replaced if its group has another member.
 pub(in crate::controller) fn silence_limit(site: &IndexedCluster, aggregator: &Name) -> Duration {
+    let harmless = harmless_silence(site, aggregator);
+    if site.relations.collected_by(aggregator).is_empty() { harmless.max(MIN_LAST_LEVEL_LIMIT) } else { harmless }
+}
+
+/// Returns the longest silence in which a failover would save no sample.
+fn harmless_silence(site: &IndexedCluster, aggregator: &Name) -> Duration {
     let interval = site.group_of(aggregator).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters));
-    if site.is_sole_aggregator(aggregator) {
-        interval.max(MAX_PATIENCE)
-    } else if site.relations.collected_by(aggregator).is_empty() {
-        interval.max(MIN_LAST_LEVEL_LIMIT)
-    } else {
-        interval
-    }
+    if site.is_sole_aggregator(aggregator) { interval.max(MAX_PATIENCE) } else { interval }
 }
 
 impl Reconciler {
@@ -46,6 +46,11 @@ impl Reconciler {
         }
     }
 
+    /// Records that an attempt to connect has not reached the process.
+    pub(in crate::controller) fn on_unreachable(&mut self) {
+        self.view.responsiveness.on_unreachable();
+    }
+
     /// Records that the daemon has completed a query or an order.
     pub(in crate::controller) fn on_heard(&mut self, now: MonoTime) {
         self.view.responsiveness.heard_at = now;
@@ -54,7 +59,11 @@ impl Reconciler {
     /// Records a response of the same process.
     pub(in crate::controller) fn on_responding(&mut self, site: &IndexedCluster, now: MonoTime) {
         if self.view.responsiveness.silent_since.is_some() {
-            self.view.responsiveness.on_response(silence_limit(site, self.name()), now);
+            self.view.responsiveness.on_response(
+                harmless_silence(site, self.name()),
+                silence_limit(site, self.name()),
+                now,
+            );
             self.boosts.resume(now);
         }
     }

@@ -47,7 +47,9 @@ pub(crate) struct SetCopy {
     pub first_seen_at: MonoTime,
     /// The time of the last poll that included this copy.
     pub seen_at: MonoTime,
-    /// The last poll that did not yet show the newest sample; `None` if no sample has arrived since the first poll.
+    /// When that poll was sent.
+    pub asked_at: MonoTime,
+    /// When the last poll without the newest sample was sent; `None` if no sample has arrived since the first poll.
     pub fetched_after: Option<MonoTime>,
     /// Whether the previous poll also showed this copy.
     pub is_known: bool,
@@ -57,7 +59,13 @@ pub(crate) struct SetCopy {
 
 impl SetCopy {
     /// Combines the result of a poll with the state of the copy at the previous poll.
-    fn after_poll(previous: Option<SetCopy>, polled: &CollectedSet, schema: Arc<str>, now: MonoTime) -> SetCopy {
+    fn after_poll(
+        previous: Option<SetCopy>,
+        polled: &CollectedSet,
+        schema: Arc<str>,
+        asked_at: MonoTime,
+        now: MonoTime,
+    ) -> SetCopy {
         let is_fetching = polled.state == SetState::Updating;
         let mut copy = SetCopy {
             producer: polled.producer.as_str().into(),
@@ -68,6 +76,7 @@ impl SetCopy {
             since: now,
             first_seen_at: now,
             seen_at: now,
+            asked_at,
             fetched_after: None,
             is_known: false,
             pending_polls: u32::from(is_fetching),
@@ -82,7 +91,7 @@ impl SetCopy {
             && copy.is_ready
             && previous.sampled_at.is_some()
             && previous.sampled_at < copy.sampled_at;
-        copy.fetched_after = if has_newer_sample { Some(previous.seen_at) } else { previous.fetched_after };
+        copy.fetched_after = if has_newer_sample { Some(previous.asked_at) } else { previous.fetched_after };
 
         let is_unchanged = previous.is_ready == copy.is_ready && previous.sampled_at == copy.sampled_at;
         if is_unchanged {
@@ -174,7 +183,8 @@ impl SetCopies {
             None => std::mem::take(&mut self.sets),
             Some(queried) => queried.iter().filter_map(|set| self.sets.remove_entry(set.as_str())).collect(),
         };
-        let mut progress_by_producer = self.insert_polled_sets(collected.sets, previous_sets, now);
+        let mut progress_by_producer =
+            self.insert_polled_sets(collected.sets, previous_sets, now - collected.latency, now);
         if is_full_poll {
             self.sets = std::mem::take(&mut self.sets).dense();
             self.memory = collected.memory;
@@ -210,6 +220,7 @@ impl SetCopies {
         &mut self,
         polled_sets: Vec<CollectedSet>,
         mut previous_sets: BTreeMap<Arc<str>, Vec<SetCopy>>,
+        asked_at: MonoTime,
         now: MonoTime,
     ) -> BTreeMap<Name, ProducerProgress> {
         let mut progress_by_producer: BTreeMap<Name, ProducerProgress> = BTreeMap::new();
@@ -221,7 +232,7 @@ impl SetCopies {
             };
             let previous = previous_sets.get_mut(&name).and_then(|copies| take_copy(copies, &polled.producer));
             let schema = intern_schema(&mut schemas, &polled.schema, previous.as_ref());
-            let copy = SetCopy::after_poll(previous, &polled, schema, now);
+            let copy = SetCopy::after_poll(previous, &polled, schema, asked_at, now);
             if copy.is_ready {
                 progress_by_producer.entry(copy.producer.clone()).or_default().add(&name, &copy);
             }

@@ -11,6 +11,9 @@ use crate::util::MonoTime;
 /// A silence is remembered for this long, or for [`MIN_REMEMBERED_LIMITS`] times its limit if that is longer.
 const MEMORY: Duration = Duration::from_secs(600);
 const MIN_REMEMBERED_LIMITS: u32 = 3;
+/// How long a first silence is remembered if waiting for another would cost samples. A slow daemon gets its producers
+/// back and falls silent again within this time. One that stays prompt had hung.
+const PROBATION: Duration = Duration::from_secs(45);
 
 #[derive(Debug, Default)]
 pub(in crate::controller) struct Responsiveness {
@@ -29,6 +32,8 @@ pub(in crate::controller) struct Responsiveness {
     pub(in crate::controller) given_work_at: MonoTime,
     /// When the current silence was first broken on a new connection. The full query that follows can take much longer.
     answered_at: Option<MonoTime>,
+    /// The host has not accepted a connection during the current silence, which it does however busy the process is.
+    was_unreachable: bool,
     /// Each entry is newer and shorter than the one before it.
     silences: Vec<PastSilence>,
 }
@@ -46,14 +51,21 @@ impl Responsiveness {
         }
     }
 
-    /// Ends the current silence, if there is one. A silence of more than `limit` was an outage, and is not remembered.
-    pub(in crate::controller) fn on_response(&mut self, limit: Duration, now: MonoTime) {
+    pub(in crate::controller) fn on_unreachable(&mut self) {
+        self.was_unreachable = self.silent_since.is_some();
+    }
+
+    /// Ends the current silence, if there is one. An outage is not remembered: a silence of more than `limit`, or one
+    /// of the whole host. A failover would have saved no sample in a silence of up to `harmless`.
+    pub(in crate::controller) fn on_response(&mut self, harmless: Duration, limit: Duration, now: MonoTime) {
         let Some(since) = self.silent_since.take() else { return };
-        self.recovered_at = Some(now);
+        let has_recurred = self.recovered_at.replace(now).is_some_and(|time| now < time + MEMORY);
         let duration = self.answered_at.take().unwrap_or(now) - since;
-        if duration <= limit {
+        let was_unreachable = std::mem::take(&mut self.was_unreachable);
+        if duration <= limit && !was_unreachable {
+            let memory = if duration <= harmless || has_recurred { MEMORY } else { PROBATION };
+            let expires_at = now + memory.max(limit.saturating_mul(MIN_REMEMBERED_LIMITS));
             self.silences.retain(|past| past.duration > duration && now < past.expires_at);
-            let expires_at = now + MEMORY.max(limit.saturating_mul(MIN_REMEMBERED_LIMITS));
             self.silences.push(PastSilence { duration, expires_at });
         }
     }

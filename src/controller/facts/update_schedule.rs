@@ -30,6 +30,9 @@ const LOOKUP_TIME: Duration = SETTLING_TIME.saturating_add(TICK_MARGIN);
 const INTERVALS_PER_MOVE: u32 = 3;
 /// The time from a failover until the new owners have fetched a few sets. It is twice the usual time.
 const TAKEOVER_TIME: Duration = Duration::from_secs(4);
+/// A takeover may also need the interval divided by this number. Long intervals leave room for slow ticks, and the new
+/// owner's speed under the additional load is unknown.
+const TAKEOVER_DIVISOR: u32 = 5;
 /// The search for a time that is clear of all ticks gives up after this number of steps.
 const MAX_SEARCH_STEPS: usize = 100;
 /// Updaters with a longer interval take too long to look a set up at one tick and to fetch it at the next.
@@ -92,7 +95,9 @@ impl UpdateSchedule {
         served_until: WallTime,
     ) -> Option<WallTime> {
         site.cluster.groups.get(group).filter(|group| group.subscriptions.is_empty())?;
-        Some(self.first_loss(group, served_until)? - TAKEOVER_TIME - move_work(sets))
+        let interval = self.fetches.get(group)?.iter().map(|fetch| fetch.ticks.interval()).min()?;
+        let takeover = (TAKEOVER_TIME + move_work(sets)).max(interval / TAKEOVER_DIVISOR);
+        Some(self.first_loss(group, served_until)? - takeover)
     }
 
     /// Returns the next tick of those of a group's own updaters whose interval exceeds [`MAX_FAST_INTERVAL`].

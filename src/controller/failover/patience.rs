@@ -87,9 +87,14 @@ impl<'a> SilentAggregator<'a> {
             return Some(end);
         }
         let tick = schedule.last_tick(self.group, self.now.wall_at(self.since))?;
-        let groups = downstream.iter().filter_map(|connection| site.group_of(&connection.aggregator));
-        let until_fetched = groups.map(|group| until_next_tick(&group.updaters, tick)).min()?;
-        (tick >= self.served_until(TICK_MARGIN)).then(|| end.min(tick + until_fetched))
+        let fetch_by = |aggregator: &Name| {
+            let as_configured = tick + until_next_tick(&site.group_of(aggregator)?.updaters, tick);
+            // An `auto` updater follows the ticks of its source instead.
+            let as_hinted = schedule.next_slow_tick(site.relations.group_of(aggregator)?, tick);
+            Some(as_hinted.map_or(as_configured, |time| time.min(as_configured)))
+        };
+        let fetched_at = downstream.iter().filter_map(|connection| fetch_by(&connection.aggregator)).min()?;
+        (tick >= self.served_until(TICK_MARGIN)).then(|| end.min(fetched_at))
     }
 
     fn has_recent_work(&self) -> bool {

@@ -88,6 +88,11 @@ impl Controller {
         if reason.may_be_alive() {
             self.record_silence(daemon, now);
         }
+        if matches!(&reason, DownReason::Unreachable(cause) if !cause.is_unanswered())
+            && let Some(reconciler) = self.state.daemons.get_mut(daemon)
+        {
+            reconciler.on_unreachable();
+        }
         let error = AgentError { reason, kind, is_connected: false };
         let failure =
             self.failure_detector.on_disconnected(&self.state.site, &self.state.daemons, daemon, error, now.mono);

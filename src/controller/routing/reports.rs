@@ -17,8 +17,11 @@ impl Controller {
         if self.state.is_overloaded {
             reconciler.expect_late_report(now);
         }
-        if matches!(report, Report::Observed { .. } | Report::Done { .. } | Report::Sets { .. }) {
-            reconciler.on_heard(now.mono);
+        match &report {
+            // A slow listing may have begun before a tick, and then does not show that the tick is over.
+            Report::Sets { collected, .. } => reconciler.on_heard(now.mono - collected.latency),
+            Report::Observed { .. } | Report::Done { .. } => reconciler.on_heard(now.mono),
+            _ => {}
         }
         let event = reconciler.strip_name_prefix(&mut report, &self.state.site, &self.state.settings.cluster);
         self.emit_about(daemon, event);
@@ -68,6 +71,8 @@ impl Controller {
             self.arrival_monitor.on_adopted();
         }
         let down_since = if was_down { reconciler.view().since.map(|since| now.wall_at(since)) } else { None };
+        // This includes an outage that only the checkpoint shows.
+        let had_outage = reconciler.view().outage.is_some();
         let has_moved = reconciler.update_addresses(addresses, now);
         let outcome = reconciler.on_up(session, observed, &self.state.site, now);
 
@@ -82,7 +87,7 @@ impl Controller {
         }
         let was_silent = self.failure_detector.has_timed_out(daemon);
         self.clear_suspicion(daemon, may_have_lost);
-        if was_down || was_silent {
+        if had_outage || was_silent {
             self.probe_for_dead_connections(daemon, now);
         }
         if was_down || has_restarted {
