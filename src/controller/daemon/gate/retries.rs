@@ -246,6 +246,14 @@ impl Retries {
     }
 
     pub(super) fn wait_of(&self, change: &Change, now: MonoTime) -> Option<Wait> {
+        // The retry of a stop may be refused again, and the producer still needs its updater then.
+        let is_refused_stop = |subject: &&Subject| {
+            matches!(subject, Subject::ProducerStopped(_))
+                && self.attempts.get(*subject).is_some_and(|attempt| attempt.is_needed && attempt.reported.is_some())
+        };
+        if let Some(stop) = change.after.iter().find(is_refused_stop) {
+            return Some(Wait::new(Reason::Change(stop.clone()), Span::Long, None));
+        }
         let attempt = self.attempts.get(&change.subject)?;
         (attempt.delays(change) && attempt.retry_at > now)
             .then(|| Wait::new(Reason::Retry, Span::Long, attempt.retry_at))

@@ -104,7 +104,11 @@ fn is_storing(producer: &Name, context: GateContext<'_>) -> bool {
         fetching.any(|updater| view.state().has_sets() || updater.name.starts_with(BoostConfig::PREFIX))
     };
     !context.observed.policies.is_empty()
-        && context.view.producers.get(producer).is_some_and(|view| view.state().is_ready() || may_be_ready(view))
+        && context
+            .view
+            .producers
+            .get(producer)
+            .is_some_and(|view| view.state().is_ready() || (view.is_started && may_be_ready(view)))
         && !is_stuck(producer, context)
 }
 
