@@ -155,9 +155,11 @@ impl ClusterState {
     /// Updates the ticks at which stores on the development branch fetch, although the configuration no longer has them.
     pub(super) fn update_outdated_ticks(&mut self) {
         let mut outdated = BTreeSet::new();
-        for (name, group) in self.site.cluster.groups.iter().filter(|(_, group)| !group.stores.is_empty()) {
+        for (name, group) in &self.site.cluster.groups {
             let members = group.aggregators.iter().filter_map(|member| self.daemons.get(member));
-            let fragile = members.filter(|member| member.is_up() && member.observed().is_development_branch);
+            // A policy may outlast its configuration, and a daemon its connection to maestro.
+            let fragile = members
+                .filter(|member| member.observed().is_development_branch && !member.observed().policies.is_empty());
             let running = fragile.flat_map(|member| member.running_ticks());
             outdated.extend(running.filter(|ticks| !self.schedule.has_ticks(name, *ticks)));
         }

@@ -120,7 +120,7 @@ impl AdvertiserHealth {
             let state = observed.producers.get(advertiser_in_use(&advertiser, observed)).map(|observed| observed.state);
             // An advertiser that has just been started is DISCONNECTED until its first attempt.
             let is_new = report.connection_since.is_none();
-            let since = if is_new { since.max(report.unready_since + FIRST_ATTEMPT_TIMEOUT) } else { since };
+            let since = if is_new { since.max(report.readiness_since + FIRST_ATTEMPT_TIMEOUT) } else { since };
             if report.seen_at <= Some(since) {
                 self.awaiting_poll.insert(advertiser, since);
             } else if state == Some(ProducerState::Disconnected) {

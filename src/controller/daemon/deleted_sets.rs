@@ -38,6 +38,6 @@ impl Reconciler {
             CollectionState::Connecting => !self.reconnections.is_restarting(producer),
             state => state == CollectionState::NoSets,
         };
-        has_no_sets && now.mono < view.unready_since + FIRST_SETS_TIMEOUT
+        has_no_sets && now.mono < view.readiness_since + FIRST_SETS_TIMEOUT
     }
 }

@@ -178,8 +178,8 @@ impl Reconciler {
             None if !is_connected => None,
             _ => Some(now),
         };
-        let unready_since = match before {
-            Some(before) if before.ready == 0 => before.unready_since,
+        let readiness_since = match before {
+            Some(before) if (before.ready == 0) == (ready == 0) => before.readiness_since,
             _ => now,
         };
         let ready_since = match before {
@@ -203,7 +203,7 @@ impl Reconciler {
             is_left_out: before.is_some_and(|before| before.is_left_out),
             offered: producer.sets.len(),
             ready,
-            unready_since,
+            readiness_since,
             ready_since,
             seen_at: if is_outdated { before.and_then(|before| before.seen_at) } else { Some(now) },
             boosted_until: before.and_then(|before| before.boosted_until),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::config::model::MessagingService;
 use crate::desired::{Assignment, LastApplied, is_enabled};
 use crate::ldmsd::Observation;
-use crate::ldmsd::observation::ProducerState;
+use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::util::{MonoTime, Name};
 
 /// The producers of one aggregator that need a new connection, or may need one.
@@ -26,24 +26,26 @@ enum Stage {
     /// The stream or message services were enabled at `since`. The next poll shows whether the producer is already
     /// connected.
     Checking { since: MonoTime },
-    /// The producer is being stopped. The assignment then starts it again.
-    Stopping,
+    /// The producer is being stopped. The assignment then starts it again. If it `lacks_sets`, a ready one shows that
+    /// the connection works after all.
+    Stopping { lacks_sets: bool },
 }
 
 impl Stage {
-    /// Returns the next stage, or `None` if nothing is left to do. `state` is `None` if the producer does not exist.
-    fn next(self, state: Option<ProducerState>, is_assigned: bool, polled_since: MonoTime) -> Option<Stage> {
+    /// Returns the next stage, or `None` if nothing is left to do. `found` is `None` if the producer does not exist.
+    fn next(self, found: Option<&ObservedProducer>, is_assigned: bool, polled_since: MonoTime) -> Option<Stage> {
         match self {
             Stage::Checking { since } if polled_since < since => Some(self),
             _ if !is_assigned => None,
-            Stage::Checking { .. } => match state? {
-                ProducerState::Connected => Some(Stage::Stopping),
+            Stage::Checking { .. } => match found?.state {
+                ProducerState::Connected => Some(Stage::Stopping { lacks_sets: false }),
                 // This connection attempt may have begun before the services were enabled.
                 ProducerState::Connecting => Some(self),
                 _ => None,
             },
-            Stage::Stopping => {
-                let state = state?;
+            Stage::Stopping { lacks_sets: true } if found?.ready_sets().next().is_some() => None,
+            Stage::Stopping { .. } => {
+                let state = found?.state;
                 (state.is_started() || state == ProducerState::Stopping).then_some(self)
             }
         }
@@ -55,18 +57,25 @@ impl Reconnections {
     /// `since`.
     pub(super) fn restart_if_connected(&mut self, producer: Name, since: MonoTime) {
         // A restart that is under way makes a new connection anyway.
-        if !self.is_restarting(&producer) {
-            self.pending.insert(producer, Stage::Checking { since });
-        }
+        let stage = if self.is_restarting(&producer) {
+            Stage::Stopping { lacks_sets: false }
+        } else {
+            Stage::Checking { since }
+        };
+        self.pending.insert(producer, stage);
     }
 
     /// Restarts a producer whose connection is dead, or whose next attempt to connect is too far off.
-    pub(super) fn request_restart(&mut self, producer: Name) {
-        self.pending.insert(producer, Stage::Stopping);
+    pub(super) fn request_restart(&mut self, producer: Name, observed: &Observation) {
+        let has_other_reason =
+            self.pending.get(&producer).is_some_and(|stage| *stage != Stage::Stopping { lacks_sets: true });
+        let lacks_sets =
+            !has_other_reason && observed.producers.get(&producer).is_some_and(|found| found.sets.is_empty());
+        self.pending.insert(producer, Stage::Stopping { lacks_sets });
     }
 
     pub(super) fn is_restarting(&self, producer: &Name) -> bool {
-        self.pending.get(producer) == Some(&Stage::Stopping)
+        matches!(self.pending.get(producer), Some(Stage::Stopping { .. }))
     }
 
     /// Returns the producers whose state must be polled.
@@ -80,7 +89,7 @@ impl Reconnections {
 
     /// Returns the assignment with the producers that are being restarted marked as stopped.
     pub(super) fn apply_to(&self, assignment: &Arc<Assignment>) -> Arc<Assignment> {
-        let stopping = self.pending.iter().filter(|(_, stage)| **stage == Stage::Stopping);
+        let stopping = self.pending.iter().filter(|(_, stage)| matches!(stage, Stage::Stopping { .. }));
         let stopping: BTreeSet<&Name> = stopping.map(|(producer, _)| producer).collect();
         if stopping.is_empty() {
             return Arc::clone(assignment);
@@ -97,9 +106,9 @@ impl Reconnections {
     pub(super) fn advance(&mut self, observed: &Observation, assignment: &Assignment, polled_since: MonoTime) -> bool {
         let mut has_stopped = false;
         self.pending.retain(|name, stage| {
-            let state = observed.producers.get(name).map(|producer| producer.state);
-            let Some(next) = stage.next(state, assignment.started.contains(name), polled_since) else {
-                has_stopped |= *stage == Stage::Stopping;
+            let Some(next) = stage.next(observed.producers.get(name), assignment.started.contains(name), polled_since)
+            else {
+                has_stopped |= matches!(stage, Stage::Stopping { .. });
                 return false;
             };
             *stage = next;

@@ -118,7 +118,7 @@ impl Reconciler {
 
     /// Requests a restart of a producer whose connection is dead.
     pub(in crate::controller) fn reconnect(&mut self, producer: &Name) {
-        self.reconnections.request_restart(producer.clone());
+        self.reconnections.request_restart(producer.clone(), &self.observed);
     }
 
     /// Requests a check of whether a producer connected before the stream or message services were enabled.

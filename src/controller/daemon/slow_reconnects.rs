@@ -95,11 +95,11 @@ impl Reconciler {
             // A producer that has lost its connection is restarted at once. One that has never connected waits first.
             let is_new = view.connection_since.is_none();
             let delay = BACKOFF.delay(restarts.max(u32::from(is_new)));
-            let earliest_report = (view.unready_since + delay).max(now - MAX_REPORT_AGE);
+            let earliest_report = (view.readiness_since + delay).max(now - MAX_REPORT_AGE);
             let is_due = view.seen_at >= Some(earliest_report) && (restarts == 0 || delay < reconnect);
             if is_due && self.is_assigned(&producer) && !self.reconnections.is_restarting(&producer) {
                 self.slow_reconnects.restarts.insert(producer.clone(), restarts + 1);
-                self.reconnections.request_restart(producer);
+                self.reconnections.request_restart(producer, &self.observed);
             }
         }
     }

@@ -207,8 +207,8 @@ pub(in crate::controller) struct ProducerView {
     pub(in crate::controller) offered: usize,
     /// The number of sets that are ready to be fetched.
     pub(in crate::controller) ready: usize,
-    /// Since when no set has been ready. Meaningful only while `ready` is 0.
-    pub(in crate::controller) unready_since: MonoTime,
+    /// Since when no set has been ready or, if `ready` is above 0, at least one.
+    pub(in crate::controller) readiness_since: MonoTime,
     /// Since when at least `ready` sets have been ready without interruption.
     pub(in crate::controller) ready_since: MonoTime,
     /// When the aggregator last reported this producer; `None` if the only report may predate the latest commands.

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::GroupPlanner;
-use super::identification::{Sighting, former_host_of, has_moved_again, identify};
+use super::identification::{Sighting, former_host_of, has_moved_again, identify, identify_removed};
 use super::presence::{Presence, Presences};
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon, Producer};
 use crate::controller::facts::view::DaemonView;
@@ -29,6 +29,8 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long after an aggregator has begun to listen all running daemons should have advertised themselves to it.
 const RECEPTION_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long the producer of a removed daemon is expected. After that, its host may belong to an unlisted sampler.
+const REMOVAL_MEMORY: Duration = Duration::from_secs(600);
 
 /// The advertised producers of one group.
 #[derive(Debug, Default)]
@@ -40,6 +42,10 @@ pub(super) struct Roster {
     newcomers: BTreeMap<Name, MonoTime>,
     /// The producers whose daemons have got another address since they were identified.
     doubted: NameSet,
+    /// The daemons that have left the configuration before their producers were identified.
+    removed: BTreeMap<Name, Daemon>,
+    /// When `removed` is forgotten.
+    removed_until: MonoTime,
 }
 
 impl Roster {
@@ -89,6 +95,9 @@ impl GroupPlanner {
             return false;
         }
         self.roster.presences.refresh(context);
+        if self.roster.removed_until < context.now.mono {
+            self.roster.removed.clear();
+        }
         let known = &self.roster.daemons;
         let presences = self.roster.presences.by_producer().iter();
         let mut sightings: BTreeMap<&Name, Sighting<'_>> =
@@ -99,6 +108,7 @@ impl GroupPlanner {
         sightings.extend(unseen.iter().map(|producer| (*producer, Sighting::default())));
         let identified = identify(context, &sightings, known, &self.roster.doubted);
 
+        let of_removed = identify_removed(&self.roster.removed, &sightings);
         let cluster = &context.site.cluster;
         let (mut previous, mut identified) = (SortedLookup::new(known), SortedLookup::new(&identified));
         let daemons = sightings.iter().filter_map(|(&producer, sighting)| {
@@ -106,8 +116,10 @@ impl GroupPlanner {
             let has_left =
                 |daemon: &&Name| *daemon != producer && !context.site.relations.is_advertising(daemon, context.name);
             let is_unlisted = listens && (sighting.connections > 0 || previous == Some(producer));
-            let retired =
-                || previous.filter(has_left).or_else(|| context.site.peer_named_by(context.name, sighting.set?));
+            let retired = || {
+                let left = previous.into_iter().chain(of_removed.get(producer)).find(has_left);
+                left.or_else(|| context.site.peer_named_by(context.name, sighting.set?))
+            };
             let is_gone = are_all_up && unseen.contains(producer);
             // Another producer has turned out to be the daemon.
             let superseded = || {
@@ -146,8 +158,8 @@ impl GroupPlanner {
     }
 
     /// Keeps the producers of daemons to which a new configuration only gives another name, and doubts those of daemons
-    /// that get another address.
-    pub(in crate::controller) fn follow_daemons(&mut self, previous: &Cluster, current: &Cluster) {
+    /// that get another address. Remembers the removed daemons whose producers may yet appear.
+    pub(in crate::controller) fn follow_daemons(&mut self, previous: &Cluster, current: &Cluster, now: MonoTime) {
         let address = |daemon: &Daemon| Some((daemon.host.clone(), daemon.endpoints.first()?.port));
         let has_moved = |daemon: &Name| {
             let [was, is] = [previous, current].map(|cluster| cluster.daemons.get(daemon).and_then(address));
@@ -159,6 +171,18 @@ impl GroupPlanner {
             let new = current.daemons.values().filter(|daemon| !previous.daemons.contains_key(&daemon.name));
             new.filter_map(|daemon| Some((address(daemon)?, &daemon.name))).collect::<BTreeMap<_, _>>()
         });
+        let identified = LazyCell::new(|| self.roster.daemons.values().cloned().collect::<BTreeSet<Name>>());
+        let advertisers =
+            previous.samplers.values().flat_map(|group| &group.advertisers).flat_map(|each| &each.daemons);
+        let gone = advertisers.filter(|name| {
+            !current.daemons.contains_key(*name) && self.sources.contains(*name) && !identified.contains(*name)
+        });
+        for daemon in gone.filter_map(|name| previous.daemons.get(name)) {
+            if address(daemon).is_none_or(|address| !new_names.contains_key(&address)) {
+                self.roster.removed.insert(daemon.name.clone(), daemon.clone());
+                self.roster.removed_until = now + REMOVAL_MEMORY;
+            }
+        }
         for daemon in self.roster.daemons.values_mut().filter(|daemon| !current.daemons.contains_key(*daemon)) {
             if let Some(name) =
                 previous.daemons.get(daemon).and_then(address).and_then(|address| new_names.get(&address))

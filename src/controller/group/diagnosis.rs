@@ -182,7 +182,7 @@ impl<'a> Diagnosis<'a> {
 
     /// Returns since when a producer has had no ready sets for its current reason.
     fn unready_since(&self, name: &Name, view: Option<&ProducerView>) -> MonoTime {
-        let unready_since = view.map_or(self.expected_since(self.context.daemon_of(name)), |view| view.unready_since);
+        let unready_since = view.map_or(self.expected_since(self.context.daemon_of(name)), |view| view.readiness_since);
         // While the source was down, that was its only problem. Its owner may be the first to see that it is back.
         let connected_at = view.filter(|view| view.is_connected).and_then(|view| view.connection_since);
         let last_change = connected_at.max(self.planner.takeovers.failed_at(name));

@@ -30,7 +30,7 @@ use crate::report::{ClusterEvent, Moving};
 use crate::util::{MonoTime, Name};
 
 /// How long a producer that has been started may take to have ready sets.
-const READY_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Starts a handover for each misplaced producer: one that runs on an aggregator other than its owner, because a hung
 /// aggregator has recovered or the producer was started manually. A producer that is collecting there is stopped only
@@ -209,16 +209,17 @@ fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: 
 
 /// Returns until when a producer stays on `from`, because it is pinned after a failed handover or has only just been
 /// started or connected there. Moving a producer that has just been taken over would lose as many samples again.
-/// The sets of a daemon that is new or has just come back must first be looked up downstream, on one owner only.
+/// The sets of a new, returned or reloaded sampler must first be looked up downstream, on one owner only.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
     let pinned_until = state.pinned.get(producer).copied();
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
     let connected_at = |view: &ProducerView| view.connection_since.filter(|_| view.is_connected).unwrap_or_default();
-    let ready_deadline = unready.map(|view| view.unready_since.max(connected_at(view)) + READY_TIMEOUT);
+    let ready_deadline = unready.map(|view| view.readiness_since.max(connected_at(view)) + READY_TIMEOUT);
     let returned_at =
         context.source(producer).filter(|daemon| daemon.source.down.is_none()).and_then(|daemon| daemon.since);
     let new_until = state.newly_placed.get(producer).copied().filter(|_| reach::can_connect(context, from, producer));
-    let lookup_deadline = returned_at.map(|returned_at| returned_at + READY_TIMEOUT).max(new_until);
+    let lookup_deadline =
+        returned_at.map(|returned_at| returned_at + READY_TIMEOUT).max(new_until).max(state.reloading_until);
     pinned_until.max(ready_deadline).max(lookup_deadline).filter(|until| context.now.mono < *until)
 }
 

@@ -541,10 +541,10 @@ impl PendingHandover<'_> {
 
     fn contested_links(&self) -> Vec<Link<'_>> {
         let successors = self.state.successors(self.context.group, &self.key.producer);
-        let owners = successors.into_iter().filter_map(|(successor, name)| {
-            Some(Owner { name, ready_since: self.context.views.running(name, successor)?.ready_since })
-        });
-        contested_links(self.context, Owner { name: &self.key.from, ready_since: self.previous.ready_since }, owners)
+        let owners = successors
+            .into_iter()
+            .filter_map(|(successor, name)| Some(Owner { name, view: self.context.views.running(name, successor)? }));
+        contested_links(self.context, Owner { name: &self.key.from, view: self.previous }, owners)
     }
 
     /// Returns the step that obtains a current report about `links`; `None` if there is one. The previous report of an

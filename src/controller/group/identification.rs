@@ -90,6 +90,22 @@ pub(super) fn identify<'a>(
     identified
 }
 
+/// Returns the producers that belong to one of the `removed` daemons, each with that daemon.
+pub(super) fn identify_removed<'a>(
+    removed: &BTreeMap<Name, Daemon>,
+    sightings: &BTreeMap<&'a Name, Sighting<'a>>,
+) -> BTreeMap<&'a Name, Name> {
+    if removed.is_empty() {
+        return BTreeMap::new();
+    }
+    let aliases = Aliases::of(removed.values());
+    let identified = sightings.iter().filter_map(|(&producer, sighting)| {
+        let by_set = || Some(&removed.get(&Name::from(sighting.set?.split('/').next()?))?.name);
+        Some((producer, by_set().or_else(|| aliases.daemon_at(producer))?.clone()))
+    });
+    identified.collect()
+}
+
 /// Returns the placeholder daemon name under which the producer of a daemon's former host is retired.
 pub(super) fn former_host_of(daemon: &Daemon) -> Name {
     let port = daemon.endpoints.first().map_or(0, |endpoint| endpoint.port);

@@ -8,7 +8,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
-use crate::config::model::{Coverage, Updater};
+use crate::config::model::{Coverage, SetCoverage, Updater};
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::facts::update_schedule::slowest_interval;
@@ -36,14 +36,15 @@ pub(super) struct Link<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Owner<'a> {
     pub(super) name: &'a Name,
-    pub(super) ready_since: MonoTime,
+    pub(super) view: &'a ProducerView,
 }
 
 impl Owner<'_> {
-    /// An aggregator that maestro could not reach may have had its sets for much longer than the view shows.
+    /// Returns when the first of the sets became ready. An aggregator that maestro could not reach may have had its sets
+    /// for much longer than the view shows.
     fn offered_since(self, context: PlanContext<'_>) -> Option<MonoTime> {
         let returned_at = context.views.up(self.name).and_then(|view| view.since);
-        Some(self.ready_since).filter(|since| Some(*since) > returned_at)
+        Some(self.view.readiness_since).filter(|since| Some(*since) > returned_at)
     }
 }
 
@@ -70,7 +71,7 @@ fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
     };
     // An aggregator that maestro cannot reach may still be passing the sets on.
     let may_carry_sets = |hop: &Hop<'_>| !context.views.is_up(hop.aggregator) || carrying_view(hop).is_some();
-    let mut has_sets_by = BTreeMap::from([(owner.name, owner.ready_since)]);
+    let mut has_sets_by = BTreeMap::from([(owner.name, owner.view.ready_since)]);
     let (mut links, offered_since) = (Vec::new(), owner.offered_since(context));
     for hop in downstream::walk(context.site, owner.name, Edges::Configured, may_carry_sets) {
         let Hop { upstream, aggregator, producer } = hop;
@@ -91,9 +92,17 @@ impl Link<'_> {
     pub(super) fn may_have_lost(&self, context: PlanContext<'_>, moving: &HashSet<&str>) -> bool {
         let found = context.views.observed(self.aggregator).and_then(|observed| observed.producers.get(self.producer));
         let coverages = LazyCell::new(|| self.updaters.iter().map(Coverage::of).collect::<Vec<_>>());
+        // The operator's own updaters look sets up too.
+        let running = LazyCell::new(|| {
+            let updaters =
+                context.views.observed(self.aggregator).into_iter().flat_map(|observed| observed.updaters.values());
+            let fetching = updaters.filter(|updater| updater.running && updater.producers.contains(self.producer));
+            fetching.map(SetCoverage::of_observed).collect::<Vec<_>>()
+        });
         let is_fetched = |instance: &str, schema: &str| {
             let covers = |coverage: &Coverage| coverage.has(self.producer) && coverage.may_fetch(instance, schema);
             coverages.iter().any(|coverage| coverage.as_ref().is_none_or(covers))
+                || running.iter().any(|sets| sets.as_ref().is_none_or(|sets| sets.has(instance, schema)))
         };
         let mut unready = found.into_iter().flat_map(|found| &found.sets).filter(|set| !set.state.is_ready());
         let taken = LazyCell::new(|| self.names_taken_earlier(context));

@@ -35,6 +35,8 @@ pub(super) struct GroupState {
     pub(super) pinned: BTreeMap<Name, MonoTime>,
     /// The aggregators that have failed to collect a producer after a failover, and until when balancing avoids them.
     pub(super) avoided: BTreeMap<Name, MonoTime>,
+    /// Until when samplers may be creating their metric sets again, for a new `config` of a plugin.
+    pub(super) reloading_until: Option<MonoTime>,
     /// The producers that have just got their first owner, and until when they stay there.
     pub(super) newly_placed: BTreeMap<Name, MonoTime>,
     /// The aggregators that are back from an outage or a drain, and may not have all their producers yet.

@@ -38,6 +38,7 @@ impl Controller {
             ConfigChange::Plugins { daemons, event } => {
                 self.state.site.reschedule(self.configuration.cluster());
                 self.state.schedule = UpdateSchedule::of(&self.state.site);
+                self.state.update_outdated_ticks();
                 for daemon in &daemons {
                     if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
                         reconciler.on_plugins_changed();
@@ -68,6 +69,7 @@ impl Controller {
         let state = &mut self.state;
         let previous = std::mem::replace(&mut state.site, IndexedCluster::of(cluster));
         state.schedule = UpdateSchedule::of(&state.site);
+        state.update_outdated_ticks();
         state.drains.set_configured(&previous.cluster, &state.site.cluster, &removed, now.wall);
 
         self.sync_planners(&previous.cluster, now);
@@ -97,7 +99,8 @@ impl Controller {
             }
             let inherited = predecessors.get(name).and_then(|predecessor| unused.remove(*predecessor));
             let mut planner = inherited.unwrap_or_else(|| GroupPlanner::new(self.checkpoint.advertised(name), now));
-            planner.follow_daemons(previous, &cluster);
+            planner.follow_daemons(previous, &cluster, now.mono);
+            planner.await_reloads(previous, &cluster, now.mono);
             self.state.planners.insert(name.clone(), planner);
             self.scheduler.plan_now(&self.state, name, RECONFIGURED, now.mono);
         }

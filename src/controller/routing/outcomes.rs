@@ -19,6 +19,9 @@ impl Controller {
         }
         if !outcome.is_unchanged {
             self.scheduler.reconcile_by(daemon, now.mono, "its state has changed");
+            if self.state.is_aggregator(daemon) {
+                self.state.update_outdated_ticks();
+            }
         }
         self.emit_about(daemon, health_events::to_report(&self.state, daemon, outcome.health_change, outcome.events));
         self.expect_subscriptions(daemon, &outcome.connected, now);

@@ -30,7 +30,6 @@ impl Controller {
     /// Compares a daemon with its desired state, and sends the commands that are safe now.
     fn reconcile_daemon(&mut self, daemon: &Name, reason: &scheduler::Reason, now: Now) {
         let (withheld_policies, trial_deadline) = self.crash_loops.withheld_policies(&self.state, daemon, now.mono);
-        self.state.update_outdated_ticks();
         let context = ReconcileContext {
             boost_sources: boosting::sources_of(&self.state, daemon, now.mono),
             other_levels: self.state.other_levels_rescheduled(daemon, now),
