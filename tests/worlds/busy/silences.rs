@@ -4,6 +4,7 @@ use maestro::report::catalog::events::failover::AggregatorFailed;
 use maestro::simulation::daemon::{LdmsVersion, SetCosts};
 
 use crate::harness::clusters::{edited, read};
+use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::variants::Variant;
@@ -216,4 +217,22 @@ fn excused_silence_that_costs_samples_is_reported() {
     assert_eq!(stop_for(&mut world, 7), (1, 1));
     assert_eq!(stop_for(&mut world, 12), (0, 1));
     world.skip_convergence_check();
+}
+
+#[test]
+fn network_outage_does_not_delay_the_next_failover() {
+    let shape = Shape { interval_us: SECOND_US, ..TWO_STORES };
+    let (mut world, top) = (with_slow_stores(shape, &shape.yaml(), 0), name("top-2"));
+    world.inject(FaultKind::WithoutNetwork.into(), std::slice::from_ref(&top));
+    world.run_for(10 * SECOND_US);
+    world.revert(FaultKind::WithoutNetwork.into(), std::slice::from_ref(&top));
+    world.run_for(30 * SECOND_US);
+    let begin_us = world.now_us();
+
+    world.begin_fault(&top, FaultKind::WithoutPower);
+    world.run_for(30 * SECOND_US);
+
+    let lost = world.lost_on(&names("top", 2), begin_us - 5 * SECOND_US);
+    assert!(matches!(lost.values().max(), Some(1..=6)), "{lost:?}");
+    world.assert_converges();
 }

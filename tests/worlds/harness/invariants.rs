@@ -149,11 +149,15 @@ impl World {
                 && source.is_none_or(|source| self.is_healthy(source) && has_settled(source))
                 && !self.slow.contains_key(to)
                 && self.history.undisturbed_since(to, recently_us);
+            let source = source.cloned();
             let is_collected = |there: &BTreeSet<Name>| {
                 there.contains(producer) || whole.as_ref().is_some_and(|whole| there.contains(whole))
             };
             if !could || is_collected(&self.collected_on(to)) || configured.is_some_and(|it| self.is_stranded(to, &it))
             {
+                continue;
+            }
+            if source.is_some_and(|source| self.has_no_sets_of_its_own(&source)) {
                 continue;
             }
             // The commands wait behind the work that the new owner has.
@@ -167,6 +171,14 @@ impl World {
                 );
             }
         }
+    }
+
+    /// Returns whether a daemon is an aggregator whose partners have all its metric sets, so that no sample depends on it.
+    fn has_no_sets_of_its_own(&mut self, daemon: &Name) -> bool {
+        let Some((_, group)) = self.group_of(daemon) else { return false };
+        let partners = group.aggregators.iter().filter(|other| *other != daemon);
+        let elsewhere = partners.flat_map(|other| self.sets_on(other)).collect();
+        self.sets_on(daemon).is_subset(&elsewhere)
     }
 
     /// Schedules the check that the producers of a hung aggregator soon run on other aggregators.

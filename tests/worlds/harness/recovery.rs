@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use maestro::config::model::{AggregatorGroup, MatchField, Producer, SetMatch, Updater};
-use maestro::report::catalog::storage::SpareStoreMismatch;
+use maestro::report::catalog::storage::{SchemaMismatch, SpareStoreMismatch};
 use maestro::report::status::{DaemonState, Verdict};
 use maestro::simulation::PosixRegex;
 use maestro::simulation::daemon::MetricSet;
@@ -156,6 +156,13 @@ impl World {
         let findings = self.joined_status().findings;
         let outdated = findings.iter().filter(|condition| condition.code == SpareStoreMismatch::CODE);
         before.stored.retain(|(policy, _)| outdated.clone().all(|condition| condition.object != *policy));
+        let refusing = findings.iter().filter_map(|condition| Some(&condition.details.get::<SchemaMismatch>()?.site));
+        for site in refusing.filter(|site| {
+            site.aggregator != *aggregator
+                && self.group_of(aggregator).is_some_and(|(_, group)| group.aggregators.contains(&site.aggregator))
+        }) {
+            before.stored.retain(|(policy, _)| site.store != policy.as_str());
+        }
         self.begin_fault(aggregator, fault);
         self.run_for(FAILOVER_US + 2 * self.slowest_us());
         let deadline_us = begin_us + DEADLINE_US + 5 * self.slowest_us();

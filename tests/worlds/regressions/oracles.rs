@@ -2,6 +2,7 @@
 
 use crate::configuration::initial_states::judge_initial_state;
 use crate::configuration::initial_states::judge_maestros_own_state;
+use crate::failover::standby::judge_standbys;
 use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::replay::replay;
 use crate::harness::scenario_text::from_text;
@@ -399,4 +400,96 @@ fn removed_producer_that_was_started_by_name_may_stay_and_is_counted() {
     ));
     judgement.assert_passes();
     assert!(judgement.ldmsd_defects.contains_key(&LdmsdDefect::UndeletableProducer));
+}
+
+#[test]
+fn failover_beside_drains_starts_at_once() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: Main
+        variant: Peers
+        latencies: 97823679
+        three_instances: true
+        standby: true
+        max_daemons_per_step: 3
+        max_handovers: 2
+        faults:
+          - { at: 8.072562, until: 90.987519, fault: Drained, on: [l1-agg-2] }
+          - { at: 29.020083, until: 65.069987, fault: { OutOfReach: { refuses: false } }, on: [sampler-1] }
+          - { at: 34.18951, fault: { BrokenBatch: 675 }, on: [l2-agg-2] }
+          - { at: 37.996862, until: 121.22767, fault: Drained, on: [l1-agg-3] }
+          - { at: 50.327332, fault: { SampleEvery: 1 } }
+          - { at: 69.050293, until: 137.2918, fault: Drained, on: [l2-agg-2] }
+          - { at: 73.928245, until: 75.459534, fault: Hanging, on: [l1-agg-1] }
+          - { at: 81.235626, until: 81.695101, fault: { OutOfReach: { refuses: true } }, on: [l2-agg-1] }
+        healed: 95.0
+        "#,
+    );
+}
+
+#[test]
+fn standby_takes_over_at_once_during_the_start() {
+    replay(
+        judge_standbys,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: V44
+        variant: Advertise
+        latencies: 27601697
+        standby: true
+        slow: { l1-agg-2: 0.900961 }
+        faults:
+          - { at: 1.680862, until: 37.75201, fault: Dead, on: [l2-agg-1] }
+        healed: 95.0
+        "#,
+    );
+}
+
+#[test]
+fn survivor_with_a_reported_mismatch_owes_no_rows() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: V45
+        latencies: 77898902
+        first:
+          -
+            peers: 3
+            splits_last_peer: true
+            port: 10003
+            reconnect: "2s"
+            unreported_option: "perm : '0770'"
+            updaters: [{ interval: "2s", offset: "0s", mode: push, perm: "0770", sets: [[meminfo, schema]] }]
+            plugins: [[meminfo, "1s", "0s"]]
+            schema: meminfo
+            config: "'schema=SCHEMA'"
+            advertises: "3s"
+          - { drained: aggregator-1, standby: true }
+        steps:
+          - { Pass: { interrupted: [sampler-1, 515] } }
+          - { Pass: { interrupted: [sampler-1, 529] } }
+          - { Pass: { interrupted: null } }
+          - { Pass: { interrupted: [sampler-1, 745] } }
+        last:
+          -
+            peers: 3
+            port: 10002
+            reconnect: "2s"
+            updaters: [{ interval: "1s", offset: "100ms", mode: auto, producers: "node-[2-3]-ep", sets: [] }]
+            store:
+              library: store_sos
+              container: c2
+              selection: "schema : meminfo"
+              flush: "5s"
+              perm: "0750"
+              path: "/two"
+            plugins: [[vmstat, "2s", "50ms"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
+          - { drained: null, standby: false }
+        last_maestro: Same
+        "#,
+    );
 }

@@ -2,6 +2,8 @@
 
 use crate::configuration::initial_states::judge_initial_state;
 use crate::harness::replay::replay;
+use crate::harness::timeline::judge_timeline;
+use crate::reporting::truth::judge_truth;
 
 #[test]
 fn plugin_with_a_refused_config_is_reported_after_a_lost_checkpoint() {
@@ -146,6 +148,88 @@ fn late_change_of_an_interval_is_no_clock_error() {
             config: "{ schema : SCHEMA }"
           - { drained: aggregator-2, standby: false }
         last_maestro: Same
+        "#,
+    );
+}
+
+#[test]
+fn stopped_plugin_is_restarted_soon_after_its_repair() {
+    replay(
+        judge_truth,
+        r#"
+        version: V45
+        variant: Peers
+        latencies: 2896014
+        three_instances: false
+        background: NodesAreOff
+        change: { PluginFails: meminfo }
+        from_start: false
+        interval_s: 10
+        keeps_maestro: false
+        remedy: RestartNodes
+        jobs: []
+        "#,
+    );
+}
+
+#[test]
+fn refused_restart_of_a_plugin_is_reported_only_while_it_lasts() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: basic-current }
+        version: Main
+        variant: Aliased
+        latencies: 92105190
+        three_instances: true
+        faults:
+          - { at: 88.002808, until: 107.064688, fault: { Refusing: start }, on: [sampler-1] }
+          - { at: 103.996967, fault: { SampleEvery: 2 } }
+        healed: 110.0
+        "#,
+    );
+}
+
+#[test]
+fn plugin_that_is_rejected_once_has_not_stopped() {
+    replay(
+        judge_initial_state,
+        r#"
+        version: Main
+        latencies: 26887854
+        first:
+          -
+            peers: 3
+            port: 10002
+            reconnect: "2s"
+            updaters:
+              - { interval: "2s", offset: "100ms", mode: pull, perm: "0750", sets: [["^node", inst], [v, schema]] }
+            plugins: [[meminfo, "2s", "0s"], [vmstat, "2s", "0s"]]
+            schema: meminfo
+            config: "{ schema : SCHEMA }"
+          - { drained: aggregator-1, standby: true }
+        steps:
+          - { Pass: { interrupted: null } }
+        last:
+          -
+            peers: 3
+            splits_last_peer: true
+            port: 10002
+            reconnect: "1s"
+            updaters:
+              - { interval: "1s", mode: onchange, producers: "node-[2-3]-ep", perm: "0750", sets: [[meminfo, schema]] }
+            store:
+              library: store_csv
+              container: c2
+              selection: "schema : meminfo"
+              flush: "10s"
+              perm: "0770"
+              path: "/two"
+            plugins: [[vmstat, "2s", "0s"], [meminfo, "2s", "50ms"]]
+            schema: other
+            config: "{ schema : SCHEMA }"
+          - { drained: aggregator-1, standby: false }
+        last_maestro: NewWithCheckpoint
         "#,
     );
 }

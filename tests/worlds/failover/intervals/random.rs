@@ -16,6 +16,7 @@ use crate::harness::random_worlds::VERSIONS;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::variants::Variant;
 use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 14;
@@ -108,14 +109,16 @@ fn allowance(world: &World, shape: Shape, failure: &Episode, other: Option<&Epis
     // The newest sample may still be on its way.
     let from_us = failure.begin_us - SECOND_US;
     if failure.level() == "node" {
+        // Its set takes the sample along, unless the last level has fetched it.
+        let from_us = from_us.min(failure.begin_us - world.history.routes.last().unwrap().last_offset_us);
+        let advertises = shape.advertises || Variant::ADVERTISING.contains(&world.variant);
         let is_start = |daemon: &Name, verb: Verb| *daemon == failure.daemon && verb == Verb::Start;
         let starts =
             world.history.commands_since(failure.end_us).filter(|sent| is_start(&sent.daemon, sent.command.verb));
         let sampling_us = starts.map(|sent| sent.at_us).min().unwrap_or(failure.end_us + SAMPLER_RETRY_US);
         // TCP backoff can delay a connection attempt that began during the outage by the duration of the outage.
         let is_cut_off = failure.kind == Fault::Daemon(FaultKind::WithoutNetwork);
-        let may_be_in_backoff =
-            (is_cut_off && shape.advertises) || other.is_some_and(|other| other.daemon == failure.daemon);
+        let may_be_in_backoff = (is_cut_off && advertises) || other.is_some_and(|other| other.daemon == failure.daemon);
         let sampling_us = sampling_us + if may_be_in_backoff { failure.end_us - failure.begin_us } else { 0 };
         // A sample waits in its set only until the next one is taken.
         let until_us = sampling_us + UNWITNESSED_FAILOVER_US.saturating_sub(interval_us);

@@ -303,3 +303,19 @@ fn nodes_that_boot_together_get_one_temporary_updater_per_second_and_aggregator(
     }
     world.assert_converges();
 }
+
+#[test]
+fn aggregator_that_restarts_while_maestro_is_down_loses_no_sample_once_maestro_runs() {
+    run_seeds(&numbers(12), |seed| {
+        let interval_us = [5, 20][seed as usize % 2] * SECOND_US;
+        let shape = Shape { advertises: true, interval_us, reconnect_s: [1, 20][seed as usize / 6], ..SHAPE };
+        let mut world = shape.world(seed);
+        shape.settle(&mut world, interval_us * seed / 12);
+        world.stop_maestro();
+        world.kill(&name("agg-2"));
+        world.restart(&name("agg-2"));
+        world.run_for(3 * SECOND_US);
+        world.start_maestro();
+        shape.finish(world, 0)
+    });
+}

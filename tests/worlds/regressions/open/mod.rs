@@ -2,7 +2,6 @@
 //!
 //! `cargo test --test worlds regressions::open -- --ignored` runs them.
 
-mod daemons;
 mod failovers;
 pub(crate) mod moves;
 mod status;

@@ -1,7 +1,6 @@
 //! Handovers and failovers that lose rows, or stop a producer without need.
 
 use crate::dry_run::plan::judge_plans;
-use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::recovery;
 use crate::failover::standby::judge_standbys;
 use crate::harness::replay::replay;
@@ -129,33 +128,4 @@ fn hang_above_a_slow_store_is_repaired_in_time() {
 #[ignore = "the last handover costs a sample; the mechanism is not traced"]
 fn handover_above_a_slow_aggregator_loses_nothing() {
     judge_timeline(&lookup_race_on_a_slow_aggregator(8_263_831)).assert_passes();
-}
-
-#[test]
-#[ignore = "the handover never finds a safe moment for its stop"]
-fn handover_above_three_levels_at_250_ms_ends() {
-    replay(
-        judge_lone_events,
-        r#"
-        cluster:
-          Shape:
-            nodes: 4
-            aggregators: 3
-            tops: 2
-            levels: 3
-            is_auto: false
-            interval_us: 250000
-            reconnect_s: 1
-            advertises: false
-        version: V44
-        variant: Peers
-        latencies: 67857119
-        three_instances: true
-        faults:
-          - { at: 41.760922, until: 54.760922, fault: Dead, on: [agg-2] }
-          - { at: 76.571817, until: 89.571817, fault: Drained, on: [top-1] }
-          - { at: 116.260783, until: 129.260783, fault: Hanging, on: [agg-2] }
-        healed: 165.760783
-        "#,
-    );
 }
