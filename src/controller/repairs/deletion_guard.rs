@@ -330,7 +330,17 @@ fn sets_deleted_by<'c>(
 /// Returns the aggregators that fetch from a daemon, each with the number of ready sets that it has reported.
 fn fetching_aggregators<'a>(state: &'a ClusterState, daemon: &'a Name) -> Vec<(&'a Name, usize)> {
     let hops = hops_from(&state.site, daemon, Edges::Running(&state.daemons));
-    hops.filter_map(|hop| Some((hop.aggregator, fetching_view(state, &hop)?.ready))).collect()
+    let working = hops.filter_map(|hop| Some((hop.aggregator, fetching_view(state, &hop)?.ready)));
+    working.chain(hung_aggregators(state, daemon)).collect()
+}
+
+/// Like [`fetching_aggregators`], for those that are down but have not closed their connections.
+fn hung_aggregators<'a>(state: &'a ClusterState, daemon: &'a Name) -> impl Iterator<Item = (&'a Name, usize)> {
+    collectors(&state.site, daemon).filter_map(|(aggregator, producer)| {
+        let hung = state.daemons.get(aggregator).filter(|found| !found.is_up() && found.view().is_silent())?;
+        let ready = hung.observed().producers.get(producer)?.ready_sets().count();
+        (ready > 0).then_some((aggregator, ready))
+    })
 }
 
 /// An aggregator that was still connecting counts as fetching, because it may have looked up sets since its last report.

@@ -96,7 +96,7 @@ impl Daemon {
     }
 
     /// Returns how many of a producer's metric sets the daemon has looked up.
-    pub(in crate::simulation) fn copy_count(&self, producer: &str) -> usize {
+    pub fn copy_count(&self, producer: &str) -> usize {
         self.looked_up.values().filter(|of| *of == producer).count()
     }
 

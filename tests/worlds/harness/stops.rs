@@ -145,10 +145,15 @@ impl World {
         // Only a disconnection keeps such a set from being lost permanently.
         let has_lost_race =
             self.network.daemon(self.host(aggregator)).is_some_and(|daemon| daemon.has_lost_lookup_race(name));
-        // On the development branch, maestro renews the connections to a daemon that several groups collect from.
+        // On the development branch, maestro renews the connections to a daemon that several groups collect from, or
+        // that a hung partner is still connected to.
         let groups = self.topology.groups.values();
         let collecting = groups.filter(|group| group.producers.values().any(|other| other.daemon == *source));
-        let needs_renewal = self.is_development_branch() && collecting.count() > 1;
+        let has_hung_partner = group.aggregators.iter().map(|other| self.host(other)).any(|host| {
+            let has_copies = self.network.daemon(host).is_some_and(|daemon| daemon.copy_count(name) > 0);
+            has_copies && (self.network.is_hung(host) || self.network.is_silent(host))
+        });
+        let needs_renewal = self.is_development_branch() && (collecting.count() > 1 || has_hung_partner);
         has_changed
             || may_be_dead
             || stands_in
