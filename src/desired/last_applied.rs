@@ -201,7 +201,7 @@ impl LastApplied {
         }
     }
 
-    pub(super) fn keys(&self) -> impl Iterator<Item = &AppliedKey> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &AppliedKey> {
         self.sent.keys()
     }
 

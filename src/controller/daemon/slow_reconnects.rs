@@ -59,6 +59,7 @@ impl Reconciler {
         }
         self.slow_reconnects.unpolled.insert(producer.clone(), now.mono);
         self.slow_reconnects.restarts.remove(producer);
+        self.gate.retries.on_source_returned(now.mono);
         // If the connection has died unnoticed, the boost's fetch reveals that.
         self.returns.on_source_returned(producer, served_until, now.mono);
         true

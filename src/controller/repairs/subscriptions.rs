@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::downstream::collectors;
+use crate::controller::daemon::Reconciler;
 use crate::controller::state::{ClusterState, Connection};
 use crate::util::Name;
 
@@ -24,7 +25,9 @@ pub(in crate::controller) fn subscribed_sources(
     aggregator: &Name,
     connected: &[Name],
 ) -> Vec<Name> {
-    let Some(group) = state.site.group_of(aggregator).filter(|group| stream_count(group) > 0) else {
+    let Some(group) =
+        state.site.group_of(aggregator).filter(|group| !connected.is_empty() && stream_count(state, group) > 0)
+    else {
         return Vec::new();
     };
     connected
@@ -45,10 +48,10 @@ pub(in crate::controller) fn pending_subscription_commands(state: &ClusterState,
     let just_connected = state.daemons.get(source).is_some_and(|daemon| daemon.is_counter_read_pending());
     let mut commands = 0;
     for (group, producer) in state.site.relations.collected_by(source) {
-        let Some(group) = state.group(group).filter(|group| stream_count(group) > 0) else { continue };
+        let Some(group) = state.group(group).filter(|group| stream_count(state, group) > 0) else { continue };
         let aggregators = group.aggregators.iter().filter_map(|aggregator| state.daemons.get(aggregator));
         let subscribing = aggregators.filter(|aggregator| aggregator.may_be_subscribing(producer, just_connected));
-        commands += stream_count(group) * subscribing.count() as u64;
+        commands += stream_count(state, group) * subscribing.count() as u64;
     }
     commands
 }
@@ -67,6 +70,8 @@ pub(in crate::controller) fn connections_to_recheck(
         .collect()
 }
 
-fn stream_count(group: &AggregatorGroup) -> u64 {
-    group.subscriptions.iter().filter(|subscription| subscription.stream.is_some()).count() as u64
+fn stream_count(state: &ClusterState, group: &AggregatorGroup) -> u64 {
+    let configured = group.subscriptions.iter().filter(|subscription| subscription.stream.is_some()).count();
+    let members = group.aggregators.iter().filter_map(|aggregator| state.daemons.get(aggregator));
+    members.map(Reconciler::sent_stream_subscriptions).fold(configured, usize::max) as u64
 }

@@ -202,6 +202,15 @@ impl Retries {
         })
     }
 
+    /// Ends the backoff of the boosts whose removal has waited for a fetch from a source that was down.
+    pub(in crate::controller::daemon) fn on_source_returned(&mut self, now: MonoTime) {
+        for (subject, attempt) in self.attempts.iter_mut() {
+            if matches!(subject, Subject::Boost(_)) && !attempt.was_accepted {
+                attempt.retry_at = attempt.retry_at.min(now + INITIAL_RETRY_DELAY);
+            }
+        }
+    }
+
     /// Allows accepted changes to be sent again immediately, so that no failover waits.
     pub(super) fn on_desired_state_changed(&mut self) {
         for (_, attempt) in self.attempts.iter_mut() {
