@@ -42,7 +42,7 @@ FUNCTIONS = [
     ("who fails again and again rests", "src/controller/repairs/crash_loops.rs", "on_down", "", WORLDS),
     ("who cannot store does not collect", "src/controller/failover/store_failover.rs", "poll", "None", WORLDS),
     ("stops fall far from ticks", "src/controller/facts/update_schedule.rs", "until_best_handover", "Duration::ZERO", WORLDS),
-    ("handovers wait for the first update", "src/controller/group/handover_progress.rs", "earliest_stop", "MonoTime::ORIGIN", WORLDS),
+    ("handovers wait for the first update", "src/controller/group/handover_progress/pending.rs", "earliest_stop", "MonoTime::ORIGIN", WORLDS),
     ("who takes over is updated faster at first", "src/controller/daemon/boosts.rs", "due", "Vec::new()", WORLDS),
     ("who changes what maestro set gets a truce", "src/controller/daemon/gate/conflicts.rs", "postpone_stops", "None", WORLDS),
     ("what is refused is tried less and less often", "src/controller/daemon/gate/retries.rs", "wait_of", "None", WORLDS),

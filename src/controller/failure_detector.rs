@@ -530,6 +530,7 @@ mod tests {
 
         assert!(detector.on_response(&name("a-1")).is_some());
         assert!(failures(&mut detector, &state, 101).is_empty());
-        assert_eq!(failures(&mut detector, &state, 106), [name("a-2")]);
+        assert!(failures(&mut detector, &state, 107).is_empty());
+        assert_eq!(failures(&mut detector, &state, 108), [name("a-2")]);
     }
 }

@@ -99,7 +99,7 @@ mod tests {
         let mut daemon = Responsiveness::default();
         for (since, until) in [(0, 9), (100, 104), (200, 221)] {
             daemon.silent_since = Some(at(since));
-            daemon.on_response(Duration::from_secs(20), at(until));
+            daemon.on_response(Duration::from_secs(20), Duration::from_secs(20), at(until));
         }
         let longest = [221, 608, 609, 704].map(|now| daemon.longest_recent_silence(at(now)).as_secs());
         assert_eq!(longest, [9, 9, 4, 0]);

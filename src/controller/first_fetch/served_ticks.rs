@@ -63,13 +63,26 @@ fn at_stop(state: &ClusterState, aggregator: &Name, stopped_at: MonoTime, now: N
     unconfirmed.fold(served_until, WallTime::min)
 }
 
-/// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.
-pub(in crate::controller) fn at_disconnection(
+/// Returns the answer for the end of a disconnection that began at `since`. Sets that have a second path must not wait
+/// for a tick, which would look them up on both ([`crate::ldmsd::operations::moving`]).
+pub(in crate::controller) fn at_reconnection(
     state: &ClusterState,
-    aggregator: &Name,
+    daemon: &Name,
     since: MonoTime,
     now: Now,
 ) -> Option<WallTime> {
+    let own = state.site.relations.group_of(daemon);
+    let feeds_daemon = |group: &Name| {
+        own.is_some_and(|own| own == group || state.site.groups_downstream_of(state.members(group)).contains(own))
+    };
+    if state.planners.iter().any(|(group, planner)| planner.has_overlap() && feeds_daemon(group)) {
+        return None;
+    }
+    at_disconnection(state, daemon, since, now)
+}
+
+/// Returns the answer for an aggregator from which the downstream level was told at `since` to disconnect.
+fn at_disconnection(state: &ClusterState, aggregator: &Name, since: MonoTime, now: Now) -> Option<WallTime> {
     let downstream = state.downstream_connections(aggregator);
     let is_settled = downstream.iter().all(|connection| settled_path(state, &connection.aggregator, now).is_some());
     is_settled.then(|| at_stop(state, aggregator, since, now))

@@ -15,8 +15,9 @@ use crate::util::Name;
 
 impl GroupPlanner {
     /// Begins a takeover for each open failover. A producer that runs nowhere gets its previous owner back, from which
-    /// the plan then moves it. Returns the failures that leave such producers without an aggregator.
-    pub(super) fn inherit_failures(&mut self, context: PlanContext<'_>, outcome: &mut PlanOutcome) -> Vec<Failure> {
+    /// the plan then moves it. Returns the failures that leave such producers without an aggregator, and the producers
+    /// whose owners are up.
+    pub(super) fn inherit_failures(&mut self, context: PlanContext<'_>) -> (Vec<Failure>, Moves) {
         let mut failures = Vec::new();
         let mut settled = Moves::default();
         for (aggregator, producers) in interrupted_producers(&self.state, context) {
@@ -36,8 +37,21 @@ impl GroupPlanner {
                 failures.push(Failure { aggregator: aggregator.clone(), reason });
             }
         }
-        outcome.moved.extend(settled.into_grouped().map(|moving| (MovePhase::Lost, moving)));
-        failures
+        (failures, settled)
+    }
+
+    /// Requests the boosts for the producers from [`Self::inherit_failures`], once the plan has chosen their owners. A
+    /// restarted aggregator has no advertised producers yet, so its own may start elsewhere.
+    pub(super) fn boost_inherited(&self, settled: Moves, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
+        let mut moves = Moves::default();
+        for moving in settled.into_grouped() {
+            for producer in &moving.producers {
+                let has_yet_to_start = context.views.running(&moving.to, producer).is_none();
+                let owner = self.state.owners().get(producer).filter(|_| has_yet_to_start).unwrap_or(&moving.to);
+                moves.add(&moving.from, owner, producer);
+            }
+        }
+        outcome.moved.extend(moves.into_grouped().map(|moving| (MovePhase::Lost, moving)));
     }
 }
 

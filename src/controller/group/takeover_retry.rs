@@ -112,6 +112,9 @@ impl Attempts {
                 self.last_progress = context.now.mono;
                 attempt.owner.clone_from(owner);
             }
+            // An owner that maestro could not reach has got its commands only on its new connection.
+            let connected_at = context.views.up(owner).and_then(|view| view.since);
+            self.last_progress = self.last_progress.max(connected_at.unwrap_or_default());
             !is_ready && expected.contains(producer)
         });
     }

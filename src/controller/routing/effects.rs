@@ -240,7 +240,7 @@ impl Controller {
             }
             Transition::Ended { daemon, since } => {
                 self.scheduler.plan_downstream_now(&self.state, &daemon, "has deleted its sets", now.mono);
-                let served_until = served_ticks::at_disconnection(&self.state, &daemon, since, now);
+                let served_until = served_ticks::at_reconnection(&self.state, &daemon, since, now);
                 self.apply_boosts(boosting::for_reconnect(&self.state, &daemon, served_until), now);
             }
         }
