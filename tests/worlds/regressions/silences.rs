@@ -4,6 +4,7 @@ use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::random::judge_two_faults;
 use crate::harness::replay::replay;
 use crate::harness::timeline::judge_timeline;
+use crate::reporting::status::judge_status;
 
 #[test]
 fn return_of_an_aggregator_while_maestro_is_cut_off_loses_nothing() {
@@ -214,6 +215,98 @@ fn restart_of_the_partner_does_not_delay_a_failover() {
           - { at: 41.466737, until: 71.01585, fault: WithoutNetwork, on: [top-1] }
           - { at: 44.88215, until: 47.318614, fault: Dead, on: [top-2] }
         healed: 121.01585
+        "#,
+    );
+}
+
+#[test]
+fn return_of_an_aggregator_that_hung_at_the_start_loses_nothing() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: V44
+        variant: Sets
+        latencies: 77370929
+        faults:
+          - { at: 0.404038, until: 27.173439, fault: Hanging, on: [l2-agg-1] }
+        healed: 95.249332
+        "#,
+    );
+}
+
+#[test]
+fn owner_that_was_unreachable_gets_time_for_its_takeover() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: two-groups-current }
+        version: V45
+        variant: Peers
+        latencies: 42457474
+        three_instances: true
+        standby: true
+        slow: { alpha-3: 1.381052, beta-1: 0.48214, beta-3: 0.496948 }
+        faults:
+          - { at: 16.191317, until: 31.492643, fault: Hanging, on: [alpha-4] }
+          - { at: 25.707626, until: 25.743594, fault: { Peer: { Stop: { instance: 1, resigns: false } } } }
+          - { at: 38.494309, until: 68.870863, fault: { OutOfReach: { refuses: false } }, on: [agg-b-2] }
+          - { at: 40.72982, until: 67.030486, fault: Dead, on: [agg-b-1] }
+        healed: 110.0
+        "#,
+    );
+}
+
+#[test]
+fn drain_upstream_of_a_hung_aggregator_deadlocks_nothing() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: Main
+        variant: Peers
+        latencies: 11236776
+        faults:
+          - { at: 85.111316, until: 117.174663, fault: Hanging, on: [l2-agg-1] }
+          - { at: 101.823585, until: 147.91985, fault: Drained, on: [l1-agg-1] }
+        healed: 110.0
+        "#,
+    );
+}
+
+#[test]
+fn handover_lets_a_woken_store_catch_up() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: two-groups-current }
+        version: Main
+        variant: Sets
+        latencies: 39614199
+        faults:
+          - { at: 15.947617, until: 22.441761, fault: Drained, on: [agg-a-2] }
+          - { at: 25.31676, until: 26.704102, fault: Hanging, on: [top] }
+        healed: 110.0
+        "#,
+    );
+}
+
+#[test]
+fn boost_is_deleted_soon_after_its_hung_source_returns() {
+    replay(
+        judge_status,
+        r#"
+        cluster: { Fixture: three-levels-current }
+        version: V45
+        variant: Sets
+        latencies: 5960891
+        faults:
+          - { at: 103.370849, until: 154.587472, fault: Hanging, on: [sampler-3] }
+          - { at: 106.18148, until: 131.741331, fault: Hanging, on: [sampler-4] }
+          - { at: 117.409655, until: 148.41501, fault: Dead, on: [l1-agg-3] }
+          - { at: 159.067715, fault: Hanging, on: [l1-agg-3] }
+          - { at: 160.910837, fault: Hanging, on: [sampler-3] }
+        healed: 220.0
         "#,
     );
 }

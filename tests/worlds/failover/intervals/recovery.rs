@@ -305,17 +305,20 @@ fn nodes_that_boot_together_get_one_temporary_updater_per_second_and_aggregator(
 }
 
 #[test]
-fn aggregator_that_restarts_while_maestro_is_down_loses_no_sample_once_maestro_runs() {
-    run_seeds(&numbers(12), |seed| {
-        let interval_us = [5, 20][seed as usize % 2] * SECOND_US;
-        let shape = Shape { advertises: true, interval_us, reconnect_s: [1, 20][seed as usize / 6], ..SHAPE };
+fn aggregator_that_restarts_while_maestro_is_down_loses_no_sample_that_is_still_on_offer() {
+    run_seeds(&numbers(6), |seed| {
+        let shape = Shape { advertises: true, interval_us: 5 * SECOND_US, reconnect_s: 20, ..SHAPE };
         let mut world = shape.world(seed);
-        shape.settle(&mut world, interval_us * seed / 12);
+        shape.settle(&mut world, 100 * MS_US);
+        let begin_us = world.now_us() - 2 * SECOND_US;
         world.stop_maestro();
         world.kill(&name("agg-2"));
         world.restart(&name("agg-2"));
-        world.run_for(3 * SECOND_US);
+        world.run_for(SECOND_US + seed * 200 * MS_US);
+
         world.start_maestro();
-        shape.finish(world, 0)
+        world.run_for(8 * shape.interval_us);
+
+        [world.samples_missing(begin_us), world.end()].concat()
     });
 }

@@ -4,4 +4,6 @@
 
 mod failovers;
 pub(crate) mod moves;
+mod slow_replies;
 mod status;
+mod stops;

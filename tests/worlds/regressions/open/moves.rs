@@ -1,29 +1,13 @@
 //! Handovers and failovers that lose rows, or stop a producer without need.
 
 use crate::dry_run::plan::judge_plans;
+use crate::failover::intervals::exactly_once::judge_lone_events;
 use crate::failover::intervals::recovery;
 use crate::failover::standby::judge_standbys;
 use crate::harness::replay::replay;
 use crate::harness::timeline::judge_timeline;
 use crate::harness::variants::{Variant, in_each};
 use crate::regressions::instances::{crashes_above_a_slow_store, lookup_race_on_a_slow_aggregator};
-
-#[test]
-#[ignore = "its return loses samples of a split sampler on 4.4; the mechanism is not traced"]
-fn return_of_an_aggregator_that_hung_at_the_start_loses_nothing() {
-    replay(
-        judge_timeline,
-        r#"
-        cluster: { Fixture: three-levels-current }
-        version: V44
-        variant: Sets
-        latencies: 77370929
-        faults:
-          - { at: 0.404038, until: 27.173439, fault: Hanging, on: [l2-agg-1] }
-        healed: 95.249332
-        "#,
-    );
-}
 
 #[test]
 #[ignore = "the temporary updater of a slow downstream aggregator comes too late"]
@@ -128,4 +112,67 @@ fn hang_above_a_slow_store_is_repaired_in_time() {
 #[ignore = "the last handover costs a sample; the mechanism is not traced"]
 fn handover_above_a_slow_aggregator_loses_nothing() {
     judge_timeline(&lookup_race_on_a_slow_aggregator(8_263_831)).assert_passes();
+}
+
+#[test]
+#[ignore = "the mechanism is not traced"]
+fn broken_connection_between_two_drains_costs_nothing_more() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { Fixture: two-groups-current }
+        version: V44
+        variant: Sets
+        latencies: 86906717
+        faults:
+          - { at: 20.12124, until: 68.809074, fault: Drained, on: [agg-a-1] }
+          - { at: 46.731964, until: 127.689329, fault: Drained, on: [agg-a-2] }
+          - { at: 64.424954, fault: { BrokenBatch: 413 }, on: [agg-a-1] }
+        healed: 110.0
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the mechanism is not traced"]
+fn return_of_a_store_with_auto_updaters_at_250_ms_loses_nothing() {
+    replay(
+        judge_lone_events,
+        r#"
+        cluster:
+          Shape:
+            nodes: 4
+            aggregators: 3
+            tops: 2
+            levels: 3
+            is_auto: true
+            interval_us: 250000
+            reconnect_s: 1
+            advertises: false
+        version: V45
+        variant: Advertise
+        latencies: 60592183
+        faults:
+          - { at: 63.677227, until: 76.677227, fault: Drained, on: [top-2] }
+        healed: 140.008684
+        "#,
+    );
+}
+
+#[test]
+#[ignore = "the next level connects to the replaced aggregator while that has leftovers"]
+fn return_upstream_of_a_connecting_4_4_loses_nothing() {
+    replay(
+        judge_timeline,
+        r#"
+        cluster: { StaggeredFixture: three-levels-current }
+        version: V44
+        variant: Peers
+        latencies: 61822661
+        faults:
+          - { at: 34.705286, until: 51.426404, fault: WithoutNetwork, on: [l1-agg-1] }
+          - { at: 36.190924, until: 90.456392, fault: WithoutNetwork, on: [l2-agg-1] }
+        healed: 125.0
+        "#,
+    );
 }
