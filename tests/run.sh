@@ -23,6 +23,19 @@ check() {
     echo "run.sh: took $((SECONDS - began)) s"
 }
 
+# Starts a command as a group of processes of its own, which ends together.
+start_in_background() {
+    set -m
+    "$@" >"$log" 2>&1 &
+    background=$!
+    set +m
+}
+
+# Shows the output of that command if it fails. An argument only names the step.
+wait_for_background() {
+    wait "$background" || { cat "$log" && false; }
+}
+
 # Records a check that cannot run on this machine, and why.
 skip() {
     skipped+="${skipped:+, }$1 ($2)"
@@ -37,14 +50,11 @@ targets_except() {
 step="finding or installing what is needed"
 . tests/prerequisites.sh
 need_all
-# The simulated worlds only compute: they get what everything else leaves of the processors, from the very start.
-# Optimizing them takes less time than running them unoptimized.
+# Optimizing the simulated worlds takes less time than running them unoptimized. This way, they share their dependencies
+# with all other tests. They are built while the tools are installed.
+worlds=(cargo test --locked --test worlds --config profile.dev.package.maestro.opt-level=2 --no-run)
 log="$(mktemp)"
-# As a group of processes of its own, which ends together.
-set -m
-nice -n 19 cargo test --locked --profile long-run --test worlds >"$log" 2>&1 &
-background=$!
-set +m
+start_in_background "${worlds[@]}"
 need_munge
 need_mdbook
 need chromium chromium
@@ -69,11 +79,17 @@ else
         skip advisories "their database cannot be reached"
     fi
 fi
+check wait_for_background "the build of the worlds"
+program="$("${worlds[@]}" --message-format json | jq -r 'select(.target.name == "worlds") | .executable // empty')"
+# The worlds only compute: they get what everything else leaves of the processors.
+start_in_background nice -n 19 "$program"
 check cargo clippy --all-targets --locked -- -D warnings
 tests="$(targets_except test worlds)"
+# tests/long_run.sh runs the scale benchmark, which needs an optimized build.
+benchmarks="$(targets_except bench scale)"
 # The tests start the simulated daemons, which are an example.
-check cargo build --locked --examples $tests
-check cargo test --locked --lib --bins $tests
+check cargo build --locked --examples $tests $benchmarks
+check cargo test --locked --no-fail-fast --lib --bins $tests
 if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     # Every test that needs an ldmsd has "real" in its path.
     selection=(--ignored real)
@@ -101,9 +117,6 @@ fi
 check examples/quickstart.sh
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 check cargo test --locked --doc
-# tests/long_run.sh runs the scale benchmark, which needs an optimized build.
-benchmarks="$(targets_except bench scale)"
 check cargo test --locked $benchmarks --example '*'
-step="cargo test --locked --profile long-run --test worlds"
-wait "$background" || { cat "$log" && false; }
-echo "run.sh: $step" && grep '^test result' "$log"
+check wait_for_background "the worlds"
+grep '^test result' "$log"
