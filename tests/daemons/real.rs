@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use maestro::ldmsd::auth::{Auth, AuthError, AuthMethod, MungeError};
 use maestro::ldmsd::observation::{
@@ -441,5 +441,24 @@ async fn metric_names_can_be_read_with_authentication_while_the_set_comes_and_go
         assert!(unloaded.unwrap().is_ok());
     }
     assert_eq!(connect(&daemon, munge()).await.unwrap().into_metric_list("n/meminfo").await, None);
+    assert!(daemon.is_running());
+}
+
+#[tokio::test]
+#[ignore = "needs an ldmsd: set MAESTRO_TEST_LDMSD"]
+async fn stalled_daemon_survives_the_attempts_to_reach_it() {
+    let (mut daemon, _client) = open_daemon().await;
+    let auth = Auth { domain: "test".into(), method: AuthMethod::None };
+    let options = ConnectOptions::new("127.0.0.1", daemon.port(), auth);
+    for _ in 0..3 {
+        daemon.signal("STOP");
+        for _ in 0..20 {
+            let impatient = ConnectOptions { connect_timeout: Duration::from_millis(50), ..options.clone() };
+            Client::connect(impatient).await.unwrap_err();
+        }
+        daemon.signal("CONT");
+        let mut client = connect(&daemon, AuthMethod::None).await.expect("the daemon has survived");
+        expect(&mut client, 0, "daemon_status").await;
+    }
     assert!(daemon.is_running());
 }

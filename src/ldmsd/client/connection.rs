@@ -17,7 +17,7 @@ use tokio::task::{consume_budget, unconstrained};
 use super::CloseReason;
 use super::memory::{MEMORY_BUDGET, Reservation, UNMETERED_BYTES};
 use super::service::check;
-use super::socket::enable_quickack;
+use super::socket::{enable_quickack, reset_on_close};
 use crate::ldmsd::auth::AuthMethod;
 use crate::ldmsd::codec::Request;
 use crate::ldmsd::codec::lookup::{self, MetricList, Step};
@@ -152,6 +152,7 @@ impl Connection {
         loop {
             self.write();
             if let Some(Event::Connected(peer)) = self.session.next_event() {
+                reset_on_close(&self.stream).map_err(|error| CloseReason::Network(error.kind()))?;
                 return Ok(peer);
             }
             if let Some(credential) = self.session.unchecked_credential() {

@@ -86,6 +86,11 @@ impl RealDaemon {
         self.process.is_running()
     }
 
+    /// Sends a signal, such as `STOP`, to the daemon.
+    pub fn signal(&self, name: &str) {
+        self.process.signal(name);
+    }
+
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
     }

@@ -8,9 +8,10 @@ use std::time::Duration;
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::ConnectPhase;
 use maestro::ldmsd::codec::transport::{Directory, Rail};
-use maestro::ldmsd::codec::{EncodeError, LdmsMessage};
+use maestro::ldmsd::codec::{EncodeError, FrameBody, LdmsMessage};
 use maestro::ldmsd::session::SessionError;
 use maestro::ldmsd::{Attribute, Client, ClientError, CloseReason, Command, ConnectOptions, Hazard, Numbering, Verb};
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, timeout};
 
@@ -171,6 +172,21 @@ async fn reset_fails_in_flight_requests_before_their_timeout() {
     };
     let (response, ()) = tokio::join!(client.request(greeting("x")), serve);
     assert!(matches!(response, Err(ClientError::Closed(CloseReason::Session(SessionError::Closed)))), "{response:?}");
+}
+
+#[tokio::test]
+async fn unanswered_connection_is_closed_without_a_reset() {
+    let (listener, options) = listen().await;
+    let mut daemon = tokio::select! {
+        result = Client::connect(options) => panic!("{result:?}"),
+        daemon = async {
+            let mut daemon = Peer::over(listener.accept().await.unwrap().0);
+            assert!(matches!(daemon.frame().await, Some(FrameBody::Connect(_))));
+            daemon
+        } => daemon,
+    };
+    let end = daemon.stream.read_to_end(&mut Vec::new()).await;
+    assert_eq!(end.map_err(|error| error.kind()), Ok(0));
 }
 
 #[tokio::test]
