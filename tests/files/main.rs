@@ -4,6 +4,7 @@
 //! - `diagnostics`: the errors and warnings for invalid files.
 //! - `yaml_keys`: the ldmsd command for each YAML key, as documented in the guide.
 //! - `startup_files`: generated ldmsd configuration files, compared with those of the Python maestro.
+//! - `offsets`: the updater offsets that maestro chooses where a file omits them.
 //! - `importing`: conversion of ldmsd configuration files and startup scripts to YAML.
 //! - `yaml_round_trip` and `etcd_layout`: round trips of a cluster through YAML and through etcd keys.
 //! - `fuzzed`: robustness against corrupt files and messages.
@@ -15,6 +16,7 @@ mod etcd_layout;
 mod fuzzed;
 mod generated;
 mod importing;
+mod offsets;
 mod reading;
 mod startup_files;
 mod yaml_keys;

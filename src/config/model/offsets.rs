@@ -3,17 +3,18 @@
 //! An updater that ticks at the same instant as its sources sample or fetch misses some of the samples: 12% to 33%, as
 //! measured on real daemons ([`crate::ldmsd::operations::ticks`]).
 
+mod choice;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use self::choice::Level;
 use super::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
 use crate::ldmsd::timing::{FETCH_TIME, HINT_DELAY, SETTLING_TIME, TICK_TIME};
 use crate::util::time::micros;
 use crate::util::{Interval, Name};
 
-/// A level gets the interval divided by this number to finish its tick, because many metric sets take seconds.
-const GAPS_PER_INTERVAL: u64 = 10;
 /// The least delay between the tick of a source and the fetch, if the updater's interval leaves room for it.
 const LEVEL_DELAY_US: u64 = MIN_DELAY_US + FETCH_DURATION_US;
 /// The minimum delay between a source's sample or fetch and the updater's fetch. A configured offset that gives a
@@ -165,20 +166,12 @@ struct OffsetPass {
     pushes: BTreeMap<Name, Ticks>,
 }
 
-/// The position of a group among the aggregator levels.
-#[derive(Clone, Copy)]
-struct Level {
-    /// The number of all levels.
-    count: u64,
-    /// The number of levels from this one to the last.
-    remaining: u64,
-}
-
 impl OffsetPass {
     fn through(cluster: &Cluster, relations: &Relations) -> OffsetPass {
         let mut groups: Vec<(&Name, &AggregatorGroup)> = cluster.groups.iter().collect();
         groups.sort_by_key(|(name, _)| relations.level_of(name));
         let levels = groups.last().map_or(0, |(name, _)| relations.level_of(name));
+        let mut written = choice::written_downstream(cluster, relations, &groups);
         let mut pass = OffsetPass::default();
         let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
         let mut upstream_ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
@@ -194,9 +187,10 @@ impl OffsetPass {
             upstream.extend(relations.groups_below(name).filter_map(|group| upstream_ticks.get(group)).flatten());
             let mut own = plugin_ticks(cluster, &group.plugins);
             let level = Level { count: levels.into(), remaining: u64::from(levels - relations.level_of(name)) + 1 };
+            let above = written.remove(name).unwrap_or_default();
             for updater in &group.updaters {
                 let fetches = match updater.mode {
-                    UpdaterMode::Pull => pass.schedule_updater(name, updater, &below, level),
+                    UpdaterMode::Pull => pass.schedule_updater(name, updater, &below, &above, level),
                     UpdaterMode::Auto => below.iter().map(|ticks| delayed(*ticks, cluster.hint_delay(group))).collect(),
                     UpdaterMode::Push | UpdaterMode::OnChange => {
                         let fastest = below.iter().min_by_key(|ticks| ticks.interval_us);
@@ -226,6 +220,7 @@ impl OffsetPass {
         group: &Name,
         updater: &Updater,
         below: &BTreeSet<Ticks>,
+        above: &BTreeSet<Ticks>,
         level: Level,
     ) -> BTreeSet<Ticks> {
         let Some(mut ticks) = Ticks::of(Some(&updater.interval), updater.offset.as_ref()) else {
@@ -233,7 +228,7 @@ impl OffsetPass {
         };
         let is_chosen = updater.offset.is_none();
         if is_chosen {
-            ticks.offset_us = offset_after_sources(below, ticks.interval_us, level);
+            ticks = choice::schedule(below, above, ticks.interval_us, level);
             self.offsets.insert(updater.name.clone(), ticks);
         }
         if let Some(after_us) = below.iter().find_map(|below| collision_delay_us(ticks, *below)) {
@@ -274,44 +269,6 @@ fn on_offer_for(ticks: Ticks, below: &BTreeSet<Ticks>) -> Duration {
     Duration::from_micros(ticks.interval_us - age_us)
 }
 
-/// Returns an offset at which an updater fetches after all schedules in `below`.
-///
-/// ldmsd rejects an offset of more than half of the interval, so the remaining levels share what their sources leave of
-/// that half. If that is too little, this level moves to the start of the next interval, and the others follow it. A
-/// later level that moved alone would be a whole interval behind, and would lose a sample in each move.
-fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, level: Level) -> u64 {
-    let max_us = interval_us / 2;
-    let share_us = max_us / level.count.max(1);
-    let min_gap_us = LEVEL_DELAY_US.min(share_us);
-    let gap_us = (interval_us / GAPS_PER_INTERVAL).clamp(min_gap_us, share_us);
-    let ticks = |offset_us| Ticks { offset_us, interval_us };
-    let after_sources = |levels: u64| {
-        below.iter().rev().filter_map(move |source| {
-            let source_us = source.offset_us % interval_us;
-            Some(source_us + gap_us.min(max_us.checked_sub(source_us)? / levels))
-        })
-    };
-    let is_clear =
-        |offset_us: &u64| below.iter().all(|source| collision_delay_us(ticks(*offset_us), *source).is_none());
-    let next_interval = Some(0).filter(is_clear);
-    let mut candidates = after_sources(level.remaining).chain(next_interval).chain(after_sources(1)).chain([0]);
-    let is_free = |offset_us: &u64| below.iter().all(|source| after_us(ticks(*offset_us), *source) >= min_gap_us);
-    let usual =
-        candidates.find(|offset_us| is_free(offset_us) && is_clear(offset_us)).or(Some(min_gap_us).filter(is_clear));
-    usual.or_else(|| offset_in_largest_gap(below, interval_us, gap_us)).unwrap_or(min_gap_us)
-}
-
-/// Returns an offset in the longest time without a tick of a source of this interval, at most `delay_us` after its start.
-fn offset_in_largest_gap(below: &BTreeSet<Ticks>, interval_us: u64, delay_us: u64) -> Option<u64> {
-    let offsets: Vec<u64> =
-        below.iter().filter(|source| source.interval_us == interval_us).map(|source| source.offset_us).collect();
-    let ends = offsets.iter().skip(1).copied().chain([offsets.first()? + interval_us]);
-    let (length_us, start_us) =
-        offsets.iter().zip(ends).map(|(start_us, end_us)| (end_us - start_us, start_us)).max()?;
-    // A sample needs twice as much room before a fetch as the fetch needs before the next sample.
-    Some((start_us + delay_us.min(length_us / 3 * 2 + 1)) % interval_us)
-}
-
 /// Returns the microseconds from a tick of the source to the next tick of the updater.
 fn after_us(updater: Ticks, below: Ticks) -> u64 {
     (updater.interval_us - updater.since_us(below.offset_us)) % updater.interval_us
@@ -325,13 +282,23 @@ fn collision_delay_us(updater: Ticks, below: Ticks) -> Option<i64> {
     let before_us = interval_us - after_us;
     if interval_us != below.interval_us {
         None
-    } else if after_us < MIN_DELAY_US.min(interval_us / 8) {
+    } else if after_us < min_delay_us(interval_us) {
         i64::try_from(after_us).ok()
-    } else if before_us < FETCH_DURATION_US.min(interval_us / 16) {
+    } else if before_us < min_lead_us(interval_us) {
         i64::try_from(before_us).ok().map(|us| -us)
     } else {
         None
     }
+}
+
+/// Returns the least time from a tick of the source to a fetch.
+fn min_delay_us(interval_us: u64) -> u64 {
+    MIN_DELAY_US.min(interval_us / 8)
+}
+
+/// Returns the least time from a fetch to the next tick of the source.
+fn min_lead_us(interval_us: u64) -> u64 {
+    FETCH_DURATION_US.min(interval_us / 16)
 }
 
 #[cfg(test)]

@@ -1,0 +1,120 @@
+//! Chooses the offset of a `pull` updater for which the file has none.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{LEVEL_DELAY_US, after_us, collision_delay_us, min_delay_us, min_lead_us};
+use crate::config::model::{AggregatorGroup, Cluster, Relations, Ticks, UpdaterMode};
+use crate::util::Name;
+use crate::util::time::micros;
+
+/// A level gets the interval divided by this number to finish its tick, because many metric sets take seconds.
+const GAPS_PER_INTERVAL: u64 = 10;
+
+/// The position of a group among the aggregator levels.
+#[derive(Clone, Copy)]
+pub(super) struct Level {
+    /// The number of all levels.
+    pub(super) count: u64,
+    /// The number of levels from this one to the last.
+    pub(super) remaining: u64,
+}
+
+impl Level {
+    /// Returns the usual time between the ticks of two levels. All levels fit into half of the interval.
+    fn gap_us(self, interval_us: u64) -> u64 {
+        (interval_us / GAPS_PER_INTERVAL).max(LEVEL_DELAY_US).min(interval_us / 2 / self.count.max(1))
+    }
+}
+
+/// Returns for each group when the written offsets downstream need its samples. `groups` is ordered by level.
+pub(super) fn written_downstream<'r>(
+    cluster: &Cluster,
+    relations: &'r Relations,
+    groups: &[(&'r Name, &AggregatorGroup)],
+) -> BTreeMap<&'r Name, BTreeSet<Ticks>> {
+    let mut written: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
+    for (name, group) in groups.iter().rev() {
+        let mut needed = BTreeSet::new();
+        for updater in &group.updaters {
+            // The other modes follow the timing of their sources, and so pass a collision on.
+            let passed_on = written.get(name).into_iter().flatten().copied();
+            match (updater.mode, &updater.offset) {
+                (UpdaterMode::Pull, None) => {}
+                (UpdaterMode::Pull, Some(offset)) => needed.extend(Ticks::of(Some(&updater.interval), Some(offset))),
+                (UpdaterMode::Auto, _) => {
+                    needed.extend(passed_on.map(|ticks| earlier(ticks, micros(cluster.hint_delay(group)))));
+                }
+                (UpdaterMode::Push | UpdaterMode::OnChange, _) => needed.extend(passed_on),
+            }
+        }
+        for source in relations.groups_below(name) {
+            written.entry(source).or_default().extend(&needed);
+        }
+    }
+    written
+}
+
+fn earlier(ticks: Ticks, by_us: u64) -> Ticks {
+    let Ticks { offset_us, interval_us } = ticks;
+    Ticks { offset_us: (offset_us + interval_us - by_us % interval_us) % interval_us, interval_us }
+}
+
+/// Returns a schedule that collides neither with the sources `below` nor with the written offsets `above`, if one exists.
+///
+/// The offsets `above` matter only in a collision, because a new offset replaces a running updater.
+pub(super) fn schedule(below: &BTreeSet<Ticks>, above: &BTreeSet<Ticks>, interval_us: u64, level: Level) -> Ticks {
+    let at = |offset_us| Ticks { offset_us: offset_us % interval_us, interval_us };
+    let usual = at(offset_after_sources(below, interval_us, level));
+    let mut candidates = vec![usual];
+    for &written in above.iter().filter(|written| collision_delay_us(**written, usual).is_some()) {
+        let room_us = below.iter().map(|source| after_us(written, *source)).min();
+        candidates.extend(room_us.map(|room_us| earlier(written, room_us / 2)));
+        // The samples then reach the next level an interval later.
+        candidates.push(at(written.offset_us + level.gap_us(interval_us)));
+    }
+    // Every free period begins at one of these offsets.
+    candidates.extend(below.iter().map(|source| at(source.offset_us + min_delay_us(interval_us))));
+    candidates.extend(above.iter().map(|written| at(written.offset_us + min_lead_us(interval_us))));
+    let is_free = |ticks: &Ticks| {
+        below.iter().all(|source| collision_delay_us(*ticks, *source).is_none())
+            && above.iter().all(|written| collision_delay_us(*written, *ticks).is_none())
+    };
+    candidates.into_iter().find(is_free).unwrap_or(usual)
+}
+
+/// Returns an offset at which an updater fetches after all schedules in `below`.
+///
+/// ldmsd rejects an offset of more than half of the interval, so the remaining levels share what their sources leave of
+/// that half. If that is too little, this level moves to the start of the next interval, and the others follow it. A
+/// later level that moved alone would be a whole interval behind, and would lose a sample in each move.
+fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, level: Level) -> u64 {
+    let max_us = interval_us / 2;
+    let gap_us = level.gap_us(interval_us);
+    let min_gap_us = LEVEL_DELAY_US.min(gap_us);
+    let ticks = |offset_us| Ticks { offset_us, interval_us };
+    let after_sources = |levels: u64| {
+        below.iter().rev().filter_map(move |source| {
+            let source_us = source.offset_us % interval_us;
+            Some(source_us + gap_us.min(max_us.checked_sub(source_us)? / levels))
+        })
+    };
+    let is_clear =
+        |offset_us: &u64| below.iter().all(|source| collision_delay_us(ticks(*offset_us), *source).is_none());
+    let next_interval = Some(0).filter(is_clear);
+    let mut candidates = after_sources(level.remaining).chain(next_interval).chain(after_sources(1)).chain([0]);
+    let is_free = |offset_us: &u64| below.iter().all(|source| after_us(ticks(*offset_us), *source) >= min_gap_us);
+    let usual =
+        candidates.find(|offset_us| is_free(offset_us) && is_clear(offset_us)).or(Some(min_gap_us).filter(is_clear));
+    usual.or_else(|| offset_in_largest_gap(below, interval_us, gap_us)).unwrap_or(min_gap_us)
+}
+
+/// Returns an offset in the longest time without a tick of a source of this interval, at most `delay_us` after its start.
+fn offset_in_largest_gap(below: &BTreeSet<Ticks>, interval_us: u64, delay_us: u64) -> Option<u64> {
+    let offsets: Vec<u64> =
+        below.iter().filter(|source| source.interval_us == interval_us).map(|source| source.offset_us).collect();
+    let ends = offsets.iter().skip(1).copied().chain([offsets.first()? + interval_us]);
+    let (length_us, start_us) =
+        offsets.iter().zip(ends).map(|(start_us, end_us)| (end_us - start_us, start_us)).max()?;
+    // A sample needs twice as much room before a fetch as the fetch needs before the next sample.
+    Some((start_us + delay_us.min(length_us / 3 * 2 + 1)) % interval_us)
+}
