@@ -51,6 +51,41 @@ async fn second_drain_keeps_reason_and_expiry_unless_replaced() {
 }
 
 #[tokio::test]
+async fn repeated_rack_drain_ends_no_lasting_drain() {
+    let site = Site::without_daemons();
+    let maestro = site.configured_maestro(&WITH_FILE).await;
+    ctrl(&site, &maestro, "drain sampler-1");
+    ctrl(&site, &maestro, "drain sampler-2 --reason DIMM");
+    let lasting = async || {
+        let status = maestro.status().await.unwrap();
+        ["sampler-1", "sampler-2"].map(|name| drain_of(&status, name).unwrap())
+    };
+    let before = lasting().await;
+    for options in ["--for 1h", "--reason cooling", "--for 1h --reason cooling", "--until-up --for 1h"] {
+        for _ in 0..2 {
+            ctrl(&site, &maestro, &format!("drain sampler-[1-4] {options}"));
+            assert_eq!(lasting().await, before, "{options}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn repeated_rack_pause_shortens_no_longer_pause() {
+    let site = Site::without_daemons();
+    let maestro = site.configured_maestro(&WITH_FILE).await;
+    let end = || {
+        let stored: Value = serde_json::from_slice(&fs::read(site.state_file("paused")).unwrap()).unwrap();
+        stored["sampler-1"]["until_ms"].as_u64().unwrap()
+    };
+    ctrl(&site, &maestro, "pause sampler-1 --for 7d");
+    let before = end();
+    for _ in 0..2 {
+        ctrl(&site, &maestro, "pause sampler-[1-4] --for 1h --reason cooling");
+        assert_eq!(end(), before);
+    }
+}
+
+#[tokio::test]
 async fn drain_follows_daemon_renamed_while_maestro_runs_or_is_stopped() {
     for source in [WITH_FILE, WITH_ETCD] {
         let site = Site::start().await;

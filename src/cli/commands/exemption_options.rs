@@ -49,16 +49,15 @@ impl ExemptionOptions {
 
 /// Returns the drains or pauses of `names` after applying the `requested` reason and end to the `existing` entries.
 ///
-/// The result for a daemon does not depend on the other names.
-///
 /// An `--until-up` drain that has no end gets the end [`UNTIL_UP_LIMIT`]. That limit never replaces an existing end.
 pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested: &Exemption) -> ExemptionMap {
     let now_ms = requested.since_ms.unwrap_or_else(now_ms);
+    let protected = protected(names, existing, requested);
     let combined = |name: &Name| {
         // Earlier releases stored `--until-up` without an end. `extended` may clear the flag, so the limit comes first.
         let entry = match existing.get(name).map(|entry| with_until_up_limit(entry.clone(), now_ms)) {
             None => requested.clone(),
-            Some(entry) if is_protected(&entry, requested) => extended(&entry, requested),
+            Some(entry) if protected.contains(name) => extended(&entry, requested),
             Some(entry) => edited(&entry, requested),
         };
         with_until_up_limit(entry, now_ms)
@@ -66,9 +65,28 @@ pub(super) fn combine(names: &BTreeSet<Name>, existing: &ExemptionMap, requested
     names.iter().map(|name| (name.clone(), combined(name))).collect()
 }
 
-/// Returns whether a command serves another purpose than an existing drain or pause, as the reboot of a rack does for a
-/// node in repair. Two `--until-up` drains wait for the same restart.
-pub(super) fn is_protected(entry: &Exemption, requested: &Exemption) -> bool {
+/// Returns the daemons whose drain or pause serves another purpose than the command, as that of a node in repair does
+/// when its rack is rebooted. Such an entry also keeps its reason, or a repeated command would take it for its own.
+pub(super) fn protected<'n>(
+    names: &'n BTreeSet<Name>,
+    existing: &ExemptionMap,
+    requested: &Exemption,
+) -> BTreeSet<&'n Name> {
+    let entries: BTreeSet<Option<&Exemption>> = names.iter().map(|name| existing.get(name)).collect();
+    let names_one_entry = entries.len() == 1;
+    let is_protected = |entry: &Exemption| {
+        if names_one_entry { has_other_purpose(entry, requested) } else { !has_same_purpose(entry, requested) }
+    };
+    names.iter().filter(|name| existing.get(*name).is_some_and(is_protected)).collect()
+}
+
+/// Two `--until-up` drains wait for the same restart.
+fn has_same_purpose(entry: &Exemption, requested: &Exemption) -> bool {
+    (entry.until_up && requested.until_up) || (!entry.reason.is_empty() && entry.reason == requested.reason)
+}
+
+/// Returns whether a command describes a drain or pause of its own, instead of editing the one that it names.
+fn has_other_purpose(entry: &Exemption, requested: &Exemption) -> bool {
     let has_own_terms = if requested.until_up {
         !entry.until_up
     } else {
@@ -141,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn effect_on_a_node_does_not_depend_on_the_other_names() {
+    fn repeated_rack_drain_shortens_only_a_drain_with_its_purpose() {
         let mut all = Vec::new();
         for reason in ["", "DIMM", "reboot"] {
             for until_ms in [None, Some(10), Some(700)] {
@@ -150,10 +168,25 @@ mod tests {
         }
         for existing in &all {
             for requested in &all {
-                let result = |names| after(existing.clone(), names, requested.clone());
-                assert_eq!(result(&["n2"]), result(&["n1", "n2"]), "{existing:?}, then {requested:?}");
+                let once = after(existing.clone(), &["n1", "n2"], requested.clone());
+                let twice = after(once, &["n1", "n2"], requested.clone());
+                let end_ms =
+                    |drain: &Exemption| drain.until_ms.unwrap_or(if drain.until_up { LIMIT_MS } else { u64::MAX });
+                let is_shortened = end_ms(&twice) < end_ms(existing) || (twice.until_up && !existing.until_up);
+                let shares_reason = existing.reason == requested.reason && !requested.reason.is_empty();
+                let may_shorten = shares_reason || (existing.until_up && requested.until_up);
+                assert!(may_shorten || !is_shortened, "{existing:?}, then {requested:?}");
             }
         }
+    }
+
+    #[test]
+    fn rack_drain_is_shortened_by_its_reason_or_by_naming_only_its_nodes() {
+        let (rack, shortened) = (drain("cooling", Some(700), false), drain("cooling", Some(10), false));
+        assert_eq!(after(rack.clone(), &["n1", "n2"], shortened.clone()), shortened);
+        let existing: ExemptionMap = ["n1", "n2"].map(|name| (name.into(), rack.clone())).into();
+        let drains = combine(&existing.keys().cloned().collect(), &existing, &drain("", Some(10), false));
+        assert_eq!(Vec::from_iter(drains.values()), [&shortened; 2]);
     }
 
     #[test]

@@ -19,7 +19,7 @@ use serde::Serialize;
 use self::takeover::{find_group_without_takeover, readiness_by_name};
 use self::wait::{pending_handover, pending_return, poll_until_done, query, status_with_leader};
 use super::Selection;
-use super::exemption_options::{ExemptionOptions, combine, is_protected};
+use super::exemption_options::{ExemptionOptions, combine, protected};
 use super::exemptions::{ExemptionUpdate, NoLeader};
 use super::plan::describe_unstored;
 use super::printing::{json, print};
@@ -171,16 +171,16 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
         for line in changed.replacements().into_iter().chain(changed.describe_unchanged_expiries(&result.unchanged)) {
             outln!("{line}");
         }
-        if result
-            .unchanged
-            .iter()
-            .filter_map(|name| changed.before.get(name))
-            .any(|drain| is_protected(drain, &requested))
-        {
-            outln!("a drain with another reason is never shortened. To replace it, undrain the daemon first");
+        let protected = protected(&names, &changed.before, &requested);
+        let sets_end = requested.until_up || requested.until_ms.is_some();
+        if !protected.is_empty() && (sets_end || !requested.reason.is_empty()) {
+            outln!(
+                "the existing drain of {} keeps its reason and is not shortened. To replace it, undrain first",
+                hostlist::fold(protected)
+            );
         }
         let indefinite = changed.still_indefinite(&result.unchanged);
-        if !indefinite.is_empty() && (requested.until_up || requested.until_ms.is_some()) {
+        if !indefinite.is_empty() && sets_end {
             outln!(
                 "the existing drain of {} has no end, and lasts until you run {}",
                 indefinite.folded(),
