@@ -228,7 +228,7 @@ pub(super) fn reconcile_context<'a>(
         schedule,
         plugin_stats,
         decompositions: const { &BTreeMap::new() },
-        withheld_policies: const { &BTreeMap::new() },
+        suspected_policies: const { &BTreeMap::new() },
         open_listeners,
         is_weighed: false,
         is_paused: false,

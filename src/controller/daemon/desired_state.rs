@@ -13,7 +13,7 @@ use crate::desired::{
 };
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::daemons::Unsupported;
-use crate::report::catalog::storage::WithheldPolicies;
+use crate::report::catalog::storage::SuspectedPolicies;
 use crate::util::{Name, Now};
 
 impl Reconciler {
@@ -23,7 +23,7 @@ impl Reconciler {
         site: &IndexedCluster,
         schedule: &UpdateSchedule,
         assignment: &Arc<Assignment>,
-        withheld_policies: &WithheldPolicies,
+        suspected_policies: &SuspectedPolicies,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) -> (DaemonConfig, Vec<Withheld>) {
@@ -49,7 +49,7 @@ impl Reconciler {
         self.adapt_to_version(&mut config, outcome);
         let version = self.observed.ldms_version(self.numbering);
         let withheld = config.withhold_hazards(version, &self.observed, &self.last_applied);
-        config.policies.retain(|policy, _| !withheld_policies.contains_key(policy));
+        config.policies.retain(|policy, _| suspected_policies.get(policy).is_none_or(|each| each.is_on_trial));
 
         config.stale_producers = self.moved_hosts.poll(&config, &self.observed, now.mono);
         outcome.requeue_by(self.moved_hosts.next_deadline());

@@ -9,7 +9,7 @@ use crate::controller::sampling::PluginStats;
 use crate::desired::IndexedCluster;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::decomposition::Decompositions;
-use crate::report::catalog::storage::WithheldPolicies;
+use crate::report::catalog::storage::SuspectedPolicies;
 use crate::util::{Name, NameSet, Now};
 
 /// An agent's connection to its daemon.
@@ -29,7 +29,7 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) plugin_stats: &'a PluginStats,
     pub(in crate::controller) decompositions: &'a Decompositions,
     /// The storage policies that crash the daemon, or are suspected of it.
-    pub(in crate::controller) withheld_policies: &'a WithheldPolicies,
+    pub(in crate::controller) suspected_policies: &'a SuspectedPolicies,
     pub(in crate::controller) open_listeners: &'a mut OpenListeners,
     /// Whether a planner needs the weights of the daemon's metric sets.
     pub(in crate::controller) is_weighed: bool,

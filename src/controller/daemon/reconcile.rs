@@ -37,7 +37,7 @@ impl Reconciler {
         mut context: ReconcileContext<'_>,
         outcome: &mut ReconcileOutcome,
     ) -> Option<Proposal> {
-        let ReconcileContext { site, schedule, plugin_stats, withheld_policies, is_weighed, is_paused, now, .. } =
+        let ReconcileContext { site, schedule, plugin_stats, suspected_policies, is_weighed, is_paused, now, .. } =
             context;
         self.advertisers.set_disconnected(
             site,
@@ -76,7 +76,7 @@ impl Reconciler {
         outcome.has_ended_boosts = self.boosts.poll(&self.observed, &context.boost_sources, now);
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
 
-        let (mut config, withheld) = self.desired_state(site, schedule, &assignment, withheld_policies, outcome, now);
+        let (mut config, withheld) = self.desired_state(site, schedule, &assignment, suspected_policies, outcome, now);
         self.match_listeners(site, context.open_listeners, &mut config, outcome, now);
         self.review_record(&config);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);

@@ -7,7 +7,7 @@ use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::desired::{DaemonConfig, IndexedCluster, LastApplied};
 use crate::ldmsd::{Numbering, Observation};
 use crate::report::catalog::daemon_settings::DaemonBusy;
-use crate::report::catalog::storage::WithheldPolicies;
+use crate::report::catalog::storage::SuspectedPolicies;
 use crate::util::{NameSet, Now};
 
 /// The input of [`crate::desired::changes`] for one daemon.
@@ -34,7 +34,7 @@ impl Reconciler {
         let assignment = self.assignment.clone().unwrap_or_default();
         let outcome = &mut ReconcileOutcome::default();
         let (mut config, withheld) =
-            self.desired_state(site, schedule, &assignment, &WithheldPolicies::new(), outcome, now);
+            self.desired_state(site, schedule, &assignment, &SuspectedPolicies::new(), outcome, now);
         self.match_listeners(site, open_listeners, &mut config, outcome, now);
         self.review_record(&config);
         let findings = self.findings(site, &config, withheld, incompatible_aggregators);

@@ -12,7 +12,9 @@ use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, Withheld, WriteAhead, record_store_change};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
-use crate::report::catalog::storage::{StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, WithheldPolicies};
+use crate::report::catalog::storage::{
+    StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, SuspectedPolicies, Suspicion,
+};
 use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
@@ -109,25 +111,27 @@ impl Reconciler {
         has_changed
     }
 
-    /// Returns a finding for each policy that is withheld because of crashes.
-    pub(in crate::controller) fn withheld_policies(
+    /// Returns a finding for each policy that is withheld or on trial because of crashes.
+    pub(in crate::controller) fn suspected_policies(
         &self,
         site: &IndexedCluster,
-        withheld: &WithheldPolicies,
+        suspected: &SuspectedPolicies,
     ) -> Vec<Finding> {
-        let finding = |(name, &withholding): (&Name, _)| {
+        let finding = |(name, &Suspicion { withholding, is_on_trial }): (&Name, _)| {
             let configured = site.group_of(self.name())?.stores.get(name)?;
             let (policy, has_decomposition) = (name.clone(), configured.decomposition.is_some());
             let finding = Finding::new(move |all| StoragePolicyCrashes {
+                is_on_trial: all.objects == all.places,
                 aggregators: all.places,
                 policy: policy.clone(),
                 withholding,
                 has_decomposition,
                 unstored_sets: all.unstored_sets,
             });
-            Some(finding.with_unstored_sets(self.count_sets_for(configured)).without_delay())
+            let tried_on = is_on_trial.then(|| self.name().clone()).into_iter().collect();
+            Some(finding.with_objects(tried_on).with_unstored_sets(self.count_sets_for(configured)).without_delay())
         };
-        withheld.iter().filter_map(finding).collect()
+        suspected.iter().filter_map(finding).collect()
     }
 
     /// Counts the metric sets that the daemon is offered, and that a policy would store.

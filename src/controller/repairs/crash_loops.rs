@@ -4,7 +4,7 @@
 //! sample that it stores. Configuring it at every start would only crash it again.
 //!
 //! An exit counts as a crash if it comes soon after the first command, or with the first samples of a storage policy.
-//! Any other exit ends all suspicion. Consecutive crashes have these effects:
+//! Any other exit lets all policies run again. Consecutive crashes have these effects:
 //!
 //! | Crashes | Effect |
 //! |---|---|
@@ -25,7 +25,7 @@ use crate::desired::{Change, Subject};
 use crate::ldmsd::{Command, Verb};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::CrashLoop;
-use crate::report::catalog::storage::WithheldPolicies;
+use crate::report::catalog::storage::SuspectedPolicies;
 use crate::util::{ExponentialBackoff, MonoTime, Name, Now};
 
 /// An exit within this time of the first command, or of the start of a storage policy, counts as caused by the configuration.
@@ -111,7 +111,9 @@ impl CrashLoops {
         let is_early = history.first_command_at.take().is_some_and(|sent_at| exit.at <= sent_at + CRASH_WINDOW);
         if !is_early && exit.timing == Timing::Unrelated {
             history.reset_counts();
-            self.searches.remove(daemon);
+            if let Some(search) = self.searches.get_mut(daemon) {
+                search.release(now);
+            }
             return None;
         }
         if self.searches.get_mut(daemon).is_some_and(|search| search.on_crash(&exit.untried, now)) {
@@ -153,22 +155,22 @@ impl CrashLoops {
         self.searches.entry(daemon.clone()).or_default().begin(suspects, has_lists, now);
     }
 
-    /// Returns the storage policies that a daemon must not run now, and when to ask again.
-    pub(in crate::controller) fn withheld_policies(
+    /// Returns the storage policies of a daemon that are withheld or on trial, and when to ask again.
+    pub(in crate::controller) fn suspected_policies(
         &mut self,
         state: &ClusterState,
         daemon: &Name,
         now: MonoTime,
-    ) -> (WithheldPolicies, Option<MonoTime>) {
+    ) -> (SuspectedPolicies, Option<MonoTime>) {
         let Some((search, history)) = self.searches.get_mut(daemon).zip(self.histories.get(daemon)) else {
-            return (WithheldPolicies::new(), None);
+            return (SuspectedPolicies::new(), None);
         };
         let deadline = search.advance(|policy| trial_end(state, daemon, &history.policy_starts, policy), now);
-        let withheld = search.withheld(now);
+        let suspected = search.suspected(now);
         if search.is_over() {
             self.searches.remove(daemon);
         }
-        (withheld, deadline)
+        (suspected, deadline)
     }
 
     /// Shortens the backoffs in the group of an aggregator that has gone down, if no other member is up.
@@ -187,12 +189,13 @@ impl CrashLoops {
     /// Ends all searches, and all backoffs at the next poll, because the new configuration may have fixed the cause.
     /// Returns the daemons that may get policies back.
     #[must_use]
-    pub(in crate::controller) fn on_configured(&mut self) -> Vec<Name> {
+    pub(in crate::controller) fn on_configured(&mut self, now: MonoTime) -> Vec<Name> {
         self.histories.values_mut().for_each(CrashHistory::reset_counts);
         for until in self.backoff_until.values_mut() {
             *until = MonoTime::ORIGIN;
         }
-        std::mem::take(&mut self.searches).into_keys().collect()
+        self.searches.values_mut().for_each(|search| search.release(now));
+        self.searches.keys().cloned().collect()
     }
 
     pub(in crate::controller) fn forget(&mut self, daemon: &Name) {

@@ -23,7 +23,7 @@ use crate::util::{MonoTime, Name, Now};
 pub(in crate::controller) enum Location {
     Daemon(Name),
     /// Unlike the other findings of an aggregator, these do not wait until its moves have ended.
-    WithheldPolicies(Name),
+    SuspectedPolicies(Name),
     Group(Name),
     /// All groups together.
     Cluster,
@@ -115,7 +115,7 @@ impl Conditions {
         let count = self.findings.len();
         self.findings.retain(|location, _| match location {
             Location::Daemon(daemon) => state.daemons.manages(daemon),
-            Location::WithheldPolicies(daemon) => state.daemons.manages(daemon) && state.is_aggregator(daemon),
+            Location::SuspectedPolicies(daemon) => state.daemons.manages(daemon) && state.is_aggregator(daemon),
             Location::Group(group) => state.planners.contains_key(group),
             Location::Cluster => !state.planners.is_empty(),
         });
@@ -250,7 +250,7 @@ fn affects_only(condition: &Condition, predicate: impl Fn(&Name) -> bool) -> boo
 fn totals_of(entries: &[(&Location, &Entry)]) -> FindingTotals {
     let mut totals = FindingTotals::default();
     for (location, Entry { finding, .. }) in entries {
-        if let Location::Daemon(place) | Location::WithheldPolicies(place) | Location::Group(place) = location {
+        if let Location::Daemon(place) | Location::SuspectedPolicies(place) | Location::Group(place) = location {
             totals.places.insert(place.clone());
         }
         totals.objects.extend(finding.objects.iter().cloned());

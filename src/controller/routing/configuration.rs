@@ -29,7 +29,7 @@ impl Controller {
     }
 
     pub(in crate::controller) fn on_configured(&mut self, cluster: Arc<Cluster>, now: Now) {
-        for daemon in self.crash_loops.on_configured() {
+        for daemon in self.crash_loops.on_configured(now.mono) {
             self.scheduler.reconcile_by(&daemon, now.mono, "its storage policies get another chance");
         }
         // Only offsets that the operator has chosen can collide, so this comes before the defaults are filled in.

@@ -29,7 +29,7 @@ impl Controller {
 
     /// Compares a daemon with its desired state, and sends the commands that are safe now.
     fn reconcile_daemon(&mut self, daemon: &Name, reason: &scheduler::Reason, now: Now) {
-        let (withheld_policies, trial_deadline) = self.crash_loops.withheld_policies(&self.state, daemon, now.mono);
+        let (suspected_policies, trial_deadline) = self.crash_loops.suspected_policies(&self.state, daemon, now.mono);
         let context = ReconcileContext {
             boost_sources: boosting::sources_of(&self.state, daemon, now.mono),
             other_levels: self.state.other_levels_rescheduled(daemon, now),
@@ -37,7 +37,7 @@ impl Controller {
             schedule: &self.state.schedule,
             plugin_stats: &self.state.plugin_stats,
             decompositions: &self.state.decompositions,
-            withheld_policies: &withheld_policies,
+            suspected_policies: &suspected_policies,
             open_listeners: &mut self.open_listeners,
             is_weighed: set_weights::is_weighed(&self.state, daemon),
             is_paused: self.state.drains.is_paused(daemon),
@@ -60,8 +60,8 @@ impl Controller {
         }
         outcome.requeue_by(trial_deadline);
         if reconciler.is_up() && self.state.site.relations.group_of(daemon).is_some() {
-            let findings = reconciler.withheld_policies(&self.state.site, &withheld_policies);
-            self.conditions.replace(Location::WithheldPolicies(daemon.clone()), findings, now.mono);
+            let findings = reconciler.suspected_policies(&self.state.site, &suspected_policies);
+            self.conditions.replace(Location::SuspectedPolicies(daemon.clone()), findings, now.mono);
         }
         if let Some(order) = &outcome.order {
             self.deletion_guard.on_changes_sent(&self.state, daemon, &order.changes, now);

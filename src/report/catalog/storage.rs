@@ -56,7 +56,18 @@ pub enum Withholding {
     Disabled,
 }
 
-pub(crate) type WithheldPolicies = BTreeMap<Name, Withholding>;
+/// The state of a storage policy from when it is first withheld until it has survived a trial.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Suspicion {
+    pub(crate) withholding: Withholding,
+    /// The policy is running again.
+    pub(crate) is_on_trial: bool,
+}
+
+pub(crate) type SuspectedPolicies = BTreeMap<Name, Suspicion>;
+
+/// Ends the `object` of a policy that is only suspected of crashes.
+pub(in crate::report) const SUSPECT_SUFFIX: &str = ", trial";
 
 /// Returns a sentence with a space after it, or nothing.
 fn explain(difference: Option<&MetricDifference>) -> String {
@@ -273,11 +284,13 @@ conditions! {
         ))
     }
 
-    /// A storage policy has crashed ldmsds, or may have, so maestro runs them without it.
+    /// A storage policy has crashed ldmsds, or may have, and has not survived a trial since.
     STORAGE_POLICY_CRASHES = StoragePolicyCrashes {
         aggregators: NameSet,
         policy: Name,
         withholding: Withholding,
+        /// The policy is running again on all these aggregators.
+        is_on_trial: bool,
         has_decomposition: bool,
         unstored_sets: usize,
     } => {
@@ -287,25 +300,33 @@ conditions! {
         } else {
             "Check the path of its store. If its metric sets contain lists, add a `decomposition` of type `as_is`."
         };
-        let (what, advice, resolution, object) = match withholding {
-            Withholding::Disabled => (
-                format!("storage policy {policy} crashed ldmsd on {places} and is disabled there"),
+        let (crashed, ending, object) = match withholding {
+            Withholding::Disabled => ("crashed", "is no longer disabled", policy.to_string()),
+            Withholding::AwaitsTrial => {
+                ("may have crashed", "no longer awaits its trial", format!("{policy}{SUSPECT_SUFFIX}"))
+            }
+        };
+        let (state, advice) = match (is_on_trial, withholding) {
+            (true, _) => (
+                "is on trial there",
+                format!("Its data counts as not stored there until the ldmsd has survived two samples. {likely_cause}"),
+            ),
+            (false, Withholding::Disabled) => (
+                "is disabled there",
                 format!(
                     "Its data is not being stored there. {likely_cause} maestro retries after a delay that doubles \
                      from one minute to one hour, and at once if you restart the ldmsd or change the configuration."
                 ),
-                format!("storage policy {policy} is no longer disabled"),
-                policy.to_string(),
             ),
-            Withholding::AwaitsTrial => (
-                format!("storage policy {policy} may have crashed ldmsd on {places} and awaits its trial"),
+            (false, Withholding::AwaitsTrial) => (
+                "awaits its trial",
                 "Its data is not being stored there. maestro is trying the suspected policies in turn, each for a few \
                  samples. Check the ldmsd log for the cause of the crashes."
                     .to_owned(),
-                format!("storage policy {policy} no longer awaits its trial"),
-                format!("{policy}, trial"),
             ),
         };
+        let what = format!("storage policy {policy} {crashed} ldmsd on {places} and {state}");
+        let resolution = format!("storage policy {policy} {ending}");
         let condition = if *unstored_sets > 0 {
             Condition { policies: NameSet::from_iter([policy.clone()]), ..Condition::critical(*unstored_sets, what) }
         } else {

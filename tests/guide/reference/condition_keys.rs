@@ -414,11 +414,20 @@ impl Examples {
             (Withholding::Disabled, "found storage policy mem kills the ldmsd of top, and is left out there"),
             (Withholding::AwaitsTrial, "found storage policy mem awaits its trial"),
         ] {
-            let (aggregators, policy) = (only("top"), "mem".into());
-            self.add(
-                StoragePolicyCrashes { aggregators, policy, withholding, has_decomposition: false, unstored_sets: 2 },
-                key,
-            );
+            for is_on_trial in [false, true] {
+                let (aggregators, policy) = (only("top"), "mem".into());
+                self.add(
+                    StoragePolicyCrashes {
+                        aggregators,
+                        policy,
+                        withholding,
+                        is_on_trial,
+                        has_decomposition: false,
+                        unstored_sets: 2,
+                    },
+                    key,
+                );
+            }
         }
         self.add(
             DecompositionChanged { aggregators: only("top"), path: "/rows.json".into(), policies: only("mem") },

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::time::Duration;
 
 use maestro::ldmsd::Verb;
 use maestro::report::catalog::storage::StoragePolicyCrashes;
 use maestro::report::status::Verdict;
+use maestro::report::status::notifications::{NotificationState, Snapshot, Transition};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use super::rows_in;
@@ -43,7 +45,7 @@ fn supervise(world: &mut World, seconds: u64) -> usize {
     crashes
 }
 
-fn withheld(world: &World) -> Vec<String> {
+fn reported(world: &World) -> Vec<String> {
     let conditions = world.status().findings.into_iter().filter(|found| found.code == StoragePolicyCrashes::CODE);
     conditions.map(|found| found.policies.folded()).collect()
 }
@@ -56,13 +58,13 @@ fn fatal_policy_is_found_at_any_interval_and_crashes_become_rare() {
         supervise(&mut world, 500 + 25 * interval_s);
 
         let begin_us = world.now_us();
-        let (mut crashes, mut reported) = (0, BTreeSet::new());
+        let (mut crashes, mut policies) = (0, BTreeSet::new());
         for _ in 0..60 {
             crashes += supervise(&mut world, 10);
-            reported.extend(withheld(&world));
+            policies.extend(reported(&world));
         }
         assert!(crashes <= 2, "{crashes} crashes at {interval_s} s");
-        assert_eq!(Vec::from_iter(reported), ["p4"], "at {interval_s} s");
+        assert_eq!(Vec::from_iter(policies), ["p4"], "at {interval_s} s");
         let rows = world.network.rows.iter().filter(|row| row.policy == "p5" && row.sampled_us > begin_us);
         let samples: BTreeSet<_> = rows.map(|row| (&row.instance, row.sampled_us)).collect();
         assert!(samples.len() as u64 >= 6 * (600 / interval_s - 1 - 4 * crashes as u64), "at {interval_s} s");
@@ -80,7 +82,7 @@ fn every_policy_that_has_no_rows_during_the_search_is_reported() {
         let Some(running) = world.query(&name("top"), Verb::StrgpStatus) else { continue };
         for (policy, seconds) in POLICIES.iter().zip(&mut unreported_s) {
             let is_known =
-                running.contains(&format!(r#""name":"{policy}""#)) || withheld(&world).contains(&(*policy).to_owned());
+                running.contains(&format!(r#""name":"{policy}""#)) || reported(&world).contains(&(*policy).to_owned());
             *seconds = if is_known { 0 } else { *seconds + 1 };
             longest_wait = longest_wait.max(*seconds);
         }
@@ -94,7 +96,7 @@ fn policies_store_again_after_a_passing_cause() {
     let mut world = site(5);
     make_fatal(&mut world, &POLICIES);
     supervise(&mut world, 120);
-    assert_ne!(withheld(&world), [""; 0]);
+    assert_ne!(reported(&world), [""; 0]);
 
     make_fatal(&mut world, &[]);
     supervise(&mut world, 150);
@@ -140,12 +142,74 @@ fn restarts_while_a_node_is_off_withhold_nothing() {
 fn restart_by_an_operator_ends_the_search() {
     let mut world = site(60);
     make_fatal(&mut world, &["p4"]);
-    while withheld(&world).is_empty() {
+    while reported(&world).is_empty() {
         supervise(&mut world, 1);
     }
     make_fatal(&mut world, &[]);
     world.run_for(30 * SECOND_US);
     world.kill(&name("top"));
     supervise(&mut world, 10);
-    assert_eq!(withheld(&world), [""; 0]);
+    let running = world.query(&name("top"), Verb::StrgpStatus).unwrap();
+    assert_eq!(running.matches("RUNNING").count(), POLICIES.len());
+    supervise(&mut world, 3 * 60);
+    assert_eq!(reported(&world), [""; 0]);
+}
+
+/// Supervises `top` for a second. Returns the notifications about `policy`, each with its key.
+fn notified(world: &mut World, state: &mut NotificationState, policy: &str) -> Vec<(Transition, String)> {
+    supervise(world, 1);
+    let status = world.joined_status();
+    let mut sent = Vec::new();
+    for pending in state.poll(&Snapshot::of(&status), Duration::from_secs(10)) {
+        let notification = &pending.notification;
+        if notification.code == StoragePolicyCrashes::CODE && notification.key.contains(policy) {
+            sent.push((notification.event, notification.key.clone()));
+        }
+        state.record_delivery(pending, status.at_ms);
+    }
+    sent
+}
+
+#[test]
+fn fatal_policy_stays_reported_until_it_has_survived_a_trial() {
+    for (interval_s, policy) in [(60, "p5"), (20, "memory"), (5, "p3")] {
+        let (mut world, mut state) = (site(interval_s), NotificationState::default());
+        make_fatal(&mut world, &[policy]);
+        let (mut sent, mut was_reported) = (Vec::new(), false);
+        for second in 0..2_400 {
+            match second {
+                1_800 => world.toggle_sampler(&name("node-6")),
+                2_130 => world.kill(&name("top")),
+                _ => {}
+            }
+            sent.extend(notified(&mut world, &mut state, policy));
+            let findings =
+                world.history.events_of::<StoragePolicyCrashes>().filter(|(_, _, each)| each.policy == policy);
+            let open: i32 = findings.map(|(_, event, _)| if event.is_resolved { -1 } else { 1 }).sum();
+            was_reported |= open > 0;
+            assert!(!was_reported || (open > 0 && world.verdict().0 != Verdict::Ok), "{policy} after {second} s");
+        }
+        let keys: BTreeSet<String> = sent.iter().map(|(_, key)| key.clone()).collect();
+        assert!(was_reported && !keys.is_empty() && sent.len() == keys.len(), "{sent:#?}");
+
+        make_fatal(&mut world, &[]);
+        world.toggle_sampler(&name("node-6"));
+        let ends: Vec<_> = (0..400).flat_map(|_| notified(&mut world, &mut state, policy)).collect();
+        assert!(ends.iter().all(|(event, _)| *event == Transition::Ends), "{ends:#?}");
+        assert_eq!(ends.into_iter().map(|(_, key)| key).collect::<BTreeSet<_>>(), keys);
+        assert_eq!(world.verdict().0, Verdict::Ok);
+    }
+}
+
+#[test]
+fn repaired_policy_is_not_blamed_for_the_crashes_of_another() {
+    let mut world = site(5);
+    make_fatal(&mut world, &["p1", "p4"]);
+    supervise(&mut world, 600);
+    assert_eq!(reported(&world), ["p1", "p4"]);
+
+    make_fatal(&mut world, &["p4"]);
+    world.toggle_sampler(&name("node-6"));
+    supervise(&mut world, 300);
+    assert_eq!(reported(&world), ["p4"]);
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::report::catalog::storage::{WithheldPolicies, Withholding};
+use crate::report::catalog::storage::{SuspectedPolicies, Suspicion, Withholding};
 use crate::util::{ExponentialBackoff, MonoTime, Name};
 
 /// Each new attempt of a fatal policy costs a crash.
@@ -13,6 +13,8 @@ const RETRY_BACKOFF: ExponentialBackoff =
 /// A trial that gets no samples, for example because other aggregators have all producers, proves nothing.
 /// After this time, it ends the search.
 const MAX_EMPTY_TRIAL: Duration = Duration::from_secs(300);
+/// A policy that runs again is cleared after this time without any samples, as on a spare aggregator.
+const MAX_UNPROVEN: Duration = RETRY_BACKOFF.max;
 
 #[derive(Debug, Default)]
 pub(super) struct PolicySearch {
@@ -21,14 +23,17 @@ pub(super) struct PolicySearch {
     trial_since: MonoTime,
     /// The other suspects, the least likely first.
     waiting: Vec<Name>,
-    culprits: BTreeMap<Name, Culprit>,
+    /// The policies that have been withheld, and have not survived a trial since.
+    unproven: BTreeMap<Name, Unproven>,
 }
 
 #[derive(Debug, Default)]
-struct Culprit {
+struct Unproven {
+    /// A crash has been traced to this policy. Otherwise it has only waited for its trial.
+    was_disabled: bool,
+    /// The crashes that were traced to this policy since the last [`PolicySearch::release`].
     crashes: u32,
-    /// Afterwards the policy runs again, and stays a culprit until it has survived its first samples.
-    disabled_until: MonoTime,
+    withheld_until: MonoTime,
 }
 
 impl PolicySearch {
@@ -60,7 +65,12 @@ impl PolicySearch {
     /// Clears the policies that have survived until their `trial_end`, and begins the next trial. Returns when to call
     /// this again.
     pub(super) fn advance(&mut self, trial_end: impl Fn(&Name) -> Option<MonoTime>, now: MonoTime) -> Option<MonoTime> {
-        self.culprits.retain(|policy, _| trial_end(policy).is_none_or(|end| now < end));
+        for policy in &self.waiting {
+            self.unproven.entry(policy.clone()).or_default().withheld_until = now;
+        }
+        let cleared_at =
+            |policy: &Name, entry: &Unproven| trial_end(policy).unwrap_or(entry.withheld_until + MAX_UNPROVEN);
+        self.unproven.retain(|policy, entry| now < cleared_at(policy, entry));
         let passes_at = |search: &PolicySearch| search.on_trial.iter().filter_map(&trial_end).max();
         let end_of_trial = |search: &PolicySearch| {
             passes_at(search).or((!search.on_trial.is_empty()).then_some(search.trial_since + MAX_EMPTY_TRIAL))
@@ -69,24 +79,36 @@ impl PolicySearch {
             let remaining = if passes_at(self).is_some() { std::mem::take(&mut self.waiting) } else { Vec::new() };
             self.try_half(remaining, now);
         }
-        let of_culprits = self.culprits.iter().filter_map(|(policy, culprit)| {
-            if now < culprit.disabled_until { Some(culprit.disabled_until) } else { trial_end(policy) }
+        let of_unproven = self.unproven.iter().map(|(policy, entry)| {
+            if now < entry.withheld_until { entry.withheld_until } else { cleared_at(policy, entry) }
         });
-        of_culprits.chain(end_of_trial(self)).min()
+        of_unproven.chain(end_of_trial(self)).min()
     }
 
-    pub(super) fn withheld(&self, now: MonoTime) -> WithheldPolicies {
-        let disabled = self.culprits.iter().filter(|(_, culprit)| now < culprit.disabled_until);
-        let waiting = self.waiting.iter().map(|policy| (policy.clone(), Withholding::AwaitsTrial));
-        waiting.chain(disabled.map(|(policy, _)| (policy.clone(), Withholding::Disabled))).collect()
+    /// Lets all policies run at once, because the operator may have fixed the cause. Only a trial clears them.
+    pub(super) fn release(&mut self, now: MonoTime) {
+        self.try_half(Vec::new(), now);
+        for entry in self.unproven.values_mut() {
+            entry.crashes = 0;
+            entry.withheld_until = entry.withheld_until.min(now);
+        }
+    }
+
+    /// Returns the state as of the last [`PolicySearch::advance`].
+    pub(super) fn suspected(&self, now: MonoTime) -> SuspectedPolicies {
+        let suspicion = |policy: &Name, entry: &Unproven| Suspicion {
+            withholding: if entry.was_disabled { Withholding::Disabled } else { Withholding::AwaitsTrial },
+            is_on_trial: now >= entry.withheld_until && !self.waiting.contains(policy),
+        };
+        self.unproven.iter().map(|(policy, entry)| (policy.clone(), suspicion(policy, entry))).collect()
     }
 
     pub(super) fn is_culprit(&self, policy: &Name) -> bool {
-        self.culprits.contains_key(policy)
+        self.unproven.get(policy).is_some_and(|entry| entry.crashes > 0)
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.on_trial.is_empty() && self.culprits.is_empty()
+        self.on_trial.is_empty() && self.unproven.is_empty()
     }
 
     fn narrow_to(&mut self, mut suspects: Vec<Name>, now: MonoTime) {
@@ -104,8 +126,9 @@ impl PolicySearch {
     }
 
     fn disable(&mut self, policy: Name, now: MonoTime) {
-        let culprit = self.culprits.entry(policy).or_default();
+        let culprit = self.unproven.entry(policy).or_default();
+        culprit.was_disabled = true;
         culprit.crashes += 1;
-        culprit.disabled_until = now + RETRY_BACKOFF.delay(culprit.crashes);
+        culprit.withheld_until = now + RETRY_BACKOFF.delay(culprit.crashes);
     }
 }

@@ -8,6 +8,7 @@ use crate::report::catalog::daemons::{AggregatorDown, ClusterPaused, SamplerDown
 use crate::report::catalog::instances::InstanceUnreachable;
 use crate::report::catalog::notifier::NotificationFailed;
 use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginNoSamples, PluginStopped};
+use crate::report::catalog::storage::SUSPECT_SUFFIX;
 use crate::report::compatibility::without_codes;
 use crate::report::status::{DaemonState, Status};
 use crate::report::{Condition, ConditionId};
@@ -121,9 +122,11 @@ impl<'s> Snapshot<'s> {
         [&self.not_up, &self.drained, &self.unable_to_store].iter().any(|names| names.contains(aggregator))
     }
 
-    /// Returns whether the same object now has another problem, as when a nearly full disk has become full.
+    /// Returns whether the same object now has another problem, as when a nearly full disk has become full, or a
+    /// suspected storage policy has been disabled.
     fn has_other_problem(&self, id: &ConditionId, daemon: &Name) -> bool {
-        let is_successor = |other: &&Condition| other.object == id.object && other.names.contains(daemon);
-        !id.object.is_empty() && self.conditions.iter().any(is_successor)
+        let object = id.object.strip_suffix(SUSPECT_SUFFIX).unwrap_or(&id.object);
+        let is_successor = |other: &&Condition| other.object == object && other.names.contains(daemon);
+        !object.is_empty() && self.conditions.iter().any(is_successor)
     }
 }
