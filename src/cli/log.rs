@@ -391,15 +391,13 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::simulation::testbed::with_subscriber;
     use crate::util::Name;
 
     /// Returns what is written in a format while `log` runs.
     fn logged(format: LogFormat, log: impl FnOnce()) -> String {
         let (mut reader, writer) = io::pipe().unwrap();
-        tracing::subscriber::with_default(
-            tracing_subscriber::registry().with(lines(format, Mutex::new(writer), false)),
-            log,
-        );
+        with_subscriber(tracing_subscriber::registry().with(lines(format, Mutex::new(writer), false)), log);
         let mut text = String::new();
         reader.read_to_string(&mut text).unwrap();
         text
@@ -462,7 +460,7 @@ mod tests {
         let (reader, writer) = io::pipe().unwrap();
         std::thread::spawn(|| {
             let logged = tracing_subscriber::fmt().with_writer(|| &QUEUE).finish();
-            tracing::subscriber::with_default(logged, || QUEUE.write_to(writer));
+            with_subscriber(logged, || QUEUE.write_to(writer));
         });
         let mut lines = io::BufRead::lines(io::BufReader::new(reader)).map(Result::unwrap);
         assert_eq!(lines.by_ref().take(2).map(|line| line.len()).sum::<usize>(), QUEUE_CAPACITY_BYTES);

@@ -126,11 +126,11 @@ impl Coordinator {
 mod tests {
     use std::time::Duration;
 
-    use tracing::subscriber;
     use tracing_subscriber::prelude::*;
 
     use super::*;
     use crate::report::{EventLogLayer, EventRecorder};
+    use crate::simulation::testbed::with_subscriber;
 
     fn coordinator(me: &str, options: &str) -> Coordinator {
         Coordinator::new(vec!["a".into(), "b".into()], me.into(), options.into(), EventRecorder::default())
@@ -146,13 +146,12 @@ mod tests {
             Absence::Unknown("broken pipe".into()),
             Absence::Refused("permission denied".into()),
         ];
-        let counts =
-            subscriber::with_default(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || {
-                doubts.map(|doubt| {
-                    coordinator.review(&Liveness { doubt: Some(doubt), ..Liveness::default() });
-                    recorder.since(Duration::MAX, None).iter().filter(|event| event.code == Suspended::CODE).count()
-                })
-            });
+        let counts = with_subscriber(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || {
+            doubts.map(|doubt| {
+                coordinator.review(&Liveness { doubt: Some(doubt), ..Liveness::default() });
+                recorder.since(Duration::MAX, None).iter().filter(|event| event.code == Suspended::CODE).count()
+            })
+        });
         assert_eq!(counts, [0, 1, 1, 2]);
     }
 

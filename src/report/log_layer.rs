@@ -67,11 +67,12 @@ impl Visit for EventFieldVisitor {
 mod tests {
     use std::time::Duration;
 
-    use tracing::{info, subscriber, warn};
+    use tracing::{info, warn};
     use tracing_subscriber::prelude::*;
 
     use super::*;
     use crate::report::{ClusterEvent, Code};
+    use crate::simulation::testbed::with_subscriber;
 
     #[test]
     fn logged_event_keeps_its_code_daemons_and_group() {
@@ -84,7 +85,7 @@ mod tests {
             ..ClusterEvent::default()
         };
         let event = event.of(&daemons).in_group(&"level-1".into());
-        subscriber::with_default(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || event.log());
+        with_subscriber(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || event.log());
         let recorded = recorder.own_since(Duration::MAX);
         assert_eq!(recorded.len(), 1);
         assert_eq!(*recorded[0], LoggedEvent { at_ms: recorded[0].at_ms, ..LoggedEvent::from(&event) });
@@ -93,7 +94,7 @@ mod tests {
     #[test]
     fn quoted_lines_are_not_copied_to_the_event_log() {
         let recorder = EventRecorder::default();
-        subscriber::with_default(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || {
+        with_subscriber(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || {
             warn!("agg-1 has ended; its log ends:\n    password hunter2");
             warn!(target: LOG_ONLY, "`hunter2` is no variable with a value");
             info!("taken: password=hunter2");

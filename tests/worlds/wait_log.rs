@@ -4,6 +4,7 @@ use std::io::Write;
 use std::sync::{Arc, Mutex};
 
 use maestro::ldmsd::Verb;
+use maestro::simulation::testbed::with_subscriber;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
@@ -29,7 +30,7 @@ fn log_of(world: &mut World, seconds: u64, act: impl FnOnce(&mut World)) -> Stri
     let writer = log.clone();
     let subscriber =
         tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG).with_writer(move || writer.clone());
-    tracing::subscriber::with_default(subscriber.finish(), || {
+    with_subscriber(subscriber.finish(), || {
         act(world);
         world.run_for(seconds * SECOND_US);
     });
@@ -51,4 +52,16 @@ fn each_reason_is_logged_once_while_it_lasts() {
         log.lines().filter(|line| line.contains("agg-1: stop of producer node-") && line.ends_with("for its retry"));
     assert!(attempts > 2 && (attempts / 2..=attempts).contains(&lines.count()), "{log}");
     world.assert_converges();
+}
+
+#[test]
+fn log_has_a_statement_that_another_thread_has_reached_first() {
+    let statement = || tracing::debug!("a shared statement");
+    let mut world = converged_world(1, read(TREE));
+    let log = log_of(&mut world, 0, |_| {
+        std::thread::spawn(statement).join().unwrap();
+        statement();
+    });
+    assert_eq!(log.matches("a shared statement").count(), 1, "{log}");
+    world.skip_convergence_check();
 }
