@@ -55,15 +55,6 @@ impl StepIndex {
     }
 }
 
-/// The result of an order that has completed, or that has stopped early for a waiting order.
-pub(super) struct ExecutionResult {
-    /// The outcomes of the changes that were attempted.
-    pub(super) outcomes: Vec<Outcome>,
-    pub(super) observed: Observed,
-    /// The parts of the order's scope that were not read back.
-    pub(super) unread: Scope,
-}
-
 impl Execution {
     pub(super) fn new(
         order: ApplyRequest,
@@ -121,8 +112,8 @@ impl Execution {
                 continue;
             }
             let remaining = steps.len() - first_step;
-            // A change is split only if it exceeds a whole batch or a step needs the earlier responses, because a waiting
-            // order can take over only between two changes.
+            // A change is split only if it exceeds a whole batch or a step needs the earlier responses, because the
+            // lease may expire between two batches.
             if !self.in_flight.is_empty() && self.in_flight.len() + remaining > limit {
                 break;
             }
@@ -199,14 +190,10 @@ impl Execution {
         self.observed.is_some() && self.unread == Scope::default()
     }
 
-    /// Returns whether another order can take over now, which it cannot in the middle of a change.
-    pub(super) fn can_yield(&self) -> bool {
-        self.next.step == 0
-    }
-
-    pub(super) fn finish(mut self) -> ExecutionResult {
+    /// Returns the outcomes of the changes that were attempted, and the result of the read-back.
+    pub(super) fn finish(mut self) -> (Vec<Outcome>, Observed) {
         self.outcomes.truncate(self.next.change);
-        ExecutionResult { outcomes: self.outcomes, observed: self.observed.unwrap_or_default(), unread: self.unread }
+        (self.outcomes, self.observed.unwrap_or_default())
     }
 }
 

@@ -40,7 +40,7 @@ pub enum Message {
         /// The storage policies whose plugins are to report how many rows they have sent (`strgp_pi_stats`).
         senders: Vec<Name>,
     },
-    /// Apply changes. The result is a [`Report::Done`].
+    /// Apply changes. The result is a [`Report::Done`], before which the connection must get no further order.
     ApplyRequest(ApplyRequest),
 }
 
@@ -81,14 +81,13 @@ pub enum Report {
     Observed { session: u64, observed: Box<Observed> },
     /// The metric sets that an aggregator collects, as requested by [`Message::QuerySets`] or [`Message::ListSets`].
     Sets { session: u64, collected: Collected },
-    /// An [`ApplyRequest`] is finished. Orders finish in the sequence in which they were given.
+    /// An [`ApplyRequest`] is finished.
     Done {
         session: u64,
         /// The outcome of each change that was attempted, in order. Any remaining changes were not sent, because the
-        /// lease check failed, another order was waiting, or [`ApplyRequest::within`] had passed.
+        /// lease check failed, the daemon was busy, or [`ApplyRequest::within`] had passed.
         outcomes: Vec<Outcome>,
-        /// The result of the read-back. If another order was waiting, parts may be missing: they are included in the
-        /// read-back of that order.
+        /// The result of the read-back.
         observed: Box<Observed>,
     },
     /// A connected aggregator is late with a response, or has responded after being late.

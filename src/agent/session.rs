@@ -4,9 +4,6 @@
 //! sends [`Session::next_batch`] and sets its timer to [`Session::next_deadline`]. One batch is in flight at a time,
 //! and its commands are pipelined.
 //!
-//! An order that arrives during another order waits only for the outstanding responses, and for the rest of a change
-//! that is partly sent.
-//!
 //! | Module | Job |
 //! |---|---|
 //! | [`requests`] | chooses the next batch |
@@ -15,7 +12,6 @@
 //! | [`schedule`] | decides when probes and resyncs are due |
 //! | [`silence`] | detects a daemon that has stopped responding |
 
-use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,12 +22,13 @@ use self::schedule::PollSchedule;
 use self::silence::ReportedDelay;
 pub(crate) use self::silence::{LATE_REPLY_AGE, MAX_PATIENCE};
 use super::execution::Execution;
+use super::inbox::Work;
 use super::query::{Fingerprint, StatusQuery, full_scope};
-use super::{AgentSettings, ApplyRequest, FailureKind, LeaseCheck, Message, Report, Scope, Sections};
+use super::{AgentSettings, FailureKind, Inbox, Report, Scope, Sections};
 use crate::ldmsd::Numbering;
 use crate::ldmsd::hazards::HazardContext;
 use crate::report::{DownCause, DownReason};
-use crate::util::{MonoTime, Name};
+use crate::util::MonoTime;
 
 mod exchange;
 mod requests;
@@ -72,15 +69,14 @@ pub struct Session {
     schedule: PollSchedule,
     /// The parts of the daemon that may have changed, and must be queried again.
     stale: Scope,
-    /// The metric sets of the last [`Message::QuerySets`]. They are queried with the next probe, so they delay nothing.
-    requested_sets: Vec<String>,
+    /// What the controller has asked for, and has not been sent yet.
+    waiting: Work,
+    /// When the waiting order arrived.
+    ordered_at: MonoTime,
     batches_since_probe: u8,
     /// Whether the last batch took longer than the deadline of a probe.
     was_blocked: bool,
-    /// The [`Message::ListSets`] that has not been sent yet.
-    requested_listing: Option<SetListing>,
-    queued_orders: VecDeque<QueuedRequest>,
-    /// The [`ApplyRequest`] that is being carried out.
+    /// The order that is being carried out.
     execution: Option<Box<Execution>>,
     /// The batch in flight.
     exchange: Option<Box<Exchange>>,
@@ -101,21 +97,6 @@ enum Stage {
     Up,
 }
 
-/// A request for all metric sets that an aggregator collects.
-#[derive(Debug)]
-struct SetListing {
-    include_stores: bool,
-    include_fetches: bool,
-    senders: Vec<Name>,
-}
-
-#[derive(Debug)]
-struct QueuedRequest {
-    order: ApplyRequest,
-    lease: LeaseCheck,
-    queued_at: MonoTime,
-}
-
 impl Session {
     pub fn new(settings: Arc<AgentSettings>, sections: Sections, connection: ConnectionInfo, now: MonoTime) -> Session {
         Session {
@@ -128,11 +109,10 @@ impl Session {
             is_version_known: false,
             schedule: PollSchedule::new(now),
             stale: Scope::default(),
-            requested_sets: Vec::new(),
+            waiting: Work::default(),
+            ordered_at: now,
             batches_since_probe: 1,
             was_blocked: false,
-            requested_listing: None,
-            queued_orders: VecDeque::new(),
             execution: None,
             exchange: None,
             probe_latency: None,
@@ -141,35 +121,22 @@ impl Session {
         }
     }
 
-    /// Handles a message from the controller. `lease` is checked right before any changes in the message are sent.
-    pub fn on_message(&mut self, message: Message, lease: LeaseCheck, now: MonoTime) {
-        let current = self.connection.session;
-        match message {
-            Message::SetSections(sections) => {
-                self.sections = sections;
-                self.stale = full_scope(sections);
-            }
-            Message::QuerySets { session, sets, is_urgent } if session == current => {
-                self.requested_sets = sets;
-                if is_urgent {
-                    self.schedule.probe_immediately();
-                }
-            }
-            Message::ListSets { session, stores, fetches, senders } => {
-                // A slow aggregator, whose counters matter most, may not have been sent the previous request.
-                let include_fetches =
-                    fetches || self.requested_listing.as_ref().is_some_and(|earlier| earlier.include_fetches);
-                self.requested_listing =
-                    (session == current).then_some(SetListing { include_stores: stores, include_fetches, senders });
-            }
-            Message::ApplyRequest(order) if order.session == current => {
-                self.queued_orders.push_back(QueuedRequest { order, lease, queued_at: now });
-            }
-            // The driver handles this message.
-            Message::LookUp { .. } => {}
-            // Meant for a previous connection.
-            Message::QuerySets { .. } | Message::ApplyRequest(_) => {}
+    /// Handles the controller's messages, except for the lookups, which need connections of their own.
+    pub(crate) fn on_inbox(&mut self, inbox: Inbox, now: MonoTime) {
+        if let Some(sections) = inbox.sections {
+            self.sections = sections;
+            self.stale = full_scope(sections);
         }
+        if inbox.session != self.connection.session {
+            return;
+        }
+        if inbox.work.order.is_some() {
+            self.ordered_at = now;
+        }
+        if inbox.work.probe.is_urgent {
+            self.schedule.probe_immediately();
+        }
+        self.waiting.merge(inbox.work);
     }
 
     /// Returns the [`Report::Down`] for a connection that has failed. If the daemon has not completed its first probe,
@@ -193,19 +160,18 @@ impl Session {
 
     /// Returns whether changes remain to be sent or answered.
     pub(crate) fn has_pending_changes(&self) -> bool {
-        self.queued_orders.iter().any(|queued| !queued.order.changes.is_empty())
-            || self.execution.as_deref().is_some_and(Execution::has_pending_changes)
+        self.waiting.has_changes() || self.execution.as_deref().is_some_and(Execution::has_pending_changes)
     }
 
     /// Returns whether the session waits for [`Session::allow_read_back`]. Only samplers wait: when thousands of them
     /// are changed at once, all changes go out before any read-back.
     pub fn awaits_read_back(&self) -> bool {
         let Some(execution) = &self.execution else { return false };
-        let is_idle = self.exchange.is_none() && self.queued_orders.is_empty();
+        let is_idle = self.exchange.is_none();
         !self.sections.aggregates && is_idle && !execution.has_pending_changes() && !execution.may_read_back
     }
 
-    /// Lets the current [`ApplyRequest`] proceed to its read-back, the status query that follows its changes.
+    /// Lets the current order proceed to its read-back, the status query that follows its changes.
     pub fn allow_read_back(&mut self) {
         if let Some(execution) = &mut self.execution {
             execution.may_read_back = true;

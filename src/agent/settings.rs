@@ -44,8 +44,8 @@ pub struct AgentSettings {
     pub first_resync_interval: Duration,
     /// The least time between two resyncs of a sampler, for each of its metric sets.
     pub resync_interval_per_set: Duration,
-    /// The maximum number of commands that are sent before their responses are awaited. An urgent change waits behind
-    /// at most this many commands.
+    /// The maximum number of commands that are sent before their responses are awaited. The lease is checked
+    /// before each batch.
     pub max_batch_size: usize,
 }
 

@@ -4,13 +4,14 @@
 //! reports.
 
 use std::array;
+use std::collections::BTreeSet;
 use std::iter::Flatten;
 use std::sync::Arc;
 
 use super::daemon::Reply;
 use crate::agent::{
-    AgentSettings, Batch, ConnectionInfo, FailureKind, LeaseCheck, Message, ReconnectBackoff, Report, Session, Silence,
-    Target,
+    AgentSettings, Batch, ConnectionInfo, FailureKind, Inbox, LeaseCheck, Message, ReconnectBackoff, Report, Session,
+    Silence, Target,
 };
 use crate::ldmsd::status::SetInfo;
 use crate::report::DownCause;
@@ -29,6 +30,7 @@ pub struct VirtualAgent {
     origin_us: u64,
     /// `None` while disconnected.
     session: Option<Session>,
+    inbox: Option<Box<Inbox>>,
     is_up: bool,
     backoff: ReconnectBackoff,
     /// The time of the next scheduled call to [`VirtualAgent::wake`].
@@ -42,6 +44,7 @@ impl VirtualAgent {
             settings,
             origin_us,
             session: None,
+            inbox: None,
             is_up: false,
             backoff: ReconnectBackoff::default(),
             scheduled_wake_us: None,
@@ -72,13 +75,21 @@ impl VirtualAgent {
         self.scheduled_wake_us = None;
     }
 
-    pub fn on_message(&mut self, message: Message, lease: LeaseCheck, now_us: u64) {
-        if let Message::SetSections(sections) = &message {
-            self.target.sections = *sections;
+    /// Stores a message until the next call of [`VirtualAgent::read_inbox`].
+    pub fn send(&mut self, message: Message, lease: LeaseCheck) {
+        self.inbox.get_or_insert_default().push(message, lease);
+    }
+
+    /// Passes the waiting messages to the session. Returns the metric sets that the caller must look up.
+    pub fn read_inbox(&mut self, now_us: u64) -> BTreeSet<String> {
+        let Some(mut inbox) = self.inbox.take() else { return BTreeSet::new() };
+        if let Some(sections) = inbox.sections {
+            self.target.sections = sections;
         }
-        if let Some(session) = &mut self.session {
-            session.on_message(message, lease, MonoTime::from_micros(now_us - self.origin_us));
-        }
+        let Some(session) = &mut self.session else { return BTreeSet::new() };
+        let lookups = std::mem::take(&mut inbox.lookups);
+        session.on_inbox(*inbox, MonoTime::from_micros(now_us - self.origin_us));
+        lookups
     }
 
     /// Returns the next commands to send, if any. Call this again after every input.

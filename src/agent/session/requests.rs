@@ -1,12 +1,12 @@
 //! Chooses the next batch of commands to send to the daemon.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::exchange::{Batch, Exchange, Purpose};
-use super::{QueuedRequest, Session, SetListing, Stage};
+use super::{Session, Stage};
 use crate::agent::Scope;
 use crate::agent::execution::Execution;
+use crate::agent::inbox::{Order, SetListing};
 use crate::agent::query::{full_scope, metric_sets, probe};
 use crate::ldmsd::{Command, Verb};
 use crate::util::MonoTime;
@@ -62,7 +62,7 @@ impl Session {
         if self.stale != Scope::default() {
             return Some(self.stale_status_request());
         }
-        if let Some(listing) = self.requested_listing.take() {
+        if let Some(listing) = self.waiting.listing.take() {
             return Some(self.set_listing_request(&listing));
         }
         if now >= self.schedule.next_probe() {
@@ -74,27 +74,24 @@ impl Session {
     /// Returns whether a probe of metric sets goes before the other queries. A slow daemon always has one of those
     /// waiting, and only the probes reveal that one of its producers hangs.
     fn is_turn_of_probe(&self, now: MonoTime) -> bool {
-        let awaits_counters = self.requested_listing.as_ref().is_some_and(|listing| listing.include_fetches);
+        let awaits_counters = self.waiting.listing.as_ref().is_some_and(|listing| listing.include_fetches);
         self.batches_since_probe >= if self.was_blocked && awaits_counters { READINGS_PER_PROBE } else { 1 }
-            && !self.requested_sets.is_empty()
+            && !self.waiting.probe.sets.is_empty()
             && now >= self.schedule.next_probe()
-            && self.queued_orders.iter().all(|queued| queued.order.changes.is_empty())
+            && !self.waiting.has_changes()
     }
 
     fn start_next_order(&mut self, now: MonoTime) {
-        let Some(QueuedRequest { mut order, lease, queued_at }) = self.queued_orders.pop_front() else { return };
-        let is_expired = order.within.is_some_and(|within| now > queued_at + within);
+        let Some(order) = self.waiting.order.take() else { return };
+        let Order { mut request, lease } = *order;
+        let is_expired = request.within.is_some_and(|within| now > self.ordered_at + within);
         if is_expired {
             // The changes count as not attempted, so the controller requests them again.
-            order.changes = Arc::default();
+            request.changes = Arc::default();
         }
-        let mut execution = Execution::new(order, lease, &self.hazards, self.connection.numbering);
+        let mut execution = Execution::new(request, lease, &self.hazards, self.connection.numbering);
         execution.is_expired = is_expired;
         self.execution = Some(Box::new(execution));
-        if self.queued_orders.is_empty() {
-            // Frees the buffer, which an idle session does not need.
-            self.queued_orders = VecDeque::new();
-        }
     }
 
     /// Returns the next changes or the next read-back of the current order; `None` while the read-back has to wait.
@@ -121,7 +118,10 @@ impl Session {
             return self.full_status_request();
         }
         self.schedule.schedule_probe(&self.settings, self.sections, 1.0, now);
-        let sets = std::mem::take(&mut self.requested_sets);
+        let sets = self.waiting.probe.take_portion();
+        if self.waiting.probe.is_urgent {
+            self.schedule.probe_immediately();
+        }
         self.probe_request(sets)
     }
 

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::exchange::{Exchange, Purpose};
 use super::{ConnectionInfo, Session, Stage};
-use crate::agent::execution::ExecutionResult;
 use crate::agent::query::{StatusQuery, full_scope, metric_sets, probe};
 use crate::agent::{Collected, Observed, Report};
 use crate::ldmsd::Response;
@@ -48,7 +47,7 @@ impl Session {
             Purpose::Status(query) => Some(self.on_status(&query, &responses, directory, duration, now)),
             Purpose::Changes => {
                 self.execution.as_mut()?.record_responses(&responses);
-                self.finish_order_if_done(now)
+                None
             }
             Purpose::ReadBack(query) => {
                 self.on_read_back(&query, &responses, directory);
@@ -160,23 +159,14 @@ impl Session {
         execution.record_read_back(observed);
     }
 
-    /// Returns [`Report::Done`] if the current order is complete, or if it can yield to an order that is waiting.
-    ///
-    /// After an order has yielded, the controller compares the daemon with its desired state again. The parts that were
-    /// not read back are added to the scope of the next order.
+    /// Returns [`Report::Done`] if the current order is complete.
     fn finish_order_if_done(&mut self, now: MonoTime) -> Option<Report> {
-        let is_order_waiting = !self.queued_orders.is_empty();
-        let execution = self
-            .execution
-            .take_if(|execution| execution.is_complete() || (is_order_waiting && execution.can_yield()))?;
+        let execution = self.execution.take_if(|execution| execution.is_complete())?;
         if execution.is_expired {
             // Postpones the probe, so that it does not delay the changes when the controller orders them again.
             self.schedule.schedule_probe(&self.settings, self.sections, 1.0, now);
         }
-        let ExecutionResult { outcomes, observed, unread } = execution.finish();
-        if let Some(next) = self.queued_orders.front_mut() {
-            next.order.scope.include(unread);
-        }
+        let (outcomes, observed) = execution.finish();
         Some(Report::Done { session: self.connection.session, outcomes, observed: Box::new(observed) })
     }
 }

@@ -1,7 +1,9 @@
 //! Tests a session against a scripted daemon, on virtual time.
 
+use std::collections::VecDeque;
+
 use super::*;
-use crate::agent::{Observed, Outcome, Silence};
+use crate::agent::{ApplyRequest, LeaseCheck, Message, Observed, Outcome, Silence};
 use crate::desired::{Change, Step, Subject};
 use crate::ldmsd::codec::WireAttribute;
 use crate::ldmsd::{Attribute, Command, Response, Verb};
@@ -112,7 +114,13 @@ impl Fixture {
     }
 
     fn order(&mut self, order: ApplyRequest) {
-        self.session.on_message(Message::ApplyRequest(order), LeaseCheck::unlimited(), self.now);
+        self.receive([Message::ApplyRequest(order)], &LeaseCheck::unlimited());
+    }
+
+    fn receive(&mut self, messages: impl IntoIterator<Item = Message>, lease: &LeaseCheck) {
+        let mut inbox = Inbox::default();
+        messages.into_iter().for_each(|message| inbox.push(message, lease.clone()));
+        self.session.on_inbox(inbox, self.now);
     }
 }
 
@@ -290,29 +298,45 @@ fn plugin_load_may_take_longer_than_a_probe() {
 }
 
 #[test]
-fn long_read_back_yields_to_the_next_order() {
+fn long_read_back_is_sent_in_batches() {
     let mut fixture = Fixture::up();
     let scope = Scope { producers: producers(1_000), ..Scope::default() };
     fixture.order(ApplyRequest { changes: Arc::default(), scope, ..start("n1") });
-    fixture.send_batch();
-    fixture.order(start("n5000"));
-    let (outcomes, observed) = done(fixture.until_report());
-    assert!(outcomes.is_empty() && observed.some_producers.len() == 10, "it ends after one batch");
-    assert_eq!(fixture.changes.len(), 0);
-    assert_eq!(
-        (fixture.send_batch(), fixture.changes.as_slice()),
-        (1, &["prdcr_start_regex regex=n5000".to_owned()][..])
-    );
-    let (outcomes, observed) = done(fixture.until_report());
-    assert_eq!(
-        (outcomes, observed.some_producers.len()),
-        (vec![Outcome::Applied], 991),
-        "the rest comes with this one"
-    );
+    assert!(fixture.send_batch() < 20);
+    assert_eq!(done(fixture.until_report()).1.some_producers.len(), 1_000);
 }
 
 #[test]
-fn long_order_yields_between_two_changes() {
+fn every_urgent_set_is_probed_once_and_without_delay() {
+    let mut fixture = Fixture::up();
+    let began = fixture.now;
+    let sets: Vec<String> = (0..2_500).map(|number| format!("n{number}/meminfo")).collect();
+    for is_urgent in [true, true, false] {
+        for sets in sets.chunks(50) {
+            let probe = Message::QuerySets { session: SESSION, sets: sets.to_vec(), is_urgent };
+            fixture.receive([probe], &LeaseCheck::unlimited());
+        }
+    }
+    let mut probed = Vec::new();
+    while fixture.send_batch() > 0 {
+        assert!(fixture.in_flight.len() < 1_100);
+        let Report::Sets { collected, .. } = fixture.until_report() else { panic!("no probe") };
+        probed.extend(collected.queried_sets.unwrap());
+    }
+    assert_eq!((probed, fixture.now), (sets, began));
+}
+
+#[test]
+fn messages_for_a_previous_connection_displace_no_order() {
+    let mut fixture = Fixture::up();
+    let outdated = || ApplyRequest { session: SESSION - 1, ..start("n2") };
+    fixture.receive([outdated(), start("n1"), outdated()].map(Message::ApplyRequest), &LeaseCheck::unlimited());
+    done(fixture.until_report());
+    assert_eq!(fixture.changes, ["prdcr_start_regex regex=n1"]);
+}
+
+#[test]
+fn long_order_is_split_between_two_changes() {
     let mut fixture = Fixture::up();
     let change = |number: usize| {
         let stop = Step::from(Command::new(Verb::PrdcrStop).with(Attribute::Name, number));
@@ -320,10 +344,7 @@ fn long_order_yields_between_two_changes() {
     };
     fixture.order(ApplyRequest { changes: (0..100).map(change).collect(), ..start("n1") });
     assert_eq!(fixture.send_batch(), 9, "three changes fit, of which none is cut in two");
-    fixture.order(start("n5000"));
-    assert_eq!(done(fixture.until_report()).0.len(), 3);
-    assert_eq!(done(fixture.until_report()).0.len(), 1);
-    assert_eq!(fixture.changes.len(), 10, "the controller decides again about the changes that were not attempted");
+    assert_eq!((done(fixture.until_report()).0.len(), fixture.changes.len()), (100, 300));
 }
 
 #[test]
@@ -339,11 +360,10 @@ fn change_larger_than_a_batch_is_sent_completely() {
 #[test]
 fn expired_order_skips_its_changes() {
     let mut fixture = Fixture::up();
-    fixture.order(ApplyRequest { changes: Arc::default(), ..start("n1") });
-    fixture.send_batch();
+    fixture.now = fixture.session.next_deadline().unwrap();
+    assert!(fixture.send_batch() > 0, "a probe is in flight");
     fixture.order(ApplyRequest { within: Some(SECOND), ..start("n1") });
     fixture.now += 2 * SECOND;
-    assert!(done(fixture.until_report()).0.is_empty());
     assert_eq!((done(fixture.until_report()).0, fixture.changes.len()), (Vec::new(), 0));
     fixture.order(ApplyRequest { within: Some(SECOND), ..start("n1") });
     assert_eq!(done(fixture.until_report()).0, [Outcome::Applied]);
@@ -360,7 +380,7 @@ fn order_for_a_previous_connection_is_ignored() {
 #[test]
 fn changes_are_not_sent_without_a_lease() {
     let mut fixture = Fixture::up();
-    fixture.session.on_message(Message::ApplyRequest(start("n1")), LeaseCheck::new(Arc::new(|| false)), fixture.now);
+    fixture.receive([Message::ApplyRequest(start("n1"))], &LeaseCheck::new(Arc::new(|| false)));
     let (outcomes, observed) = done(fixture.until_report());
     assert!(outcomes.is_empty() && fixture.changes.is_empty());
     assert_eq!(observed.some_producers.len(), 1, "queries are allowed");
@@ -477,7 +497,7 @@ fn busy_daemon_refuses_nothing_and_is_queried_in_full_afterwards() {
 fn listing_beyond_the_limit_is_reported_without_sets() {
     let mut fixture = Fixture::up();
     let request = Message::ListSets { session: SESSION, stores: false, fetches: false, senders: Vec::new() };
-    fixture.session.on_message(request, LeaseCheck::unlimited(), fixture.now);
+    fixture.receive([request], &LeaseCheck::unlimited());
     fixture.send_batch();
     while fixture.in_flight[0].verb != Verb::PrdcrSetStatus {
         fixture.respond_once();

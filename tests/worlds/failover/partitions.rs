@@ -4,7 +4,8 @@ use maestro::ldmsd::Verb;
 
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::scenarios::{converged_world, name, running, sent};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::shape::{SHAPE, Shape, names};
+use crate::harness::variants::{Variant, as_written, in_each};
 use crate::harness::world::{SECOND_US, World};
 
 const GROUP: &str = "l1-agg-[1-3]";
@@ -103,4 +104,27 @@ fn working_advertiser_is_not_restarted_for_an_aggregator_that_is_cut_off() {
         assert_eq!(sent(&world, begin_us, Verb::AdvertiserStop), [].into());
         world.assert_converges();
     });
+}
+
+#[test]
+fn collector_of_64_unreachable_aggregators_gets_every_probe_and_order() {
+    as_written("64 nodes that advertise to 64 aggregators need thousands of connections");
+    let shape = Shape { nodes: 64, aggregators: 64, interval_us: 10 * SECOND_US, ..SHAPE };
+    let mut world = shape.world(1);
+    shape.settle(&mut world, 5 * SECOND_US);
+    // After a start, the waits for all silent aggregators end together, so one step has all probes and an order.
+    world.start_maestro();
+    world.run_for(7 * SECOND_US);
+    let (begin_us, aggregators) = (world.now_us(), names("agg", 64));
+    aggregators.iter().for_each(|aggregator| world.cut(aggregator, false));
+    world.run_for(45 * SECOND_US);
+    aggregators.iter().for_each(|aggregator| world.heal(aggregator));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), [].into(), "the collector has shown that all deliver");
+    assert_eq!(world.samples_missing(begin_us), [""; 0]);
+
+    world.hang(&aggregators[0]);
+    world.run_for(100 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 60 * SECOND_US), [""; 0]);
+    world.assert_converges();
 }

@@ -13,7 +13,7 @@ use maestro::simulation::daemon::Reply;
 use maestro::util::{Name, Shared};
 use serde::{Deserialize, Serialize};
 
-use super::world::{BEGIN_US, SimEvent, World};
+use super::world::{BEGIN_US, MS_US, SimEvent, World};
 
 /// How long a daemon may take to respond before it counts as down.
 pub(crate) const PROBE_DEADLINE_US: u64 = 3_000_000;
@@ -54,10 +54,10 @@ impl Agent {
         Agent { inner, connection, process: 0, awaits_handshake: false, may_send: Arc::default() }
     }
 
-    pub(crate) fn take(&mut self, message: Message, now_us: u64) {
+    pub(crate) fn take(&mut self, message: Message) {
         let may_send = Arc::clone(&self.may_send);
         let lease = LeaseCheck::new(Arc::new(move || may_send.load(Ordering::Relaxed)));
-        self.inner.on_message(message, lease, now_us);
+        self.inner.send(message, lease);
     }
 
     /// Returns whether the connection has been reported to the controller.
@@ -112,15 +112,19 @@ impl World {
         self.poll_agent(name);
     }
 
-    /// Sends the agent's next batch, if any, and schedules its timer.
+    /// Lets the agent read its inbox and send its next batch, if any. Schedules its timer.
     pub(crate) fn poll_agent(&mut self, name: &Name) {
         let (now_us, may_send) = (self.now_us(), self.holds_lease());
         let Some(agent) = self.agents.get_mut(name) else { return };
         agent.may_send.store(may_send, Ordering::Relaxed);
+        let lookups = agent.inner.read_inbox(now_us);
         let batch = agent.inner.next_batch(now_us);
         if let Some(at_us) = agent.inner.next_wake_us() {
             let connection = agent.connection;
             self.at(at_us, SimEvent::AgentTimer { daemon: name.clone(), connection });
+        }
+        for set in lookups {
+            self.at(now_us + MS_US, SimEvent::LookUp { daemon: name.clone(), set });
         }
         if let Some(batch) = batch {
             if batch.commands.iter().any(|command| !command.verb.is_query()) {

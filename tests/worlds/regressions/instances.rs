@@ -234,7 +234,7 @@ pub(super) fn lookup_race_on_a_slow_aggregator(latencies: u64) -> Timeline {
 
 #[test]
 fn slow_aggregator_keeps_the_sets_that_it_has_looked_up_on_two_owners() {
-    let timeline = lookup_race_on_a_slow_aggregator(20);
+    let timeline = lookup_race_on_a_slow_aggregator(24);
     let world = timeline.play(|_| {});
     let disconnects = world.sent_since(0).iter().any(|line| line.starts_with("l2-agg: prdcr_stop"));
     assert!(disconnects || world.variant != Variant::Sets, "the scenario no longer leads to a race");

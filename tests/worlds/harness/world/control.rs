@@ -122,8 +122,16 @@ impl World {
         if let (Some(lost), Some(before)) = (lost, owners_before) {
             self.expect_takeover(&lost, &before);
         }
+        // A real agent may not run before all messages of a step are in its inbox.
+        let mut receivers = Vec::new();
         for action in actions {
+            if let Action::Send { daemon, .. } = &action {
+                receivers.push(daemon.clone());
+            }
             self.act(action);
+        }
+        for daemon in &receivers {
+            self.poll_agent(daemon);
         }
     }
 
@@ -142,9 +150,6 @@ impl World {
             Action::Forget(daemon) => {
                 self.agents.remove(&daemon);
             }
-            Action::Send { daemon, message: agent::Message::LookUp { set } } => {
-                self.at(self.now_us() + MS_US, SimEvent::LookUp { daemon, set });
-            }
             Action::Send { daemon, message } => {
                 if let agent::Message::ApplyRequest(order) = &message
                     && !order.changes.is_empty()
@@ -152,13 +157,8 @@ impl World {
                     self.check_order(&daemon);
                     self.check_stops(&daemon, &order.changes);
                 }
-                let waits_for_probe = matches!(message, agent::Message::QuerySets { is_urgent: false, .. });
-                let now_us = self.now_us();
                 if let Some(agent) = self.agents.get_mut(&daemon) {
-                    agent.take(message, now_us);
-                }
-                if !waits_for_probe {
-                    self.poll_agent(&daemon);
+                    agent.take(message);
                 }
             }
             Action::WriteCheckpoint(write) => self.queue_checkpoint_write(write),
