@@ -6,12 +6,13 @@ use maestro::report::catalog::collection::{CollectionObstacle, ProducersNotColle
 use maestro::report::catalog::daemons::ClusterPaused;
 use maestro::report::catalog::events::daemons::ExternalChangeReverted;
 use maestro::report::status::{Maestro, Status, Verdict};
+use maestro::simulation::daemon::LdmsVersion;
 
 use super::harness::clusters::{fixture, generated};
 use super::harness::world::{SECOND_US, World};
 use crate::harness::problems::recoveries;
 use crate::harness::scenarios::{converged_world, name, running};
-use crate::harness::variants::Variant;
+use crate::harness::variants::{Variant, use_variants, use_versions};
 
 /// The status as operators see it.
 fn operator_status(world: &World) -> Status {
@@ -21,6 +22,8 @@ fn operator_status(world: &World) -> Status {
 
 #[test]
 fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(8, 2, 1));
     let sampler = world.cluster.samplers.values().next().unwrap().daemons[0].clone();
     world.drain(&sampler);
@@ -45,6 +48,8 @@ fn drained_sampler_raises_no_alert_and_is_collected_while_up() {
 
 #[test]
 fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(2, generated(8, 2, 1));
     let sampler = world.cluster.samplers.values().next().unwrap().daemons[0].clone();
     world.drain_as(&sampler, Exemption { since_ms: Some(0), until_up: true, ..Exemption::default() });
@@ -63,6 +68,8 @@ fn drain_ends_on_sampler_restart_but_not_on_network_recovery() {
 
 #[test]
 fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     world.pause_daemons(Some(&sampler));
@@ -89,6 +96,8 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
 
 #[test]
 fn paused_aggregator_fails_over_and_gets_no_producers() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(12, 3, 1));
     let [first, second] = ["l1-agg-1", "l1-agg-2"].map(name);
     let own = world.sets_on(&first);
@@ -114,6 +123,8 @@ fn paused_aggregator_fails_over_and_gets_no_producers() {
 
 #[test]
 fn global_pause_prevents_failover_and_is_shown_in_the_status() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(12, 3, 1));
     world.pause_daemons(None);
     let begin_us = world.now_us();

@@ -14,7 +14,7 @@ use crate::harness::scenario_text::{from_text, to_text};
 use crate::harness::scenarios::{converged_on, name};
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::timeline::{Incident, Time, Timeline};
-use crate::harness::variants::{Variant, as_written};
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 fn healthy_world() -> World {
@@ -119,6 +119,7 @@ fn all_classes_are_judged_and_the_worst_comes_first() {
 
 #[test]
 fn faults_do_not_depend_on_the_traffic() {
+    use_variants(&[Variant::Peers]);
     let mut draft = Draft::usual(282);
     draft.begin_after(15);
     draft.draw_faults();
@@ -135,6 +136,7 @@ fn faults_do_not_depend_on_the_traffic() {
 
 #[test]
 fn failing_scenario_shrinks_to_a_test_with_the_faults_that_matter() {
+    use_variants(&[Variant::Advertise]);
     let on = |daemons: &[&str]| daemons.iter().copied().map(name).collect();
     let mut timeline = Timeline::new(1, LdmsVersion::V45, Layout::Tree);
     timeline.slow.insert(name("node-1"), Time { us: 100 * MS_US });

@@ -4,11 +4,12 @@ use std::io::Write;
 use std::sync::{Arc, Mutex};
 
 use maestro::ldmsd::Verb;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::simulation::testbed::with_subscriber;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::as_written;
+use crate::harness::variants::{Variant, as_written, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 #[derive(Clone, Default)]
@@ -39,6 +40,7 @@ fn log_of(world: &mut World, seconds: u64, act: impl FnOnce(&mut World)) -> Stri
 
 #[test]
 fn each_reason_is_logged_once_while_it_lasts() {
+    use_versions(&[LdmsVersion::V45]);
     as_written("the messages name the producers");
     let (mut world, aggregator) = (converged_world(1, read(TREE)), name("agg-1"));
     world.pause_daemons(Some(&name("top")));
@@ -56,6 +58,8 @@ fn each_reason_is_logged_once_while_it_lasts() {
 
 #[test]
 fn log_has_a_statement_that_another_thread_has_reached_first() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let statement = || tracing::debug!("a shared statement");
     let mut world = converged_world(1, read(TREE));
     let log = log_of(&mut world, 0, |_| {

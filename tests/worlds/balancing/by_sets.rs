@@ -14,7 +14,7 @@ use maestro::util::hostlist::expand;
 use crate::harness::clusters::{TREE, fixture, read, uneven};
 use crate::harness::scenarios::by_sets;
 use crate::harness::scenarios::converged;
-use crate::harness::variants::{Variant, as_written, not_in};
+use crate::harness::variants::{Variant, as_written, not_in, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
@@ -78,6 +78,7 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
 
 #[test]
 fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     for (seed, lost) in AGGREGATORS.iter().enumerate() {
         for cluster in [uneven(), fixture("sets-current")] {
             let mut world = converged_by_sets(seed as u64, cluster);
@@ -99,6 +100,7 @@ fn sets_of_any_failed_aggregator_fail_over_and_return_without_loss() {
 
 #[test]
 fn restarted_maestro_finds_split_producers_with_or_without_checkpoint() {
+    use_variants(&[Variant::Aliased]);
     for has_checkpoint in [true, false] {
         let mut world = converged_by_sets(1, uneven());
         let owners = world.owners();
@@ -155,6 +157,7 @@ fn shares_stay_where_an_earlier_release_has_placed_them() {
 
 #[test]
 fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
+    use_variants(&[Variant::Advertise]);
     let mut world = converged_by_sets(1, uneven());
     let shares: BTreeSet<(Name, Name)> = world.owners().into_keys().collect();
     world.kill(&Name::from("l1-agg-2"));
@@ -171,6 +174,7 @@ fn restarted_maestro_knows_the_shares_of_an_aggregator_that_is_down() {
 
 #[test]
 fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
+    use_variants(&[Variant::Peers, Variant::Sets]);
     not_in(&Variant::ADVERTISING, "an advertising sampler cannot be split");
     for (seed, sampler) in [(0, "big-1"), (1, "big-2"), (2, "small-3")] {
         let mut world = converged_by_sets(seed, uneven());
@@ -189,6 +193,7 @@ fn new_set_is_collected_soon_whether_or_not_its_producer_is_split() {
 
 #[test]
 fn producer_that_becomes_too_heavy_is_split_without_loss() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "an advertising sampler cannot be split");
     let mut two_aggregators = fixture("sets-current");
     two_aggregators.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().aggregators.pop();

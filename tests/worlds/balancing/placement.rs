@@ -10,7 +10,7 @@ use maestro::util::{Interval, RelativeWeight};
 
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::scenarios::{converged_world, name, running, running_world};
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::{Variant, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 /// Counts the started producers on each running aggregator of the group.
@@ -20,6 +20,7 @@ fn loads(world: &mut World, group: &str) -> Vec<usize> {
 
 #[test]
 fn first_placement_waits_a_limited_time_for_a_possible_collector() {
+    use_variants(&[Variant::Advertise]);
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     world.cut(&name("agg-3"), false);
     world.start_maestro();
@@ -33,6 +34,8 @@ fn first_placement_waits_a_limited_time_for_a_possible_collector() {
 
 #[test]
 fn aggregator_load_is_proportional_to_its_weight() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(30, 4, 1));
     let mut heavier = (*world.cluster).clone();
     heavier.daemons.get_mut(&name("l1-agg-2")).unwrap().weight = RelativeWeight::parse("2").unwrap();
@@ -56,6 +59,7 @@ fn aggregator_load_is_proportional_to_its_weight() {
 
 #[test]
 fn unfetched_sets_do_not_block_a_move() {
+    use_variants(&[Variant::Sets]);
     let narrow = "interval: 1s, offset: 200ms, sets: [ { regex: meminfo, field: schema } ]";
     let mut world = running_world(LdmsVersion::Main, &TREE.replace("interval: 1s, offset: 200ms", narrow));
     let held = |world: &mut World| ["agg-1", "agg-2", "agg-3"].map(|aggregator| world.sets_on(&name(aggregator)));
@@ -71,6 +75,8 @@ fn unfetched_sets_do_not_block_a_move() {
 
 #[test]
 fn possibly_failed_aggregator_does_not_count_as_collecting() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(12, 3, 1));
     for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
         world.hang(&name(silent));
@@ -86,6 +92,7 @@ fn possibly_failed_aggregator_does_not_count_as_collecting() {
 
 #[test]
 fn group_of_unmanaged_aggregators_is_ignored() {
+    use_variants(&[Variant::Peers]);
     let mut cluster = fixture("basic-current");
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name) {
         let endpoints = &mut cluster.daemons.get_mut(&aggregator).unwrap().endpoints;
@@ -101,6 +108,8 @@ fn group_of_unmanaged_aggregators_is_ignored() {
 
 #[test]
 fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(6, 2, 1));
     let refusing = name("l1-agg-2");
     world.refuse(&refusing, Verb::PrdcrStartRegex);
@@ -117,6 +126,7 @@ fn end_of_a_refusal_is_reported_even_after_the_daemon_restarts() {
 
 #[test]
 fn ignored_producer_start_is_retried() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, Conditions { ignores_producer_starts: true, ..Conditions::default() });
@@ -133,6 +143,8 @@ fn ignored_producer_start_is_retried() {
 
 #[test]
 fn failover_does_not_wait_for_a_sampler_that_is_down() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(9, 3, 1));
     let failing = world.holder_of("l1-agg-[1-3]", "sampler-4/meminfo1");
     world.kill(&name("sampler-4"));
@@ -163,6 +175,7 @@ fn starting_slowly(step_us: u64) -> World {
 
 #[test]
 fn samplers_configured_late_do_not_wait_for_the_regular_updater() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "an advertised producer exists only once its sampler is configured");
     let mut world = starting_slowly(40_000);
     world.run_for(12 * SECOND_US);
@@ -173,6 +186,7 @@ fn samplers_configured_late_do_not_wait_for_the_regular_updater() {
 
 #[test]
 fn aggregator_connects_to_many_samplers_when_most_are_configured() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "an advertised producer exists only once its sampler is configured");
     let mut world = starting_slowly(600);
     world.run_for(SECOND_US);

@@ -1,13 +1,16 @@
 //! Available set memory affects which aggregator gets a producer, but never leaves a producer unassigned.
 
-use maestro::simulation::daemon::Conditions;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::SECOND_US;
 
 #[test]
 fn producers_go_to_aggregators_with_enough_memory() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     // With room for two producers, agg-2 keeps its own. With room for one, it gives one away.
     for (bytes, before, after) in [(12_000, [4, 4, 4], [4, 8]), (8_000, [6, 2, 4], [2, 10])] {
         let mut world = converged_world(1, read(TREE));

@@ -7,6 +7,7 @@ use crate::harness::random_worlds::{Draft, VERSIONS};
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::timeline::{Incident, Time, Timeline, judge_timeline};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::SECOND_US;
 
 /// Draws a busy cluster in which one aggregator is drained or fails, and later returns.
@@ -26,5 +27,6 @@ fn draw(seed: u64) -> Timeline {
 
 #[test]
 fn random_moves_in_a_busy_cluster_keep_the_loss_table() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     let _ = run_random_worlds(24, draw, judge_timeline);
 }

@@ -21,7 +21,7 @@ use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::startup_files::{commands_of_files, run_files};
 use crate::harness::timeline::{Time, VersionText};
-use crate::harness::variants::Variant;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// The origin of the daemons' configuration, before maestro starts.
@@ -144,11 +144,13 @@ fn judge_start(start: &Start) -> Judgement {
 
 #[test]
 fn random_starts_beside_a_healthy_cluster_do_no_harm() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     let _ = run_random_worlds(48, draw, judge_start);
 }
 
 #[test]
 fn first_aggregator_to_respond_does_not_get_the_producers_of_the_others() {
+    use_variants(&[Variant::Aliased]);
     let shape = Shape { interval_us: SECOND_US, levels: 1, tops: 3, ..SHAPE };
     let mut world = shape.world(1);
     shape.settle(&mut world, 0);
@@ -167,6 +169,7 @@ fn first_aggregator_to_respond_does_not_get_the_producers_of_the_others() {
 
 #[test]
 fn idle_store_does_not_get_the_producers_of_the_busy_ones() {
+    use_variants(&[Variant::Peers]);
     let shape = Shape { aggregators: 2, tops: 3, ..SHAPE };
     let mut world = shape.world(1);
     shape.settle(&mut world, 0);
@@ -184,6 +187,7 @@ fn idle_store_does_not_get_the_producers_of_the_busy_ones() {
 
 #[test]
 fn missing_service_is_named_once_and_no_restart_is_advised() {
+    use_variants(&[Variant::Aliased]);
     for (service, cause) in [(HostService::Munged, "munged"), (HostService::Names, "host name lookup failed")] {
         let mut world = SHAPE.world(1);
         SHAPE.settle(&mut world, 0);

@@ -12,11 +12,12 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name, sent};
-use crate::harness::variants::{Variant, in_each, not_in};
+use crate::harness::variants::{Variant, in_each, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn advertiser_is_followed_to_a_new_host_and_back() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ADVERTISING, || {
         let (mut world, node) = (converged_world(1, read(TREE)), name("node-1"));
         for host in ["spare", "h-1"] {
@@ -38,6 +39,8 @@ fn advertiser_is_followed_to_a_new_host_and_back() {
 
 #[test]
 fn daemon_at_a_new_address_is_fully_configured() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     for (aggregators, daemon, host) in [(1, "l1-agg-1", "agg-1"), (2, "l1-agg-1", "agg-1"), (2, "sampler-1", "node-1")]
     {
         for is_old_daemon_alive in [false, true] {
@@ -83,6 +86,7 @@ fn assert_restart_needs_no_name_server(world: &mut World) {
 
 #[test]
 fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     for version in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for daemon in ["sampler-1", "l1-agg-1"] {
@@ -109,6 +113,8 @@ fn readdressed_host_is_collected_and_producers_re_created_once_per_move() {
 
 #[test]
 fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, read(TREE));
     world.readdress(&name("node-2"));
     world.run_for(30 * SECOND_US);
@@ -119,6 +125,8 @@ fn readdressed_host_does_not_make_its_aggregator_depend_on_dns() {
 /// The aggregator has connected to the new address before maestro notices the move.
 #[test]
 fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = converged_world(1, read(TREE));
     world.cut(&name("node-2"), true);
@@ -134,6 +142,8 @@ fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
 
 #[test]
 fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, read(TREE));
     world.network.cached_hosts.insert("h-2".to_owned());
     world.readdress(&name("node-2"));
@@ -151,6 +161,8 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
 
 #[test]
 fn readdressed_host_is_collected_regardless_of_cache_ip() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     for (cache_ip, expected_additions) in [("true", 3), ("false", 0)] {
         let mut world = converged_world(1, with_cache_ip(cache_ip));
@@ -171,6 +183,8 @@ fn with_cache_ip(value: &str) -> Cluster {
 /// Earlier releases added producers with `cache_ip=false` after a move, and recorded that like a configured value.
 #[test]
 fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = converged_world(1, with_cache_ip("false"));
     world.stop_maestro();
@@ -196,6 +210,7 @@ fn unconfigured_cache_ip_is_removed_once_the_producer_disconnects() {
 
 #[test]
 fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = World::new(1, LdmsVersion::Main, generated(2, 1, 0));
     world.network.deaf.insert("node-1".to_owned());
@@ -220,6 +235,8 @@ fn unreachable_readdressed_host_is_reported_and_retries_are_limited() {
 
 #[test]
 fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(6, 2, 1));
     let aggregator = name("l1-agg-1");
     // After six failures, the old host has a backoff of 40 s.
@@ -240,6 +257,7 @@ fn new_aggregator_does_not_inherit_the_backoff_of_its_predecessor() {
 
 #[test]
 fn former_host_of_an_advertiser_can_become_another_daemon() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&[Variant::Advertise], || {
         let mut world = converged_world(1, read(TREE));
         for (daemon, host) in [("node-1", "spare"), ("node-2", "h-1")] {

@@ -14,7 +14,7 @@ use maestro::util::Permission;
 use crate::harness::clusters::{fixture, generated, read};
 use crate::harness::faults::without;
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, as_written, not_in};
+use crate::harness::variants::{Variant, as_written, not_in, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a world in which maestro has configured all daemons and then stopped.
@@ -53,6 +53,7 @@ fn lines(lines: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn restart_resends_nothing() {
+    use_variants(&[Variant::Sets]);
     for version in [LdmsVersion::Main, LdmsVersion::V45, LdmsVersion::V44] {
         for case in ["basic-current", "auth-current", "advertise-current", "streams-current"] {
             let mut world = converged_without_maestro(version, fixture(case));
@@ -64,6 +65,7 @@ fn restart_resends_nothing() {
 
 #[test]
 fn restart_after_a_takeover_resends_nothing() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::Main, generated(12, 3, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -76,6 +78,7 @@ fn restart_after_a_takeover_resends_nothing() {
 
 #[test]
 fn takeover_writes_no_producers_to_the_checkpoint() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::Main, generated(12, 3, 1));
     world.start_maestro();
     world.run_for(20 * SECOND_US);
@@ -98,6 +101,7 @@ fn change_meminfo_config(cluster: &mut Cluster) {
 
 #[test]
 fn plugin_changed_while_maestro_was_down_is_the_only_one_re_created() {
+    use_variants(&[Variant::Aliased]);
     for version in [LdmsVersion::Main, LdmsVersion::V45] {
         let mut world = converged_without_maestro(version, fixture("basic-current"));
         let sent = sent_after_restart(&mut world, change_meminfo_config);
@@ -128,6 +132,7 @@ fn samplers_changed_across_restart(world: &mut World, after_us: u64) -> usize {
 
 #[test]
 fn change_survives_an_immediate_exit_of_maestro() {
+    use_variants(&[Variant::Peers]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(10 * SECOND_US);
@@ -137,6 +142,7 @@ fn change_survives_an_immediate_exit_of_maestro() {
 
 #[test]
 fn change_reaches_a_daemon_that_was_unreachable_across_a_restart() {
+    use_variants(&[Variant::Advertise]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.start_maestro();
     world.run_for(5 * SECOND_US);
@@ -148,6 +154,7 @@ fn change_reaches_a_daemon_that_was_unreachable_across_a_restart() {
 
 #[test]
 fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
+    use_variants(&[Variant::Peers]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     let sent = sent_after_restart(&mut world, |cluster| {
         let store = cluster.plugins.values_mut().find(|plugin| plugin.plugin == "store_csv").unwrap();
@@ -163,6 +170,7 @@ fn store_changed_while_maestro_was_down_is_re_created_with_policies() {
 
 #[test]
 fn auth_domain_and_environment_changes_reach_the_daemons() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("auth-current"));
     let sent = sent_after_restart(&mut world, |cluster| {
@@ -211,6 +219,7 @@ fn check_permissions(sent: &BTreeSet<String>) {
 
 #[test]
 fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     for version in [LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = converged_without_maestro(version, fixture("basic-current"));
@@ -224,6 +233,7 @@ fn permissions_changed_while_maestro_was_down_affect_only_their_objects() {
 
 #[test]
 fn permission_changes_affect_only_their_objects() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
@@ -245,6 +255,7 @@ fn permission_changes_affect_only_their_objects() {
 
 #[test]
 fn removed_variable_is_reported_and_added_variable_is_sent() {
+    use_variants(&[Variant::Sets]);
     let edited = |variables: &[(&str, &str)]| {
         let mut cluster = fixture("basic-current");
         let sampler = cluster.daemons.get_mut(&name("sampler-1")).unwrap();
@@ -323,6 +334,7 @@ fn aggregator_that_was_down_is_pruned_when_it_returns() {
 
 #[test]
 fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
+    use_variants(&[Variant::Sets]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("three-levels-current"));
     sent_after_restart(&mut world, |cluster| {
         cluster.groups.remove(&name("l3-agg"));
@@ -337,6 +349,7 @@ fn group_removed_while_maestro_was_down_leaves_its_aggregators_empty() {
 
 #[test]
 fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
+    use_variants(&[Variant::Peers]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("advertise-current"));
     let sent = sent_after_restart(&mut world, |cluster| {
         for group in cluster.samplers.values_mut() {
@@ -354,6 +367,7 @@ fn advertisers_and_listeners_removed_while_maestro_was_down_are_stopped() {
 
 #[test]
 fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
+    use_variants(&[Variant::Peers]);
     for version in [LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = converged_without_maestro(version, fixture("basic-current"));
         for restarted in ["sampler-2", "l2-agg"] {
@@ -374,6 +388,7 @@ fn daemon_restarted_while_maestro_was_down_is_reconfigured() {
 
 #[test]
 fn sampler_stopped_while_maestro_was_down_is_started() {
+    use_variants(&[Variant::Sets]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     let stop = maestro::ldmsd::Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
     world.meddle(&name("sampler-2"), &stop);
@@ -387,6 +402,7 @@ fn sampler_stopped_while_maestro_was_down_is_started() {
 
 #[test]
 fn lost_checkpoint_costs_only_redundant_commands() {
+    use_variants(&[Variant::Sets]);
     let mut world = converged_without_maestro(LdmsVersion::Main, fixture("basic-current"));
     world.entries = CheckpointEntries::default();
     let sent = sent_after_restart(&mut world, |_| {});
@@ -431,6 +447,7 @@ fn with_old_checkpoint(cluster: Cluster, checkpoint: &str) -> World {
 
 #[test]
 fn first_run_after_an_upgrade_only_prunes_removed_objects() {
+    use_variants(&[Variant::Aliased]);
     for (release, checkpoint) in OLD_CHECKPOINTS {
         let mut world = with_old_checkpoint(read(OLD_YAML), checkpoint);
         let mut sent = sent_after_restart(&mut world, |_| {});

@@ -9,6 +9,7 @@ use maestro::util::Name;
 use crate::harness::clusters::fixture;
 use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 /// Samplers are probed every ten seconds.
@@ -32,6 +33,8 @@ fn ended_conflicts(world: &World) -> usize {
 
 #[test]
 fn sampler_plugin_stopped_by_another_client_is_restarted_each_time() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, fixture("basic-current"));
     let sampler = name("sampler-3");
     let stop = Command::new(Verb::Stop).with(Attribute::Name, "meminfo1");
@@ -69,6 +72,8 @@ fn keep_changing_interval(world: &mut World, sampler: &Name) {
 
 #[test]
 fn conflict_is_reported_as_ended_after_a_quiet_period() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(2, fixture("basic-current"));
     keep_changing_interval(&mut world, &name("sampler-3"));
     world.run_for(400 * SECOND_US);
@@ -86,6 +91,8 @@ fn conflict_is_reported_as_ended_after_a_quiet_period() {
 
 #[test]
 fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(2, fixture("basic-current"));
     for (number, sampler) in [(1, name("sampler-3")), (2, name("sampler-4"))] {
         keep_changing_interval(&mut world, &sampler);
@@ -105,6 +112,7 @@ fn new_conflict_is_reported_after_the_first_contested_daemon_dies() {
 
 #[test]
 fn set_copy_stalled_by_duplicate_collection_is_fetched_again() {
+    use_variants(&[Variant::Sets]);
     let mut world = World::new(1, LdmsVersion::V44, fixture("basic-current"));
     world.start_maestro();
     world.run_for(20 * SECOND_US);

@@ -9,11 +9,13 @@ use maestro::util::Interval;
 
 use crate::harness::clusters::{TREE, fixture, read};
 use crate::harness::scenarios::{converged_world, name, sent};
-use crate::harness::variants::{Variant, as_written, not_in};
+use crate::harness::variants::{Variant, as_written, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn reconnect_or_quota_change_re_creates_only_that_producer() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
@@ -42,6 +44,7 @@ fn reconnect_or_quota_change_re_creates_only_that_producer() {
 
 #[test]
 fn undeletable_producer_keeps_running_unchanged() {
+    use_versions(&[LdmsVersion::V45]);
     as_written("it deletes a whole producer, which is impossible for an advertised one");
     let mut world = converged_world(1, fixture("basic-current"));
     let changed = name("node-4-10002");
@@ -71,6 +74,8 @@ fn undeletable_producer_keeps_running_unchanged() {
 
 #[test]
 fn removed_plugin_and_policy_are_removed_from_the_daemons() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     for group in cluster.samplers.values_mut() {
@@ -93,6 +98,8 @@ fn removed_plugin_and_policy_are_removed_from_the_daemons() {
 
 #[test]
 fn reconfigured_store_is_reloaded_with_its_policies() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, fixture("basic-current"));
     let mut cluster = (*world.cluster).clone();
     let plugin = cluster.plugins.get_mut(&name("csv1")).unwrap();
@@ -115,6 +122,8 @@ fn reconfigured_store_is_reloaded_with_its_policies() {
 
 #[test]
 fn removed_group_stops_collecting() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, fixture("three-levels-current"));
     let mut cluster = (*world.cluster).clone();
     cluster.groups.remove(&name("l3-agg"));

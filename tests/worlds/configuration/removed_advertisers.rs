@@ -2,11 +2,13 @@
 //! nodes that were removed from the configuration.
 
 use maestro::config::model::Cluster;
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use crate::harness::clusters::fixture;
 use crate::harness::faults::without;
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns all producers that the status reports as not collected.
@@ -26,6 +28,8 @@ fn without_sampler_3(world: &World) -> Cluster {
 
 #[test]
 fn removed_and_stopped_node_raises_no_alert_even_after_maestro_restarts() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, fixture("advertise-current"));
     world.configure(without_sampler_3(&world));
     world.run_for(5 * SECOND_US);

@@ -11,7 +11,7 @@ use maestro::util::Name;
 use crate::harness::clusters::{TREE, read, with_two_tops};
 use crate::harness::final_checks::REST_US;
 use crate::harness::scenarios::{converged_on, name};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
@@ -21,6 +21,7 @@ fn aggregators_with_two_collectors_of_a_split_sampler_survive_many_returns_and_d
 
 #[test]
 fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
+    use_variants(&[Variant::Advertise]);
     let mut world = converged_on(LdmsVersion::Main, 1, with_two_tops());
     for round in 0..8 {
         let leaving = name(["agg-1", "agg-2", "agg-3"][round % 3]);
@@ -49,6 +50,7 @@ fn aggregators_with_two_collectors_survive_many_returns_and_drains() {
 
 #[test]
 fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
+    use_variants(&[Variant::Peers]);
     let mut yaml = TREE.replace("plugins: [ meminfo, loadavg ]", "plugins: [ meminfo, loadavg, vmstat, procstat ]");
     yaml = yaml.replace("  csv:", "  vmstat: { interval: 1s }\n  procstat: { interval: 1s }\n  csv:");
     let roof =
@@ -74,6 +76,7 @@ fn samplers_in_two_groups_survive_option_changes_of_all_plugins() {
 
 #[test]
 fn permission_change_deletes_no_set() {
+    use_variants(&[Variant::Advertise]);
     let mut world = converged_on(LdmsVersion::Main, 1, read(TREE));
     let mut cluster = (*world.cluster).clone();
     for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
@@ -95,6 +98,7 @@ fn permission_change_deletes_no_set() {
 
 #[test]
 fn other_ldmsd_branches_keep_their_connections() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::V45, with_two_tops());
     world.start_maestro();
     world.run_for(20 * SECOND_US);

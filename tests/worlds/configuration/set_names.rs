@@ -5,6 +5,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use crate::harness::clusters::{TREE, read};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// The name that maestro 0.2 gave the sets of the plugin instance `mem` on every LDMS version.
@@ -49,6 +50,7 @@ fn configured_by_0_2() -> World {
 
 #[test]
 fn sets_are_named_after_the_library_only_on_4_4() {
+    use_variants(&[Variant::Aliased]);
     for (version, expected) in
         [(LdmsVersion::V44, ["node-1/loadavg", "node-1/meminfo"]), (LdmsVersion::V45, ["node-1/load", "node-1/mem"])]
     {
@@ -65,6 +67,7 @@ fn sets_are_named_after_the_library_only_on_4_4() {
 
 #[test]
 fn upgrade_keeps_set_names_whenever_the_ldmsd_restarts() {
+    use_variants(&[Variant::Aliased]);
     let mut world = configured_by_0_2();
     restart(&mut world, "node-1");
     let upgraded_us = world.now_us();
@@ -90,6 +93,7 @@ fn upgrade_keeps_set_names_whenever_the_ldmsd_restarts() {
 
 #[test]
 fn running_set_keeps_its_name_without_a_checkpoint() {
+    use_variants(&[Variant::Peers]);
     let mut world = configured_by_0_2();
     world.entries.daemons.clear();
     world.start_maestro();
@@ -102,6 +106,7 @@ fn running_set_keeps_its_name_without_a_checkpoint() {
 
 #[test]
 fn set_keeps_the_name_that_the_configuration_refers_to() {
+    use_variants(&[Variant::Aliased]);
     let with_sets = |patterns: &str| yaml("").replace("offset: 400ms", &format!("offset: 400ms, sets: [ {patterns} ]"));
     for (yaml, expected) in [
         (with_sets("'/mem$', '/load'"), ["node-1/loadavg", "node-1/mem"]),

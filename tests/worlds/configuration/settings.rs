@@ -8,6 +8,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::problems;
 use crate::harness::scenarios::name;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns `yaml` with more keys in the daemon entry that has these hosts.
@@ -42,6 +43,7 @@ fn meminfo_starts(world: &World, since_us: u64) -> Vec<String> {
 
 #[test]
 fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
+    use_variants(&[Variant::Peers]);
     let with_interval = |interval: &str| {
         let yaml = TREE.replace(", offset: 200ms", "").replace(", offset: 400ms", "");
         let yaml = yaml.replace("interval: 1s", "interval: '${EVERY}'");
@@ -67,6 +69,7 @@ fn interval_in_a_variable_gets_an_offset_and_follows_the_variable() {
 
 #[test]
 fn plugin_that_subscribes_gets_its_service() {
+    use_variants(&[Variant::Aliased]);
     let writer = "{ name: blob_msg_writer, config: { message_tag: io, path: /data, container: c } }";
     let yaml = TREE.replace("plugins: [ meminfo, loadavg ]", &format!("plugins: [ meminfo, {writer} ]"));
     let mut world = running(LdmsVersion::V45, &yaml);
@@ -78,6 +81,7 @@ fn plugin_that_subscribes_gets_its_service() {
 
 #[test]
 fn service_that_is_switched_off_is_disabled() {
+    use_variants(&[Variant::Peers]);
     let [on, off] = ["stream_enable: true", "stream_enable: false"].map(nodes_with);
     let changes = predict_changes(read(&on), read(&off), None);
     assert!(matches!(&changes[..], [change] if change.consequences == [Consequence::ServiceDisabled]), "{changes:?}");
@@ -94,6 +98,7 @@ fn service_that_is_switched_off_is_disabled() {
 
 #[test]
 fn stream_service_of_ldms_4_4_needs_a_restart_to_be_enabled_again() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running(LdmsVersion::V44, &nodes_with("stream_enable: false"));
     world.configure(read(&nodes_with("stream_enable: true")));
     world.run_for(10 * SECOND_US);
@@ -107,6 +112,7 @@ fn stream_service_of_ldms_4_4_needs_a_restart_to_be_enabled_again() {
 
 #[test]
 fn interval_that_a_sampler_policy_sets_is_kept_until_the_configuration_changes() {
+    use_variants(&[Variant::Sets]);
     let yaml = nodes_with("smplrp_add: { name: jobs, path: /policy.json }, smplrp_start: { name: jobs }");
     let mut world = running(LdmsVersion::Main, &yaml);
     assert!(world.sent_since(0).iter().any(|command| command.contains("smplrp_start name=jobs")));

@@ -10,11 +10,13 @@ use maestro::util::Name;
 
 use crate::harness::clusters::fixture;
 use crate::harness::scenarios::{converged_world, name, sent, without_messages, without_streams};
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::{Variant, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn subscription_is_restored_after_a_daemon_returns_without_services() {
+    use_variants(&[Variant::Sets, Variant::Peers]);
+    use_versions(&[LdmsVersion::V45, LdmsVersion::Main]);
     not_in(&Variant::ADVERTISING, "it relies on the moment at which a configured producer reconnects");
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     let mut reconnected = 0;
@@ -64,6 +66,8 @@ fn assert_one_short_gap_at_most(world: &World, since_us: u64) {
 
 #[test]
 fn subscription_added_while_maestro_was_down_takes_effect() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, without_subscriptions());
     world.stop_maestro();
     world.configure(fixture("streams-current"));
@@ -84,6 +88,7 @@ fn subscription_added_while_maestro_was_down_takes_effect() {
 
 #[test]
 fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for seed in 0..8 {
         let mut world = World::new(seed, LdmsVersion::Main, fixture("streams-current"));
         world.start_maestro();
@@ -120,6 +125,8 @@ fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
 
 #[test]
 fn removed_subscription_is_reported_once() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, fixture("streams-current"));
     world.configure(without_subscriptions());
     world.run_for(20 * SECOND_US);
@@ -146,6 +153,8 @@ fn removed_subscription_is_reported_once() {
 
 #[test]
 fn subscription_added_to_the_configuration_takes_effect() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, without_subscriptions());
     let begin_us = world.now_us();
     world.configure(fixture("streams-current"));

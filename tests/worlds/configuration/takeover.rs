@@ -10,7 +10,7 @@ use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::codes;
 use crate::harness::scenarios::name;
 use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
-use crate::harness::variants::{Variant, as_written};
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{SECOND_US, World};
 use crate::stores::rows_in;
 
@@ -36,6 +36,7 @@ fn lossless_tree() -> String {
 
 #[test]
 fn objects_that_do_the_job_are_left_alone() {
+    use_variants(&[Variant::Sets]);
     for version in LdmsVersion::ALL {
         let (world, begin_us) = taken_over(version, &lossless_tree(), &lossless_tree());
         let is_replacement =
@@ -48,6 +49,7 @@ fn objects_that_do_the_job_are_left_alone() {
 
 #[test]
 fn adopted_updater_follows_the_file_without_loss() {
+    use_variants(&[Variant::Aliased]);
     let yaml = lossless_tree();
     let (mut world, begin_us) = taken_over(LdmsVersion::V45, &yaml.replace("200ms", "100ms"), &yaml);
     world.stop_maestro();
@@ -62,6 +64,7 @@ fn adopted_updater_follows_the_file_without_loss() {
 
 #[test]
 fn updater_that_does_another_job_stays() {
+    use_variants(&[Variant::Aliased]);
     let (mut world, _) = taken_over(LdmsVersion::V45, &TREE.replace("1s, offset: 400ms", "5s, offset: 400ms"), TREE);
     assert_eq!(world.updaters_on(&name("top")).into_keys().collect::<Vec<_>>(), ["all-1", "updtr_1"]);
     world.history.excuse_findings(&DuplicateUpdaters::CODE);
@@ -69,6 +72,7 @@ fn updater_that_does_another_job_stays() {
 
 #[test]
 fn sets_that_only_a_foreign_updater_pulls_are_not_called_missing() {
+    use_variants(&[Variant::Aliased]);
     let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &TREE.replace("400ms", "400ms, sets: [ loadavg ]"));
     assert!(world.network.rows.last().unwrap().sampled_us > world.now_us() - 3 * SECOND_US);
     assert_ne!(world.verdict().0, Verdict::Critical, "{:?}", codes(&world));
@@ -77,6 +81,7 @@ fn sets_that_only_a_foreign_updater_pulls_are_not_called_missing() {
 
 #[test]
 fn drain_completes_without_the_sets_that_the_file_does_not_pull() {
+    use_variants(&[Variant::Advertise]);
     for selection in ["sets: [ meminfo ]", "producers: [ { regex: '-[1-5]' } ]"] {
         let yaml = TREE.replace("200ms", &format!("200ms, {selection}"));
         let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &yaml);
@@ -90,6 +95,7 @@ fn drain_completes_without_the_sets_that_the_file_does_not_pull() {
 
 #[test]
 fn options_that_maestro_did_not_send_are_noted_until_the_daemon_restarts() {
+    use_variants(&[Variant::Aliased]);
     let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &TREE.replace("/data", "/other"));
     let noted = |world: &World| world.status().findings.iter().map(|found| found.names.folded()).collect::<Vec<_>>();
     assert_eq!(noted(&world), ["node-[1-6],top"]);
@@ -108,6 +114,7 @@ fn options_that_maestro_did_not_send_are_noted_until_the_daemon_restarts() {
 
 #[test]
 fn each_changed_object_gets_one_event() {
+    use_variants(&[Variant::Aliased]);
     let yaml = TREE.replace("container: all", "container: new, metrics: [ metric_4 ]").replace("400ms", "500ms");
     let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &yaml);
     world.start_maestro();
@@ -121,6 +128,7 @@ fn each_changed_object_gets_one_event() {
 
 #[test]
 fn idle_job_plugin_is_not_taken_for_a_rejected_one() {
+    use_variants(&[Variant::Advertise]);
     let plugin = "{ name: json_stream_sampler, interval: 1s, config: { stream: s, instance_fmt: '%P' } }";
     let yaml = TREE.replace("loadavg ]", &format!("loadavg, {plugin} ]"));
     for version in LdmsVersion::ALL {
@@ -172,6 +180,7 @@ fn producer_that_cannot_get_its_new_host_asks_for_a_restart_of_its_aggregator() 
 
 #[test]
 fn running_list_of_metrics_that_the_file_lacks_raises_no_alarm() {
+    use_variants(&[Variant::Aliased]);
     let running = TREE.replace("container: all", "container: all, metrics: [ component_id, metric_4 ]");
     let (mut world, _) = taken_over(LdmsVersion::V45, &running, TREE);
     assert_eq!(rows_in(&mut world, 10, "memory"), 60);
@@ -191,6 +200,7 @@ fn follow_advice(world: &mut World, code: &str, daemon: &str, object: &str) {
 
 #[test]
 fn policy_of_another_name_that_stores_the_same_rows_is_reported_with_its_cure() {
+    use_variants(&[Variant::Sets]);
     for version in LdmsVersion::ALL {
         let (mut world, _) = taken_over(version, &TREE.replace("  memory:", "  old:"), TREE);
         assert_eq!((rows_in(&mut world, 10, "old"), world.verdict().0), (60, Verdict::Warning));
@@ -202,12 +212,14 @@ fn policy_of_another_name_that_stores_the_same_rows_is_reported_with_its_cure() 
 
 #[test]
 fn policy_of_another_name_and_container_is_no_duplicate() {
+    use_variants(&[Variant::Sets]);
     let running = TREE.replace("  memory:", "  old:").replace("container: all", "container: old");
     assert_eq!(taken_over(LdmsVersion::V45, &running, TREE).0.verdict().0, Verdict::Ok);
 }
 
 #[test]
 fn plugin_of_another_name_that_samples_the_same_data_is_reported_with_its_cure() {
+    use_variants(&[Variant::Aliased]);
     let running = TREE.replace("[ meminfo,", "[ old,").replace("meminfo: { name:", "old: { plugin:");
     let (mut world, _) = taken_over(LdmsVersion::V45, &running, TREE);
     assert_eq!((rows_in(&mut world, 10, "memory"), world.verdict().0), (120, Verdict::Warning));

@@ -7,7 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, as_written};
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Edits that put a variable into a storage policy or an updater of `top`.
@@ -27,6 +27,7 @@ fn additions(world: &World, since_us: u64) -> usize {
 
 #[test]
 fn object_with_a_variable_is_added_once_and_follows_changes() {
+    use_variants(&[Variant::Peers]);
     for is_in_yaml in [true, false] {
         for (old, new) in USES {
             let environment = if is_in_yaml { "environment: { A: meminfo, B: meminfo|x }, " } else { "" };

@@ -16,7 +16,7 @@ use crate::harness::clusters::{TREE as YAML, edited, read};
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::replay::{Scenario, without_each};
 use crate::harness::seeds::{Dice, run_random_worlds};
-use crate::harness::variants::{Variant, in_each, not_in};
+use crate::harness::variants::{Variant, in_each, not_in, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 const SEED: u64 = 1;
@@ -124,6 +124,7 @@ fn assert_predicted_loss(yaml: &str, edits: &[(&str, &str)], with_maestro: bool)
 
 #[test]
 fn plugin_changes_cause_the_predicted_loss() {
+    use_variants(&[Variant::Sets]);
     let other_schema = [("schema: meminfo } ]", "schema: mem } ]")];
     assert_eq!(assert_predicted_loss(YAML, &other_schema, true).lost, 2);
     assert_eq!(assert_predicted_loss(&edited(YAML, &FAST), &other_schema, true).lost, 6);
@@ -137,6 +138,7 @@ fn plugin_changes_cause_the_predicted_loss() {
 
 #[test]
 fn producer_changes_cause_the_predicted_loss() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
     // With shares, updaters name their producers, and keep fetching until these are stopped. That saves a sample.
     let lost = if Variant::choose(SEED) == Variant::Sets { 3 } else { 4 };
@@ -152,6 +154,7 @@ fn producer_changes_cause_the_predicted_loss() {
 
 #[test]
 fn adding_and_removing_aggregators_has_the_predicted_effect() {
+    use_variants(&[Variant::Sets]);
     let left = ["agg-3"];
     assert_eq!(assert_predicted_loss(YAML, &FEWER_AGGREGATORS, true).removed, left);
     assert_eq!(assert_predicted_loss(&edited(YAML, &FAST), &FEWER_AGGREGATORS, true).removed, left);
@@ -165,6 +168,7 @@ fn adding_and_removing_aggregators_has_the_predicted_effect() {
 
 #[test]
 fn advertiser_changes_cause_the_predicted_loss() {
+    use_variants(&[Variant::Advertise]);
     let edits = [
         (
             "peers: [ { endpoints: \"node-[1-6]-ep\", reconnect: 1s, updaters",
@@ -183,6 +187,7 @@ fn advertiser_changes_cause_the_predicted_loss() {
 
 #[test]
 fn removed_samplers_are_dropped_and_renamed_ones_stay_collected() {
+    use_variants(&[Variant::Peers]);
     let gone = assert_predicted_loss(YAML, &FEWER_SAMPLERS, true);
     assert_eq!(gone.ended, ["node-6/loadavg", "node-6/meminfo"].map(str::to_owned).into());
     assert_eq!(gone.removed, ["node-6"]);
@@ -193,12 +198,14 @@ fn removed_samplers_are_dropped_and_renamed_ones_stay_collected() {
 
 #[test]
 fn updater_and_store_changes_lose_no_samples() {
+    use_variants(&[Variant::Aliased]);
     assert_predicted_loss(YAML, &[("offset: 200ms", "offset: 300ms")], true);
     assert_predicted_loss(YAML, &[("container: all", "container: other"), ("path: /data", "path: /other")], true);
 }
 
 #[test]
 fn change_of_sets_is_predicted_to_lose_data_exactly_if_it_does() {
+    use_variants(&[Variant::Advertise]);
     for (sets, ended) in [("meminfo|loadavg", 0), ("meminfo", 6), ("memnfo", 12)] {
         let (predicted, outcome) =
             apply_edits(YAML, &[("offset: 200ms", &format!("offset: 200ms, sets: [ '{sets}' ]"))], true);
@@ -260,6 +267,7 @@ pub(crate) fn judge_edit(edit: &CombinedEdit) -> Judgement {
 
 #[test]
 fn combined_changes_lose_what_is_predicted() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     let draw = |seed| {
         let changes = Dice::new(seed).sample(subsequence(EDITS.map(<[_]>::to_vec).to_vec(), 1..=4));
         CombinedEdit { variant: Variant::choose(seed), latencies: seed, changes }

@@ -14,6 +14,7 @@ use crate::harness::open_defects::tolerate;
 use crate::harness::random_worlds::Draft;
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 use crate::regressions::open;
 
@@ -100,6 +101,7 @@ pub(crate) fn judge_plans(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn producers_of_a_failed_aggregator_move_as_predicted() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     for excess in [", 1 too many", ", 2 too many"] {
         tolerate(Rule::LostBeyondCeiling, excess, open::moves::drain_upstream_of_a_slow_aggregator_loses_nothing);
     }
@@ -108,6 +110,7 @@ fn producers_of_a_failed_aggregator_move_as_predicted() {
 
 #[test]
 fn configuration_change_moves_producers_as_predicted() {
+    use_variants(&[Variant::Advertise]);
     let mut world = World::new(1, LdmsVersion::Main, generated(30, 6, 1));
     world.configure(generated(29, 5, 1));
     world.start_maestro();

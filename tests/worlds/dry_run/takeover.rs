@@ -24,7 +24,7 @@ use crate::harness::replay::{Scenario, without_each};
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::startup_files::{commands_of_files, run_files, write_by_hand};
 use crate::harness::timeline::VersionText;
-use crate::harness::variants::{Variant, as_written};
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{BEGIN_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 7;
@@ -275,6 +275,7 @@ fn is_implied(world: &World, predicted: &[Change], sent: &Sent) -> bool {
 
 #[test]
 fn each_edit_is_predicted() {
+    use_variants(&[Variant::Advertise]);
     for edit in EDITS {
         assert_predicted(Origin::GeneratedFiles, edit);
     }
@@ -295,11 +296,13 @@ fn producer_that_the_file_lacks_stays_collected_while_the_others_change() {
 
 #[test]
 fn storage_ends_if_the_policy_loses_its_container() {
+    use_variants(&[Variant::Aliased]);
     assert_predicted(Origin::GeneratedFiles, ("container: all, ", ""));
 }
 
 #[test]
 fn daemons_that_match_the_file_have_no_changes() {
+    use_variants(&[Variant::Aliased]);
     for version in LdmsVersion::ALL {
         assert_eq!(
             preview(&mut Takeover::of_tree(Origin::EarlierMaestro, version, &[]).running_world().unwrap()).changes,
@@ -328,6 +331,7 @@ fn draw(
 
 #[test]
 fn takeover_of_two_levels_is_predicted() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     let config = |dice: &mut Dice| Configuration::Edited(dice.sample(subsequence(EDITS.to_vec(), 0..4)));
     let draw = |seed| draw(seed, Variant::choose(seed), &LdmsVersion::ALL, config);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_takeover);

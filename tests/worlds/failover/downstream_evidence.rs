@@ -11,6 +11,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the number of lost samples that maestro has reported.
@@ -20,6 +21,7 @@ fn reported_loss(world: &World) -> u64 {
 
 #[test]
 fn loss_is_not_overstated_if_an_aggregator_hangs_before_its_new_collector_has_a_sample() {
+    use_variants(&[Variant::Advertise]);
     for delay_ms in (0..4_000).step_by(250) {
         let mut world = World::new(1, LdmsVersion::V45, generated(4, 2, 2));
         world.kill(&name("l2-agg-2"));
@@ -60,6 +62,7 @@ fn cut_off_before_a_sample(sampling_s: u64, fetch_s: u64) -> World {
 
 #[test]
 fn unresponsive_aggregator_keeps_its_producers_between_two_rare_samples() {
+    use_variants(&[Variant::Advertise]);
     for (sampling_s, fetch_s) in [(60, 60), (60, 1)] {
         let mut world = cut_off_before_a_sample(sampling_s, fetch_s);
         let begin_us = world.now_us();
@@ -73,6 +76,7 @@ fn unresponsive_aggregator_keeps_its_producers_between_two_rare_samples() {
 
 #[test]
 fn unresponsive_aggregator_fails_when_its_samples_stop_although_no_fetch_hangs() {
+    use_variants(&[Variant::Advertise]);
     let mut world = cut_off_before_a_sample(1, 1);
     world.run_for(20 * SECOND_US);
     for producer in world.collected_on(&name("agg-1")) {
@@ -116,6 +120,8 @@ fn assert_loss_is_reported(world: &World, failed_us: u64) {
 
 #[test]
 fn lost_samples_of_advertised_samplers_are_counted() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
+    use_versions(&[LdmsVersion::V45, LdmsVersion::Main]);
     for fault in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::Dead] {
         for seed in 0..3 {
             let mut world = advertising(seed, 3);
@@ -131,6 +137,8 @@ fn lost_samples_of_advertised_samplers_are_counted() {
 
 #[test]
 fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     for fault in [FaultKind::Hanging, FaultKind::Dead] {
         let mut world = advertising(0, 3);
         let failed_us = world.now_us();
@@ -150,6 +158,8 @@ fn failover_of_advertised_samplers_is_a_warning_that_dates_from_the_failure() {
 
 #[test]
 fn advertised_sampler_that_is_down_does_not_delay_the_report_of_a_failover() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = advertising(0, 3);
     world.kill(&name("node-4"));
     world.run_for(20 * SECOND_US);
@@ -165,6 +175,8 @@ fn advertised_sampler_that_is_down_does_not_delay_the_report_of_a_failover() {
 
 #[test]
 fn lost_samples_of_advertised_samplers_are_counted_when_their_only_aggregator_restarts() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = advertising(0, 1);
     let failed_us = world.now_us();
     world.kill(&name("agg-1"));

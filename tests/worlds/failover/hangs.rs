@@ -15,7 +15,7 @@ use crate::harness::random_worlds::{Draft, VERSIONS};
 use crate::harness::scenarios::{by_sets, converged_world, name, sent};
 use crate::harness::seeds::{run_random_worlds, run_seeds};
 use crate::harness::timeline::judge_timeline;
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::{Variant, not_in, use_variants, use_versions};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 6;
@@ -94,6 +94,7 @@ fn single_level_with_stores() -> Cluster {
 /// A killed aggregator closes its connections, so its peers detect the failure at once.
 #[test]
 fn killed_aggregator_loses_at_most_three_samples() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     let clusters: [(Cluster, &[&str]); 5] = [
         (generated(12, 3, 1), &["l1-agg-2"]),
         (staggered_fixture("three-levels-current"), &["l1-agg-1", "l2-agg-2"]),
@@ -111,31 +112,37 @@ fn killed_aggregator_loses_at_most_three_samples() {
 
 #[test]
 fn failover_with_two_levels_loses_at_most_three_samples() {
+    use_variants(&[Variant::Advertise]);
     run_fault_kinds(0, &generated(12, 3, 1), &["l1-agg-2"], |_| {});
 }
 
 #[test]
 fn failover_with_three_levels_loses_at_most_three_samples() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     run_fault_kinds(1, &staggered_fixture("three-levels-current"), &["l1-agg-1", "l2-agg-2"], |_| {});
 }
 
 #[test]
 fn failover_with_standbys_loses_at_most_three_samples() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_fault_kinds(2, &generated(12, 4, 1), &["l1-agg-3"], |world| world.settings.standby = true);
 }
 
 #[test]
 fn failover_of_advertised_samplers_loses_at_most_three_samples() {
+    use_variants(&[Variant::Sets]);
     run_fault_kinds(0, &staggered_fixture("advertise-current"), &["l1-agg-2"], |_| {});
 }
 
 #[test]
 fn failover_with_subscriptions_loses_at_most_three_samples() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_fault_kinds(1, &with_subscriptions(), &["l1-agg-1"], |_| {});
 }
 
 #[test]
 fn failover_of_a_split_sampler_loses_at_most_three_samples() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     // On 4.4 a plugin has one instance, and this cluster needs several.
     let numbers: Vec<u64> =
         (0..2 * TRIALS).step_by(2).filter(|number| trial_of(*number).2 != LdmsVersion::V44).collect();
@@ -147,12 +154,14 @@ fn failover_of_a_split_sampler_loses_at_most_three_samples() {
 
 #[test]
 fn failover_of_storing_aggregators_loses_at_most_three_samples() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_fault_kinds(2, &single_level_with_stores(), &["l1-agg-2"], |_| {});
 }
 
 /// Unless maestro makes the aggregator reconnect, TCP backoff can delay collection by the duration of the outage.
 #[test]
 fn sampler_is_collected_soon_after_its_host_returns_on_any_instance() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "an advertiser that is connecting waits for the backoff of TCP");
     check_sampler_recovery(&staggered_fixture("basic-current"), |_, _| RECONNECT_DEADLINE_US);
 }
@@ -160,6 +169,7 @@ fn sampler_is_collected_soon_after_its_host_returns_on_any_instance() {
 /// Aggregators reject an advertisement while they still hold the previous connection, and the sampler does not retry.
 #[test]
 fn advertised_sampler_is_collected_soon_after_its_host_returns() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     // A connection attempt that began during a network outage continues only at the next TCP retransmission.
     let backoff_us = |kind, outage_s| if kind == FaultKind::WithoutNetwork { outage_s * SECOND_US } else { 0 };
     check_sampler_recovery(&staggered_fixture("advertise-current"), |kind, outage_s| {
@@ -199,6 +209,7 @@ fn check_sampler_recovery(cluster: &Cluster, deadline_us: impl Fn(FaultKind, u64
 
 #[test]
 fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "an advertiser that is connecting waits for the backoff of TCP");
     // Covers each fault kind, outage duration and LDMS version once.
     for number in (0..TRIALS).step_by(4) {
@@ -228,6 +239,8 @@ fn sole_aggregator_of_a_group_is_not_disconnected_downstream() {
 
 #[test]
 fn partitioned_maestro_causes_no_loss() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
+    use_versions(&[LdmsVersion::Main, LdmsVersion::V45]);
     for (cut, outage_s) in [(1, 60), (2, 5), (3, 20), (16, 60)] {
         let mut world = converged_world(outage_s, generated(12, 3, 1));
         let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
@@ -248,6 +261,7 @@ fn partitioned_maestro_causes_no_loss() {
 
 #[test]
 fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     for seed in 0..3 {
         let mut world = World::new(seed, LdmsVersion::Main, staggered_fixture("basic-current"));
         world.start_instances(3);
@@ -272,6 +286,7 @@ fn power_loss_of_leader_and_aggregator_costs_only_the_lease() {
 
 #[test]
 fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
+    use_variants(&[Variant::Sets]);
     let mut cluster = staggered_fixture("basic-current");
     let endpoints = &mut cluster.daemons.get_mut(&name("sampler-1")).unwrap().endpoints;
     for network in ["fast", "slow"] {
@@ -291,6 +306,7 @@ fn listeners_on_the_same_port_of_two_hosts_are_each_created_once() {
 
 #[test]
 fn default_quota_of_a_daemon_is_left_unchanged() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::Main, staggered_fixture("basic-current"));
     let quota = Conditions { default_quota_bytes: Some(1_000_000), ..Conditions::default() };
     world.set_conditions(&name("l1-agg-1"), quota);
@@ -304,6 +320,7 @@ fn default_quota_of_a_daemon_is_left_unchanged() {
 
 #[test]
 fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     let clusters = [
         Layout::Generated(12, 3, 1),
         Layout::StaggeredFixture("three-levels-current".into()),
@@ -324,6 +341,7 @@ fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
 
 #[test]
 fn slow_aggregator_does_not_fail_over_while_its_samples_arrive() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     for (after_s, slow_us) in [(1, 3_500_000), (2, 1_500_000), (5, 3_500_000), (30, 1_500_000)] {
         let mut world = World::new(after_s, LdmsVersion::Main, generated(12, 3, 1));
         world.start_maestro();

@@ -1,12 +1,17 @@
 //! The sample loss that is reported after a failure is close to the actual loss.
 
+use maestro::simulation::daemon::LdmsVersion;
+
 use crate::harness::clusters::fixture;
 use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::SECOND_US;
 
 #[test]
 fn samples_lost_with_a_failed_aggregator_are_counted() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
+    use_versions(&[LdmsVersion::Main]);
     for fault in [FaultKind::Dead, FaultKind::Hanging, FaultKind::WithoutPower] {
         for seed in [0, 2] {
             let mut world = converged_world(seed, fixture("basic-current"));
@@ -33,6 +38,8 @@ fn samples_lost_with_a_failed_aggregator_are_counted() {
 
 #[test]
 fn samples_lost_with_a_failed_store_include_recently_moved_samplers() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
+    use_versions(&[LdmsVersion::V45, LdmsVersion::Main]);
     for seed in [0, 3] {
         let mut world = converged_world(seed, fixture("basic-current"));
         world.kill(&name("l1-agg-2"));
@@ -93,6 +100,8 @@ fn crash_and_hang(up_s: u64) -> [Estimate; 2] {
 
 #[test]
 fn aggregator_that_fails_twice_has_both_losses_counted() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     // The second failure comes before, during and after the return of its producers.
     for up_s in [1, 7, 15] {
         let [crash, hang] = crash_and_hang(up_s);

@@ -1,11 +1,12 @@
 //! Tests several aggregators that stop responding at once. They may have failed, or only be unreachable from maestro.
 
 use maestro::ldmsd::Verb;
+use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, generated, read};
 use crate::harness::scenarios::{converged_world, name, running, sent};
 use crate::harness::shape::{SHAPE, Shape, names};
-use crate::harness::variants::{Variant, as_written, in_each};
+use crate::harness::variants::{Variant, as_written, in_each, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 const GROUP: &str = "l1-agg-[1-3]";
@@ -17,6 +18,8 @@ fn producers_on_third(world: &mut World) -> usize {
 
 #[test]
 fn unreachable_aggregators_keep_producers_while_samples_arrive() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(12, 3, 1));
     let begin_us = world.now_us();
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
@@ -39,6 +42,8 @@ fn unreachable_aggregators_keep_producers_while_samples_arrive() {
 
 #[test]
 fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.hang(&name(aggregator));
@@ -50,6 +55,8 @@ fn hung_aggregators_fail_over_at_once_if_samples_stop_downstream() {
 
 #[test]
 fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(12, 3, 1));
     for silent in ["l2-agg-1", "l1-agg-1", "l1-agg-2"] {
         world.hang(&name(silent));
@@ -63,6 +70,8 @@ fn hung_aggregators_fail_over_after_30_s_without_downstream_evidence() {
 
 #[test]
 fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.cut(&name(aggregator), false);
@@ -79,6 +88,8 @@ fn aggregators_also_unreachable_from_downstream_fail_over_at_once() {
 
 #[test]
 fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(12, 3, 1));
     for aggregator in ["l1-agg-1", "l1-agg-2"] {
         world.kill(&name(aggregator));
@@ -90,6 +101,7 @@ fn confirmed_failures_fail_over_at_once_regardless_of_their_number() {
 
 #[test]
 fn working_advertiser_is_not_restarted_for_an_aggregator_that_is_cut_off() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ADVERTISING, || {
         let mut world = converged_world(1, read(TREE));
         let node = name("node-1");

@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, edited, read};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::run_seeds;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Samples are pushed every second, to updaters that tick every 20 s.
@@ -50,6 +51,7 @@ fn assert_loses_nothing(yaml: &str, changes: &[&(dyn Fn(&mut World) + Sync)]) {
 
 #[test]
 fn new_node_and_new_interval_cost_the_other_nodes_nothing() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     let add = |world: &mut World| world.configure(read(&pushed_tree()));
     let replace = |world: &mut World| world.configure(read(&pushed_tree().replace("20s", "10s")));
     assert_loses_nothing(
@@ -60,6 +62,7 @@ fn new_node_and_new_interval_cost_the_other_nodes_nothing() {
 
 #[test]
 fn bridge_does_not_delay_the_removal_of_a_producer() {
+    use_variants(&[Variant::Advertise]);
     let yaml = |last: u8| {
         let endpoints = format!(r#"endpoints: "node-[1-{last}]"#);
         read(&pushed_tree().replace("20s", "10m").replace(r#"endpoints: "node-[1-6]"#, &endpoints))
@@ -76,6 +79,7 @@ fn bridge_does_not_delay_the_removal_of_a_producer() {
 
 #[test]
 fn drain_and_undrain_lose_nothing() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     let yaml = pushed_tree().replacen(
         "interval: 20s, mode: onchange } ] } ] }\nsamplers",
         "interval: 1s } ] } ] }\nsamplers",

@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 fn slowly_reconnecting() -> World {
@@ -15,6 +16,8 @@ fn slowly_reconnecting() -> World {
 
 #[test]
 fn failover_avoids_an_aggregator_without_a_downstream_connection() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::Main]);
     for is_spare_drained in [false, true] {
         let mut world = slowly_reconnecting();
         let [restarted, failing, spare] = ["agg-1", "agg-2", "agg-3"].map(name);
@@ -41,6 +44,8 @@ fn failover_avoids_an_aggregator_without_a_downstream_connection() {
 
 #[test]
 fn failover_avoids_an_aggregator_that_maestro_cannot_reach() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, read(TREE));
     world.cut(&name("agg-1"), false);
     world.run_for(20 * SECOND_US);
@@ -54,6 +59,8 @@ fn failover_avoids_an_aggregator_that_maestro_cannot_reach() {
 
 #[test]
 fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = slowly_reconnecting();
     let restarted = name("agg-1");
     world.kill(&restarted);
@@ -70,6 +77,8 @@ fn failover_uses_an_aggregator_without_a_downstream_connection_if_no_other_is_up
 
 #[test]
 fn aggregator_that_loses_its_downstream_connection_keeps_its_producers() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = slowly_reconnecting();
     world.drain(&name("agg-3"));
     world.run_for(20 * SECOND_US);
@@ -86,6 +95,8 @@ fn aggregator_that_loses_its_downstream_connection_keeps_its_producers() {
 
 #[test]
 fn paused_aggregator_is_no_spare() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, read(TREE));
     let owners = world.owners();
     world.pause_daemons(Some(&name("agg-1")));
@@ -101,6 +112,8 @@ fn paused_aggregator_is_no_spare() {
 
 #[test]
 fn producers_wait_for_an_aggregator_that_is_not_paused() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, read(TREE));
     let [paused, returning, failing] = ["agg-1", "agg-2", "agg-3"].map(name);
     let own = world.sets_on(&paused);
@@ -129,6 +142,8 @@ fn producers_wait_for_an_aggregator_that_is_not_paused() {
 
 #[test]
 fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world =
         converged_world(1, read(&TREE.replace("memory: { daemons: top", "memory: { daemons: \"agg-[1-3]\"")));
     let [drained, full, also_drained] = ["agg-1", "agg-2", "agg-3"].map(name);
@@ -144,6 +159,7 @@ fn drained_aggregator_keeps_its_producers_if_the_rest_cannot_store() {
 
 #[test]
 fn advertised_producer_fails_over_to_an_aggregator_that_is_connected_to_it() {
+    use_variants(&[Variant::Sets]);
     let yaml = r#"
 daemons:
   - { names: "node-[1-4]", hosts: "h-[1-4]", endpoints: [ { ports: 10001, maestro_comm: true } ] }
@@ -173,6 +189,8 @@ plugins: { meminfo: { interval: 1s } }
 
 #[test]
 fn drain_waits_while_a_downstream_aggregator_is_paused() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, read(TREE));
     let drained = name("agg-1");
     let own = world.sets_on(&drained);

@@ -11,6 +11,7 @@ use crate::harness::random_worlds::{Draft, VERSIONS};
 use crate::harness::scenarios::{converged_on, converged_world, name};
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::{Incident, Time, Timeline, judge_timeline};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 const ROUNDS: usize = 5;
@@ -34,6 +35,8 @@ fn aggregators() -> Vec<Name> {
 
 #[test]
 fn aggregators_restarted_together_are_configured_at_once_each_time() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, read(TREE));
     let lost = max_loss_per_round(&mut world, |world| {
         aggregators().iter().for_each(|daemon| world.kill(daemon));
@@ -47,6 +50,8 @@ fn aggregators_restarted_together_are_configured_at_once_each_time() {
 
 #[test]
 fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(2, read(TREE));
     let lost = max_loss_per_round(&mut world, |world| {
         for daemon in aggregators() {
@@ -90,11 +95,13 @@ fn draw(seed: u64) -> Timeline {
 
 #[test]
 fn random_worlds_with_restarting_levels_converge() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline);
 }
 
 #[test]
 fn deletions_of_earlier_instances_cannot_add_up_to_a_deadlock() {
+    use_variants(&[Variant::Peers]);
     let mut world = converged_on(LdmsVersion::Main, 1, with_two_tops());
     for aggregator in ["agg-2", "agg-3"] {
         world.drain(&name(aggregator));

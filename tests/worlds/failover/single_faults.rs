@@ -15,10 +15,13 @@ use maestro::util::{Interval, Name};
 use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::history::Sent;
 use crate::harness::scenarios::{converged_on, converged_world, name, running, sent};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
 fn large_group_distributes_a_failed_aggregators_producers_at_once() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(60, 5, 2));
     let begin_us = world.now_us();
     world.kill(&name("l1-agg-2"));
@@ -38,6 +41,7 @@ fn stopped_since(world: &World, begin_us: u64) -> usize {
 
 #[test]
 fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
+    use_variants(&[Variant::Sets]);
     let mut world = World::new(1, LdmsVersion::Main, generated(30, 6, 1));
     world.configure(generated(29, 5, 1));
     world.start_maestro();
@@ -56,6 +60,8 @@ fn adding_and_removing_aggregators_and_samplers_loses_no_sample() {
 
 #[test]
 fn recovered_aggregator_gets_its_producers_back_without_loss() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45, LdmsVersion::Main]);
     for seed in 0..3 {
         let mut world = converged_world(seed, generated(12, 3, 1));
         let own = world.sets_on(&name("l1-agg-1"));
@@ -77,6 +83,8 @@ fn recovered_aggregator_gets_its_producers_back_without_loss() {
 
 #[test]
 fn producers_return_once_the_downstream_aggregator_has_reconnected() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut cluster = generated(12, 3, 1);
     for producer in cluster.groups.values_mut().flat_map(|group| group.producers.values_mut()) {
         producer.reconnect = Interval::from_us(20_000_000);
@@ -101,6 +109,7 @@ fn producers_return_once_the_downstream_aggregator_has_reconnected() {
 
 #[test]
 fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for quarters in (8..32).step_by(5) {
         let mut world = converged_on(LdmsVersion::Main, quarters, generated(12, 3, 1));
         world.kill(&name("l1-agg-1"));
@@ -122,6 +131,7 @@ fn storing_aggregator_restarted_during_upstream_handover_keeps_all_sets() {
 
 #[test]
 fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for seed in 0..3 {
         let mut world = converged_on(LdmsVersion::Main, seed, fixture("basic-current"));
         let hung_us = world.now_us();
@@ -142,6 +152,8 @@ fn hung_aggregator_that_resumes_keeps_nothing_and_stops_nothing_early() {
 
 #[test]
 fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(12, 3, 1));
     let crashing = name("l1-agg-2");
     // The first crash does not count, because the daemon had been running for a while.
@@ -176,6 +188,8 @@ fn daemon_that_crashes_when_configured_is_skipped_until_the_next_edit() {
 
 #[test]
 fn flapping_aggregator_moves_its_producers_only_a_few_times() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, fixture("basic-current"));
     let flapping = name("l1-agg-2");
     for _ in 0..60 {
@@ -197,6 +211,7 @@ fn flapping_aggregator_moves_its_producers_only_a_few_times() {
 
 #[test]
 fn refused_command_is_reported_once_rarely_retried_and_blocks_nothing() {
+    use_variants(&[Variant::Advertise]);
     for verb in [Verb::StrgpAdd, Verb::UpdtrAdd, Verb::Load] {
         let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
         let refusing = name("l2-agg");
@@ -226,6 +241,7 @@ fn refused_command_is_reported_once_rarely_retried_and_blocks_nothing() {
 
 #[test]
 fn aggregator_that_refuses_to_store_is_drained_while_another_stores() {
+    use_variants(&[Variant::Aliased]);
     for verb in [Verb::StrgpAdd, Verb::Load] {
         let two = TREE.replace("names: top, hosts: top", r#"names: "top-[1-2]", hosts: "t-[1-2]""#);
         let two = two
@@ -258,6 +274,7 @@ fn aggregator_that_refuses_to_store_is_drained_while_another_stores() {
 
 #[test]
 fn failed_listen_address_is_not_reported_as_working_until_it_works() {
+    use_variants(&[Variant::Sets]);
     let (daemon, port) = (name("l1-agg-1"), 10_777);
     let mut cluster = fixture("basic-current");
     let endpoints = &mut cluster.daemons.get_mut(&daemon).unwrap().endpoints;
@@ -309,6 +326,8 @@ fn advertised(world: &mut World, aggregators: &[&str]) -> BTreeMap<Name, Vec<Nam
 
 #[test]
 fn advertised_daemons_are_distributed_fail_over_and_return() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
+    use_versions(&[LdmsVersion::V45, LdmsVersion::Main]);
     const AGGREGATORS: [&str; 3] = ["l1-agg-1", "l1-agg-2", "l1-agg-3"];
     for seed in 0..3 {
         let mut world = converged_world(seed, fixture("advertise-current"));
@@ -350,6 +369,7 @@ fn advertised_daemons_are_distributed_fail_over_and_return() {
 
 #[test]
 fn aggregators_that_start_in_turn_share_the_producers_at_once() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::Main, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
     for aggregator in &aggregators {

@@ -14,7 +14,7 @@ use crate::harness::random_worlds::Draft;
 use crate::harness::scenarios::{converged, name};
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::Timeline;
-use crate::harness::variants::as_written;
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 use crate::regressions::open;
 
@@ -59,6 +59,7 @@ pub(crate) fn judge_standbys(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn random_worlds_with_standbys_converge_without_loss() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     tolerate_in_seed(0, &[Rule::LostBeyondCeiling], open::moves::reconnection_of_a_slow_aggregator_costs_two_samples);
     let draw = |seed| Timeline { standby: true, ..Draft::usual(seed).with_usual_faults() };
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_standbys).assert_mostly_limited();
@@ -119,6 +120,7 @@ fn standbys_halve_failover_loss_and_failback_loses_nothing() {
 
 #[test]
 fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
+    use_variants(&[Variant::Peers]);
     for standby in [false, true] {
         let mut world = converged_with_standby(3, fixture("basic-current"), standby);
         world.kill(&name("l1-agg-3"));
@@ -138,6 +140,7 @@ fn maestro_restart_with_an_aggregator_down_moves_no_owner_or_standby() {
 
 #[test]
 fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
+    use_variants(&[Variant::Sets]);
     // With three aggregators and one producer each, the third aggregator holds no standby.
     let mut world = converged_with_standby(1, generated(3, 3, 1), true);
     let begin_us = world.now_us();
@@ -150,6 +153,7 @@ fn restarted_maestro_leaves_an_aggregator_without_standbys_unchanged() {
 
 #[test]
 fn standby_option_can_be_disabled_while_an_aggregator_is_down() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     for seed in 0..3 {
         let mut world = converged_with_standby(seed, generated(12, 4, 1), true);
         world.kill(&name("l1-agg-1"));

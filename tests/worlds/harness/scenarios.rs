@@ -9,15 +9,12 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use super::clusters::read;
-use super::variants::{CurrentTest, Variant};
+use super::variants::choose_version;
 use super::world::{SECOND_US, World};
 
-/// Returns a healthy world that has converged. The name of the test and the seed choose LDMS 4.5 or the development
-/// branch. The long run meets both, because a forced variant also changes the choice.
+/// Returns a healthy world that has converged, in the variant and the LDMS version that the test has stated.
 pub(crate) fn converged_world(seed: u64, cluster: Cluster) -> World {
-    let forced = Variant::forced().map_or(0, |variant| variant as usize);
-    let choice = CurrentTest::get().number() / Variant::ALL.len() + forced + seed as usize;
-    converged_on([LdmsVersion::V45, LdmsVersion::Main][choice % 2], seed, cluster)
+    converged_on(choose_version(seed), seed, cluster)
 }
 
 pub(crate) fn converged_on(version: LdmsVersion, seed: u64, cluster: Cluster) -> World {

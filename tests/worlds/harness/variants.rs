@@ -1,8 +1,8 @@
 //! Runs every scenario with each kind of producer.
 //!
-//! A scenario is written for samplers under `peers`, and [`World`] rewrites its clusters for one variant. By default,
-//! the name of the test and the seed choose the variant. `MAESTRO_SIMULATION_VARIANT=advertise` runs all scenarios in
-//! one, and `tests/long_run.sh` does that for each.
+//! A scenario is written for samplers under `peers`, and [`World`] rewrites its clusters for one variant. A test states its
+//! variant with [`use_variants`]. `MAESTRO_SIMULATION_VARIANT=advertise` runs all scenarios in one, and
+//! `tests/long_run.sh` does that for each.
 //!
 //! [`World`]: super::world::World
 
@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use maestro::config::model::{
     Advertiser, AdvertiserTarget, AggregatorGroup, Cluster, ProducerKind, ProducerListener, Relations,
 };
+use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 use serde::{Deserialize, Serialize};
 
@@ -40,12 +41,18 @@ impl Variant {
     /// Returns the variant for a world of the current test.
     pub(crate) fn choose(seed: u64) -> Variant {
         let test = CurrentTest::get();
-        match Variant::forced() {
-            Some(wanted) if test.variants.contains(&wanted) => wanted,
-            Some(_) => test.variants[0],
-            // The millions vary the choice among the seeds whose low bits select the same settings.
-            None => test.variants[(test.number() + (seed + seed / 1_000_000) as usize) % test.variants.len()],
-        }
+        let variant = match (&test.applicable[..], Variant::forced()) {
+            ([only], _) => *only,
+            (applicable, Some(wanted)) if applicable.contains(&wanted) => wanted,
+            (applicable, Some(_)) => applicable[0],
+            (_, None) => {
+                assert!(!test.variants.is_empty(), "begin this test with `use_variants`");
+                // The millions vary the choice among the seeds whose low bits select the same settings.
+                test.variants[(seed + seed / 1_000_000) as usize % test.variants.len()]
+            }
+        };
+        assert!(test.applicable.contains(&variant), "the scenario excludes {variant:?}");
+        variant
     }
 
     /// Returns the variant that the environment chooses for all tests.
@@ -77,13 +84,18 @@ impl Variant {
 #[derive(Debug, Clone)]
 pub(crate) struct CurrentTest {
     pub(super) name: String,
-    variants: Vec<Variant>,
+    /// The variants in which the scenario makes sense.
+    applicable: Vec<Variant>,
+    variants: &'static [Variant],
+    versions: &'static [LdmsVersion],
 }
 
 thread_local! {
     static CURRENT_TEST: RefCell<CurrentTest> = RefCell::new(CurrentTest {
         name: std::thread::current().name().unwrap_or_default().to_owned(),
-        variants: Variant::ALL.into(),
+        applicable: Variant::ALL.into(),
+        variants: &[],
+        versions: &[],
     });
 }
 
@@ -92,14 +104,31 @@ impl CurrentTest {
         CURRENT_TEST.with_borrow(CurrentTest::clone)
     }
 
-    /// Returns a number that varies between tests.
-    pub(crate) fn number(&self) -> usize {
-        self.name.bytes().map(usize::from).sum()
-    }
-
     /// Continues the test on the current thread.
     pub(crate) fn enter(&self) {
         CURRENT_TEST.set(self.clone());
+    }
+}
+
+/// States the variant of the current test's worlds. Several variants take turns by seed, beginning at seed 0.
+pub(crate) fn use_variants(variants: &'static [Variant]) {
+    CURRENT_TEST.with_borrow_mut(|test| test.variants = variants);
+}
+
+/// States the LDMS version of the current test's worlds, unless they name their own. Several versions take turns by seed.
+pub(crate) fn use_versions(versions: &'static [LdmsVersion]) {
+    CURRENT_TEST.with_borrow_mut(|test| test.versions = versions);
+}
+
+/// Returns the stated version. Two forced variants swap 4.5 and the development branch, so that the long run meets both.
+pub(super) fn choose_version(seed: u64) -> LdmsVersion {
+    let versions = CurrentTest::get().versions;
+    assert!(!versions.is_empty(), "begin this test with `use_versions`");
+    let is_swapped = matches!(Variant::forced(), Some(Variant::Advertise | Variant::Sets));
+    match versions[seed as usize % versions.len()] {
+        LdmsVersion::V45 if is_swapped => LdmsVersion::Main,
+        LdmsVersion::Main if is_swapped => LdmsVersion::V45,
+        stated => stated,
     }
 }
 
@@ -112,14 +141,14 @@ pub(crate) fn is_exhaustive() -> bool {
 pub(crate) fn in_each(variants: &[Variant], run: impl Fn()) {
     for variant in variants {
         println!("variant {variant:?}");
-        CURRENT_TEST.with_borrow_mut(|test| test.variants = vec![*variant]);
+        CURRENT_TEST.with_borrow_mut(|test| test.applicable = vec![*variant]);
         run();
     }
 }
 
 /// States that the current scenario does not apply to some variants, and why.
 pub(crate) fn not_in(excluded: &[Variant], _reason: &str) {
-    CURRENT_TEST.with_borrow_mut(|test| test.variants.retain(|variant| !excluded.contains(variant)));
+    CURRENT_TEST.with_borrow_mut(|test| test.applicable.retain(|variant| !excluded.contains(variant)));
 }
 
 /// States that the current scenario applies only to the clusters as it writes them, and why.

@@ -19,7 +19,7 @@ use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::instances::succession::Successor;
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, in_each, is_exhaustive};
+use crate::harness::variants::{Variant, in_each, is_exhaustive, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// With three instances, each of them manages one of these samplers.
@@ -220,39 +220,46 @@ fn with_own_plugin(plugin: &str) -> String {
 
 #[test]
 fn crashed_aggregator() {
+    use_variants(&[Variant::Peers]);
     Case::of_daemons(AggregatorDown::CODE, &["agg-2"], FaultKind::Dead).compare();
 }
 
 #[test]
 fn hung_aggregator() {
+    use_variants(&[Variant::Peers]);
     Case::of_daemons(AggregatorDown::CODE, &["agg-2"], FaultKind::Hanging).compare();
 }
 
 #[test]
 fn crashed_storing_aggregator() {
+    use_variants(&[Variant::Advertise]);
     Case::of_daemons(AggregatorDown::CODE, &["top"], FaultKind::Dead).compare();
 }
 
 #[test]
 fn crashed_samplers() {
+    use_variants(&[Variant::Peers]);
     let case = Case::of_daemons(SamplerDown::CODE, &ONE_OF_EACH_INSTANCE, FaultKind::Dead);
     Case { is_loss_counted: false, ..case }.compare();
 }
 
 #[test]
 fn hung_samplers() {
+    use_variants(&[Variant::Peers]);
     let case = Case::of_daemons(SamplerDown::CODE, &ONE_OF_EACH_INSTANCE, FaultKind::Hanging);
     Case { is_loss_counted: false, ..case }.compare();
 }
 
 #[test]
 fn failing_plugin() {
+    use_variants(&[Variant::Peers]);
     let conditions = Conditions { failing_plugins: ["loadavg".to_owned()].into(), ..Conditions::default() };
     Case::of_conditions(PluginStopped::CODE, &ONE_OF_EACH_INSTANCE, conditions).compare();
 }
 
 #[test]
 fn hung_plugin() {
+    use_variants(&[Variant::Peers]);
     let hanging_plugins = [("loadavg".to_owned(), Hang::InTransaction)].into();
     let conditions = Conditions { hanging_plugins, ..Conditions::default() };
     Case::of_conditions(PluginHung::CODE, &ONE_OF_EACH_INSTANCE, conditions).compare();
@@ -260,6 +267,7 @@ fn hung_plugin() {
 
 #[test]
 fn slow_plugin() {
+    use_variants(&[Variant::Sets]);
     let restart_under = |conditions: Conditions| {
         move |world: &mut World| {
             for node in ONE_OF_EACH_INSTANCE.map(name) {
@@ -277,6 +285,7 @@ fn slow_plugin() {
 
 #[test]
 fn plugin_that_has_nothing_to_sample_on_the_samplers_of_one_instance() {
+    use_variants(&[Variant::Aliased]);
     let good = TREE.replace("[ meminfo, loadavg ]", "[ meminfo ]");
     let mut case = Case::of_change(PluginIdle::CODE, good, TREE.to_owned());
     case.fault = Box::new(|world| {
@@ -289,6 +298,7 @@ fn plugin_that_has_nothing_to_sample_on_the_samplers_of_one_instance() {
 
 #[test]
 fn stopped_updaters() {
+    use_variants(&[Variant::Aliased]);
     let stop_updaters = |world: &mut World| {
         for aggregator in AGGREGATORS.map(name) {
             world.pause_daemons(Some(&aggregator));
@@ -302,12 +312,14 @@ fn stopped_updaters() {
 
 #[test]
 fn schema_mismatch() {
+    use_variants(&[Variant::Aliased]);
     let with_metrics = |metrics| with_own_plugin(&format!("name: meminfo, config: [ {{ schema: meminfo{metrics} }} ]"));
     Case::of_change(SchemaMismatch::CODE, with_metrics(""), with_metrics(", metrics: MemFree")).compare();
 }
 
 #[test]
 fn changed_columns() {
+    use_variants(&[Variant::Aliased]);
     let good = TREE.replace("store_csv", "store_sos");
     let bad = good.replace("[ { schema: meminfo }", "[ { schema: meminfo, metrics: MemFree }");
     Case::of_change(StoreColumnsChanged::CODE, good, bad).compare();
@@ -315,6 +327,7 @@ fn changed_columns() {
 
 #[test]
 fn unreadable_sets() {
+    use_variants(&[Variant::Advertise]);
     let bad = TREE.replace("[ { schema: meminfo }", "[ { schema: meminfo, perm: '0444' }");
     let good = bad.replace("[ { schema: loadavg }", "[ { schema: loadavg, perm: '0444' }");
     let mut case = Case::of_change(SetsNotPermitted::CODE, good, bad.clone());
@@ -328,6 +341,7 @@ fn unreadable_sets() {
 
 #[test]
 fn misspelled_schema_that_only_one_sampler_has() {
+    use_variants(&[Variant::Aliased]);
     let good = with_own_plugin("name: vmstat").replace("all, schema: meminfo", "all, schema: vmstat");
     let bad = good.replace("schema: vmstat", "schema: vm_stat");
     Case::of_change(StoragePolicyMatchesNothing::CODE, good, bad).compare();
@@ -335,6 +349,7 @@ fn misspelled_schema_that_only_one_sampler_has() {
 
 #[test]
 fn failover_by_a_new_leader_loses_no_later_sample_and_is_logged_once() {
+    use_variants(&[Variant::Aliased]);
     for successor in Successor::ALL {
         for kind in [FaultKind::Dead, FaultKind::Hanging] {
             let mut world = World::new(1, LdmsVersion::V45, read(&TREE.replace("interval: 1s", "interval: 20s")));

@@ -14,7 +14,7 @@ use crate::harness::history::Sent;
 use crate::harness::instances::fake_etcd::FakeEtcd;
 use crate::harness::instances::faults::PeerFault;
 use crate::harness::scenarios::{name, running, without_messages, without_streams};
-use crate::harness::variants::as_written;
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns a converged world with three instances.
@@ -60,6 +60,7 @@ fn at_home_and_nothing_lost(world: &mut World, since_us: u64) {
 
 #[test]
 fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
+    use_variants(&[Variant::Sets]);
     let mut world = converged_instances(1);
     let leader = leader(&mut world);
     let mut all = BTreeSet::new();
@@ -78,6 +79,7 @@ fn leader_manages_all_aggregators_and_each_instance_a_sampler_block() {
 
 #[test]
 fn instances_that_start_together_configure_each_daemon_from_one_instance() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for late_ms in (0..=400).step_by(50) {
         let mut world = World::new(late_ms, LdmsVersion::Main, fixture("basic-current"));
         let begin_us = world.now_us();
@@ -100,6 +102,7 @@ fn instances_that_start_together_configure_each_daemon_from_one_instance() {
 
 #[test]
 fn new_leader_sends_nothing_however_the_previous_one_stopped() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for (seed, resigns) in [(1, false), (2, true), (3, false), (4, true)] {
         let mut world = converged_instances(seed);
         let begin_us = world.now_us();
@@ -121,6 +124,7 @@ fn new_leader_sends_nothing_however_the_previous_one_stopped() {
 
 #[test]
 fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     for seed in 0..3 {
         let mut world = converged_instances(seed);
         let first = leader(&mut world);
@@ -145,6 +149,7 @@ fn paused_leader_finds_its_successor_on_resume_and_sends_nothing() {
 
 #[test]
 fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
+    use_variants(&[Variant::Peers]);
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
         let mut world = converged_instances(1);
         let (before, _) = running(&mut world, "l1-agg-[1-3]");
@@ -163,6 +168,7 @@ fn failover_takes_half_a_second_whichever_instance_has_the_aggregator() {
 
 #[test]
 fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     for seed in 0..3 {
         let mut world = converged_instances(seed);
         let first = leader(&mut world);
@@ -180,6 +186,7 @@ fn joint_failure_of_leader_and_aggregator_costs_only_the_lease() {
 
 #[test]
 fn instances_without_quorum_send_nothing() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for fault in 0..2 {
         let mut world = converged_instances(fault);
         let begin_us = world.now_us();
@@ -212,6 +219,7 @@ fn instances_without_quorum_send_nothing() {
 
 #[test]
 fn partitioned_instance_sends_nothing_once_another_may_lead() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     for seed in 0..3 {
         let mut world = converged_instances(seed);
         let first = leader(&mut world);
@@ -234,6 +242,7 @@ fn partitioned_instance_sends_nothing_once_another_may_lead() {
 
 #[test]
 fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     for seed in 0..3 {
         let mut world = converged_instances(seed);
         let begin_us = world.now_us();
@@ -261,6 +270,7 @@ fn leader_that_reaches_no_aggregator_resigns_and_nothing_moves() {
 
 #[test]
 fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
+    use_variants(&[Variant::Sets]);
     let mut world = converged_instances(1);
     let begin_us = world.now_us();
     let first = leader(&mut world);
@@ -277,6 +287,7 @@ fn leader_that_reaches_no_aggregator_leads_until_its_peers_can_know() {
 
 #[test]
 fn takeover_does_not_wait_for_etcd() {
+    use_variants(&[Variant::Sets]);
     let mut world = converged_instances(1);
     world.inject_peer_fault(PeerFault::EtcdDown);
     world.run_for(SECOND_US);
@@ -293,6 +304,7 @@ fn takeover_does_not_wait_for_etcd() {
 
 #[test]
 fn restart_of_all_instances_moves_nothing() {
+    use_variants(&[Variant::Aliased]);
     for aggregator_is_down in [false, true] {
         let mut world = converged_instances(1);
         if aggregator_is_down {
@@ -316,6 +328,7 @@ fn restart_of_all_instances_moves_nothing() {
 
 #[test]
 fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     const AGGREGATORS: [&str; 2] = ["l1-agg-1", "l1-agg-2"];
     for seed in 0..6 {
         let mut world = World::new(seed, LdmsVersion::Main, fixture("streams-current"));
@@ -352,6 +365,7 @@ fn subscription_to_a_sampler_of_another_instance_survives_its_restart() {
 
 #[test]
 fn restarting_samplers_raise_no_critical_alert() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::Main, generated(60, 5, 2));
     world.start_instances(3);
     world.run_for(60 * SECOND_US);
@@ -374,6 +388,7 @@ fn restarting_samplers_raise_no_critical_alert() {
 
 #[test]
 fn removed_aggregator_hands_over_its_producers() {
+    use_variants(&[Variant::Peers]);
     let mut world = converged_instances(1);
     let begin_us = world.now_us();
     let leaving = name("l1-agg-3");
@@ -409,6 +424,7 @@ fn alike_samplers_are_published_together_and_a_cluster_at_rest_publishes_nothing
 
 #[test]
 fn samplers_that_are_off_suspend_no_instance() {
+    use_variants(&[Variant::Peers]);
     for kind in [FaultKind::Dead, FaultKind::WithoutPower] {
         let mut world = World::new(1, LdmsVersion::V45, read(TREE));
         world.start_instances(3);
@@ -431,6 +447,7 @@ fn samplers_that_are_off_suspend_no_instance() {
 
 #[test]
 fn instance_whose_samplers_another_one_reaches_reports_its_isolation() {
+    use_variants(&[Variant::Peers]);
     let mut world = converged_instances(1);
     let follower = leader(&mut world) % 3 + 1;
     world.inject_peer_fault(PeerFault::Blind(follower));

@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{TREE, edited, read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world, sent};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::SECOND_US;
 use crate::stores::rows_in;
 
@@ -17,6 +18,7 @@ fn with_listener(tag: &str) -> String {
 
 #[test]
 fn hazardous_reload_waits_with_a_condition_and_everything_else_goes_on() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running_world(LdmsVersion::V45, &with_listener("old"));
     world.history.expected_findings.push(ReloadNeedsCheckpoint::CODE);
     world.set_checkpoint_failing(true);
@@ -44,6 +46,7 @@ fn hazardous_reload_waits_with_a_condition_and_everything_else_goes_on() {
 
 #[test]
 fn policy_of_a_bare_daemon_follows_the_load_that_waits_for_the_checkpoint() {
+    use_variants(&[Variant::Peers]);
     let mut world = running_world(LdmsVersion::V44, &with_store("name: store_sos, config: { path: /data }", ""));
     world.set_checkpoint_failing(true);
     world.kill(&name("top"));

@@ -12,6 +12,7 @@ use maestro::simulation::daemon::{Conditions, Hang, LdmsVersion};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{Problem, problem, problems, recoveries};
 use crate::harness::scenarios::name;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 const ALL_VERSIONS: [LdmsVersion; 3] = [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44];
@@ -59,6 +60,7 @@ fn assert_only_loadavg_is_missing(world: &World, since_us: u64) {
 
 #[test]
 fn hung_plugin_is_reported_and_other_plugins_lose_no_samples() {
+    use_variants(&[Variant::Aliased]);
     for version in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = running(version, &exclusive());
         let begin_us = world.now_us();
@@ -80,6 +82,7 @@ fn hung_plugin_is_reported_and_other_plugins_lose_no_samples() {
 
 #[test]
 fn plugin_sharing_a_thread_with_a_hung_one_is_not_reported_as_stopped() {
+    use_variants(&[Variant::Sets]);
     for version in ALL_VERSIONS {
         let mut world = running(version, TREE);
         hang_loadavg(&mut world, Hang::InTransaction);
@@ -97,6 +100,7 @@ fn plugin_sharing_a_thread_with_a_hung_one_is_not_reported_as_stopped() {
 
 #[test]
 fn plugin_that_hangs_in_its_first_sample_is_reported() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     hang_loadavg(&mut world, Hang::InTransaction);
     world.start_maestro();
@@ -107,6 +111,7 @@ fn plugin_that_hangs_in_its_first_sample_is_reported() {
 
 #[test]
 fn plugin_that_hangs_before_its_transaction_is_not_stopped_on_4_5() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running(LdmsVersion::V45, &exclusive());
     let begin_us = world.now_us();
     hang_loadavg(&mut world, Hang::BeforeTransaction);
@@ -123,6 +128,7 @@ fn plugin_that_hangs_before_its_transaction_is_not_stopped_on_4_5() {
 /// The metric set of such a plugin looks like that of a hung plugin.
 #[test]
 fn plugin_that_fails_in_its_transaction_is_restarted_on_4_5() {
+    use_variants(&[Variant::Sets]);
     let mut world = running(LdmsVersion::V45, TREE);
     let plugins_failing_in_transaction = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { plugins_failing_in_transaction, ..Conditions::default() });
@@ -137,6 +143,7 @@ fn plugin_that_fails_in_its_transaction_is_restarted_on_4_5() {
 
 #[test]
 fn configuration_change_waits_until_the_plugin_no_longer_hangs() {
+    use_variants(&[Variant::Peers]);
     let edits = [
         ("schema: loadavg", "schema: load"),
         ("true, interval: 1s", "true, interval: 500ms"),
@@ -166,6 +173,7 @@ fn configuration_change_waits_until_the_plugin_no_longer_hangs() {
 
 #[test]
 fn maestro_started_with_a_new_configuration_detects_the_hang_first() {
+    use_variants(&[Variant::Peers]);
     for version in ALL_VERSIONS {
         let mut world = running(version, TREE);
         world.stop_maestro();
@@ -183,6 +191,7 @@ fn maestro_started_with_a_new_configuration_detects_the_hang_first() {
 
 #[test]
 fn plugin_is_not_reported_as_recovered_when_its_daemon_goes_down() {
+    use_variants(&[Variant::Sets]);
     let mut world = running(LdmsVersion::V45, TREE);
     let failing_plugins = ["loadavg".to_owned()].into();
     world.set_conditions(&name("node-2"), Conditions { failing_plugins, ..Conditions::default() });

@@ -8,6 +8,7 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world, sent};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 fn busy() -> Conditions {
@@ -16,6 +17,7 @@ fn busy() -> Conditions {
 
 #[test]
 fn daemon_that_is_busy_while_it_starts_raises_no_warning() {
+    use_variants(&[Variant::Peers]);
     for version in LdmsVersion::ALL {
         let mut world = running_world(version, TREE);
         let node = name("node-2");
@@ -40,6 +42,7 @@ fn daemon_that_is_busy_while_it_starts_raises_no_warning() {
 
 #[test]
 fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
+    use_variants(&[Variant::Advertise]);
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     let aggregator = name("agg-2");
     world.set_conditions(&aggregator, busy());
@@ -59,6 +62,7 @@ fn daemon_that_stays_busy_is_reported_and_gets_no_commands() {
 
 #[test]
 fn sampler_without_set_memory_is_not_taken_for_one_without_the_device() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     world.set_conditions(&name("node-2"), Conditions { set_memory_bytes: Some(2_000), ..Conditions::default() });
     world.start_maestro();
@@ -71,6 +75,7 @@ fn sampler_without_set_memory_is_not_taken_for_one_without_the_device() {
 
 #[test]
 fn daemon_of_4_4_that_restarts_from_a_newer_file_keeps_its_plugin() {
+    use_variants(&[Variant::Sets]);
     let mut world = running_world(LdmsVersion::V44, TREE);
     let node = name("node-2");
     world.kill(&node);

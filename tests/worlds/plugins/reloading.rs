@@ -15,6 +15,7 @@ use super::node_with;
 use crate::harness::clusters::read;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Applies a configuration, and returns the commands that `node` then gets, such as `term vmstat`.
@@ -37,6 +38,7 @@ fn procnet(interval: &str, schema: &str) -> String {
 /// The simulated twin of `real_plugins` in `tests/programs`.
 #[test]
 fn every_plugin_is_configured_changed_and_removed_as_predicted() {
+    use_variants(&[Variant::Sets]);
     for version in LdmsVersion::ALL {
         let is_harmless_here = |facts: &&PluginFacts| facts.result(Trial::Sample) != Some(TrialResult::Fatal);
         let plugins = PluginFacts::all(version).iter().filter(|facts| facts.works(Trial::Config));
@@ -66,6 +68,7 @@ fn every_plugin_is_configured_changed_and_removed_as_predicted() {
 
 #[test]
 fn plugin_that_cannot_be_reloaded_keeps_running_until_its_ldmsd_restarts() {
+    use_variants(&[Variant::Advertise]);
     let mut world = running_world(LdmsVersion::V45, &procnet("1s", "before"));
     assert_eq!(apply(&mut world, &procnet("1s", "after")), [""; 0]);
     assert_eq!(problems(&world), [problem(PluginNeedsRestart::CODE, "procnet", "node")]);
@@ -85,6 +88,7 @@ fn plugin_that_cannot_be_reloaded_keeps_running_until_its_ldmsd_restarts() {
 
 #[test]
 fn removed_plugin_that_cannot_be_reloaded_is_stopped_and_can_return() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running_world(LdmsVersion::V45, &procnet("1s", "net"));
     assert_eq!(apply(&mut world, &node_with("")), ["stop procnet"]);
     world.run_for(60 * SECOND_US);
@@ -97,6 +101,7 @@ fn removed_plugin_that_cannot_be_reloaded_is_stopped_and_can_return() {
 
 #[test]
 fn renamed_plugin_that_cannot_be_reloaded_keeps_its_old_name() {
+    use_variants(&[Variant::Advertise]);
     let mut world = running_world(LdmsVersion::V45, &procnet("1s", "net"));
     assert_eq!(apply(&mut world, &node_with("net: { plugin: procnet, interval: 1s }")), [""; 0]);
     assert_eq!(problems(&world), [problem(ConfigWithheld::CODE, "plugin net", "node")]);
@@ -105,6 +110,7 @@ fn renamed_plugin_that_cannot_be_reloaded_keeps_its_old_name() {
 
 #[test]
 fn new_library_of_an_instance_is_not_tried_out_if_it_would_not_load_again() {
+    use_variants(&[Variant::Sets]);
     let mut world = running_world(LdmsVersion::V45, &node_with("net: { plugin: procnetdev2, interval: 1s }"));
     let sent = apply(&mut world, &node_with("net: { plugin: procnet, interval: 1s }"));
     assert_eq!(sent, ["stop net", "term net", "load net", "config net", "start net"]);
@@ -113,6 +119,7 @@ fn new_library_of_an_instance_is_not_tried_out_if_it_would_not_load_again() {
 
 #[test]
 fn corrected_configuration_reaches_a_plugin_that_cannot_be_reloaded() {
+    use_variants(&[Variant::Advertise]);
     let writer = |options: &str| node_with(&format!("kokkos_store: {{ config: {{ {options} }} }}"));
     let mut world = running_world(LdmsVersion::V45, &writer("stream: io"));
     assert_eq!(world.status().refusals.len(), 1);
@@ -130,6 +137,7 @@ fn with_job_reader(reader: &str, job_count: u32) -> String {
 
 #[test]
 fn readers_of_a_job_set_are_reloaded_after_its_plugin() {
+    use_variants(&[Variant::Sets]);
     let unloads =
         |sent: Vec<String>| -> Vec<String> { sent.into_iter().filter(|sent| sent.starts_with("term")).collect() };
     let [before, after] = [8, 16].map(|job_count| with_job_reader("loadavg", job_count));
@@ -149,6 +157,7 @@ fn readers_of_a_job_set_are_reloaded_after_its_plugin() {
 
 #[test]
 fn job_plugin_is_not_reloaded_if_a_reader_could_not_follow() {
+    use_variants(&[Variant::Sets]);
     for reader in ["procnet", "lustre_client"] {
         let [before, after] = [8, 16].map(|job_count| with_job_reader(reader, job_count));
         assert!(predict_changes(read(&before), read(&after), None)[0].needs_restart(LdmsVersion::V45));
@@ -161,6 +170,7 @@ fn job_plugin_is_not_reloaded_if_a_reader_could_not_follow() {
 
 #[test]
 fn plugins_that_4_4_lists_under_another_name_are_loaded_once() {
+    use_variants(&[Variant::Aliased]);
     let yaml = node_with("slurm_sampler2: { config: { schema: before } }");
     let mut world = running_world(LdmsVersion::V44, &yaml);
     assert_eq!(world.history.commands_since(0).filter(|sent| sent.command.verb == Verb::Load).count(), 2);
@@ -172,6 +182,7 @@ fn plugins_that_4_4_lists_under_another_name_are_loaded_once() {
 
 #[test]
 fn plugin_that_rejects_an_empty_component_id_runs_without_the_variable() {
+    use_variants(&[Variant::Sets]);
     for version in LdmsVersion::ALL {
         let mut world = running_world(version, &node_with("lustre_client: { interval: 1s }"));
         assert_eq!((world.status().refusals, world.verdict().0), (vec![], Verdict::Ok));

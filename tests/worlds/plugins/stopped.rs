@@ -10,6 +10,7 @@ use maestro::util::Name;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems, recoveries};
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 fn set_failing_plugins(world: &mut World, daemon: &Name, plugins: &[&str]) {
@@ -30,6 +31,8 @@ fn assert_loss_reported(world: &World, since_us: u64) {
 
 #[test]
 fn plugin_stopped_by_an_error_is_restarted_soon() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, read(TREE));
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
@@ -46,6 +49,8 @@ fn plugin_stopped_by_an_error_is_restarted_soon() {
 
 #[test]
 fn sampler_plugin_on_an_aggregator_is_restarted_equally_soon() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let samplers = "samplers: [ { daemons: agg-1, plugins: [ loadavg ] }, ";
     let mut world = converged_world(1, read(&TREE.replace("samplers: [ ", samplers)));
     let aggregator = name("agg-1");
@@ -62,6 +67,8 @@ fn sampler_plugin_on_an_aggregator_is_restarted_equally_soon() {
 
 #[test]
 fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, read(TREE));
     let node = name("node-2");
     world.run_for(20 * SECOND_US);
@@ -83,6 +90,7 @@ fn plugin_that_keeps_failing_is_reported_and_reloaded_only_once() {
 
 #[test]
 fn node_without_the_device_of_a_plugin_is_not_critical() {
+    use_variants(&[Variant::Advertise]);
     let mut world = World::new(1, LdmsVersion::Main, read(TREE));
     let refusing = Conditions { refusing_plugins: ["loadavg".to_owned()].into(), ..Conditions::default() };
     world.set_conditions(&name("node-3"), refusing);
@@ -95,6 +103,7 @@ fn node_without_the_device_of_a_plugin_is_not_critical() {
 
 #[test]
 fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
+    use_variants(&[Variant::Aliased]);
     let two_kinds = TREE
         .replace("  - { daemons: \"node-[1-6]\", plugins: [ meminfo, loadavg ] }", "")
         .replace(
@@ -121,6 +130,7 @@ fn sets_with_mismatched_metrics_are_reported_as_not_stored() {
 
 #[test]
 fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
+    use_variants(&[Variant::Advertise]);
     for version in [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44] {
         let mut world = World::new(1, version, read(TREE));
         world.start_maestro();
@@ -147,6 +157,7 @@ fn plugin_failing_with_fresh_timestamps_is_critical_until_reloaded() {
 
 #[test]
 fn plugin_that_fails_before_it_is_classified_is_restarted() {
+    use_variants(&[Variant::Aliased]);
     let only_on_one_node =
         TREE.replace("[ meminfo, loadavg ] }", "[ meminfo ] }, { daemons: node-2, plugins: [ loadavg ] }");
     for restarts_maestro in [false, true] {

@@ -11,6 +11,7 @@ use super::node_with;
 use crate::harness::clusters::{TREE, read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::SECOND_US;
 
 /// Asserts that neither maestro nor a file gives a daemon a command that contains `omitted`, and that the status names
@@ -34,6 +35,7 @@ fn assert_withheld(version: LdmsVersion, yaml: &str, daemon: &str, object: &str,
 
 #[test]
 fn plugin_whose_config_would_crash_the_daemon() {
+    use_variants(&[Variant::Aliased]);
     let cases = [
         ("hfclock", "{ interval: 1s }"),
         ("stream_dump", "{}"),
@@ -48,6 +50,7 @@ fn plugin_whose_config_would_crash_the_daemon() {
 
 #[test]
 fn hfclock_runs_on_the_versions_that_it_does_not_crash() {
+    use_variants(&[Variant::Sets]);
     for version in [LdmsVersion::V44, LdmsVersion::Main] {
         let mut world = running_world(version, &node_with("hfclock: { interval: 1s }"));
         assert_eq!(world.plugins_on(&name("node")).len(), 2);
@@ -57,6 +60,7 @@ fn hfclock_runs_on_the_versions_that_it_does_not_crash() {
 
 #[test]
 fn second_instance_of_a_plugin_that_loads_once() {
+    use_variants(&[Variant::Peers]);
     let yaml = node_with("a: { plugin: procstat2, interval: 1s }\n  b: { plugin: procstat2, interval: 7s }");
     for version in LdmsVersion::ALL {
         assert_withheld(version, &yaml, "node", "plugin b", "interval=7");
@@ -65,6 +69,7 @@ fn second_instance_of_a_plugin_that_loads_once() {
 
 #[test]
 fn equal_instances_of_a_store_that_loads_once_become_one() {
+    use_variants(&[Variant::Peers]);
     let second =
         "  load: { daemons: top, plugin: other, container: all, schema: loadavg, decomposition: /rows.json }\n";
     let yaml = with_store("name: store_kafka", ", decomposition: /rows.json")
@@ -78,6 +83,7 @@ fn equal_instances_of_a_store_that_loads_once_become_one() {
 
 #[test]
 fn policy_that_its_store_cannot_take() {
+    use_variants(&[Variant::Advertise]);
     let cases = [("store_flatfile", ", decomposition: /rows.json"), ("store_slurm", "")];
     for version in LdmsVersion::ALL {
         for (library, keys) in cases {
@@ -89,6 +95,7 @@ fn policy_that_its_store_cannot_take() {
 
 #[test]
 fn policy_keeps_running_if_its_change_would_crash_the_daemon() {
+    use_variants(&[Variant::Aliased]);
     let flatfile = |keys| with_store("name: store_flatfile, config: { path: /data }", keys);
     let decomposition = ", decomposition: /rows.json";
     for (policy, keys) in [("memory", decomposition), ("memory", ", flush: 5s"), ("renamed", decomposition)] {
@@ -105,6 +112,7 @@ fn policy_keeps_running_if_its_change_would_crash_the_daemon() {
 
 #[test]
 fn store_flatfile_does_not_return_to_a_container() {
+    use_variants(&[Variant::Peers]);
     let first = with_store("name: store_flatfile, config: { path: /data }", "");
     let mut world = running_world(LdmsVersion::V45, &first);
     world.configure(read(&first.replace("container: all", "container: second")));
@@ -119,6 +127,7 @@ fn store_flatfile_does_not_return_to_a_container() {
 
 #[test]
 fn passive_producer_on_ldms_4_4() {
+    use_variants(&[Variant::Sets]);
     let yaml = TREE.replace(
         r#"{ endpoints: "node-[1-6]-ep", reconnect"#,
         r#"{ endpoints: node-6-ep, type: passive }, { endpoints: "node-[1-5]-ep", reconnect"#,

@@ -11,6 +11,7 @@ use maestro::util::Name;
 
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::scenarios::{converged_world, name};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns since when a daemon has been down; `None` if it is up, or if the time of its failure is unknown.
@@ -59,6 +60,8 @@ fn advertising_under_other_names() -> World {
 
 #[test]
 fn down_since_survives_a_restart_and_is_cleared_when_the_daemon_is_up() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     for daemon in ["sampler-3", "l1-agg-2"].map(name) {
         let mut world = converged_world(1, generated(12, 3, 1));
         world.kill(&daemon);
@@ -82,6 +85,7 @@ fn down_since_survives_a_restart_and_is_cleared_when_the_daemon_is_up() {
 
 #[test]
 fn down_since_survives_a_change_of_leader() {
+    use_variants(&[Variant::Sets]);
     let mut world = with_three_instances(World::new(1, LdmsVersion::Main, fixture("basic-current")));
     // Each instance manages one of these samplers.
     let daemons = ["sampler-1", "sampler-4", "sampler-8", "l1-agg-2"].map(name);
@@ -100,6 +104,7 @@ fn down_since_survives_a_change_of_leader() {
 
 #[test]
 fn sampler_that_was_never_up_keeps_the_time_of_the_first_attempt_as_a_bound() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::Main, generated(8, 2, 1));
     world.kill(&name("sampler-3"));
     world.start_maestro();
@@ -114,6 +119,7 @@ fn sampler_that_was_never_up_keeps_the_time_of_the_first_attempt_as_a_bound() {
 
 #[test]
 fn drained_advertiser_that_is_off_raises_no_alert_after_a_restart() {
+    use_variants(&[Variant::Advertise]);
     let sampler = name("sampler-3");
     for is_drained_first in [true, false] {
         let mut world = advertising_under_other_names();
@@ -134,6 +140,7 @@ fn drained_advertiser_that_is_off_raises_no_alert_after_a_restart() {
 
 #[test]
 fn drained_advertiser_that_is_off_raises_no_alert_after_a_change_of_leader() {
+    use_variants(&[Variant::Aliased]);
     // Each instance manages one of these samplers.
     for sampler in ["sampler-1", "sampler-3", "sampler-6"].map(name) {
         let mut world = with_three_instances(advertising_under_other_names());
@@ -148,6 +155,7 @@ fn drained_advertiser_that_is_off_raises_no_alert_after_a_change_of_leader() {
 
 #[test]
 fn undrained_advertiser_that_is_off_is_reported_by_its_name_after_a_restart() {
+    use_variants(&[Variant::Sets]);
     let mut world = advertising_under_other_names();
     world.start_maestro();
     world.run_for(30 * SECOND_US);
@@ -164,6 +172,8 @@ fn undrained_advertiser_that_is_off_is_reported_by_its_name_after_a_restart() {
 
 #[test]
 fn restart_of_a_paused_sampler_is_reported_with_the_pause() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, generated(8, 2, 1));
     let sampler = name("sampler-4");
     world.pause_daemons(Some(&sampler));

@@ -19,7 +19,7 @@ use crate::harness::clusters::{TREE, fixture, generated, read, written};
 use crate::harness::invariants::FINDINGS;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, as_written, not_in};
+use crate::harness::variants::{Variant, as_written, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 /// A finding is reported after it has lasted for ten seconds, and aggregators are probed every second.
@@ -53,6 +53,7 @@ fn with_schema(schema: &str) -> Cluster {
 
 #[test]
 fn idle_storage_policy_is_reported_once_per_configuration() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::Main, with_schema("laodavg"));
     world.start_maestro();
     world.run_for(300 * SECOND_US);
@@ -75,6 +76,7 @@ fn idle_storage_policy_is_reported_once_per_configuration() {
 
 #[test]
 fn policy_with_a_perl_digit_class_is_reported_as_matching_no_producer() {
+    use_variants(&[Variant::Aliased]);
     let with_producers =
         |regex: &str| read(&TREE.replace("container: all,", &format!("container: all, producers: '{regex}',")));
     for version in [LdmsVersion::V44, LdmsVersion::V45, LdmsVersion::Main] {
@@ -97,6 +99,7 @@ fn policy_with_a_perl_digit_class_is_reported_as_matching_no_producer() {
 
 #[test]
 fn policy_for_advertised_producers_is_reported_if_it_matches_none_of_them() {
+    use_variants(&[Variant::Peers]);
     let yaml = r#"
 daemons:
   - { names: "node-[1-2]", hosts: "h-[1-2]", endpoints: [ { ports: 411, maestro_comm: true } ] }
@@ -125,6 +128,7 @@ stores:
 
 #[test]
 fn thread_count_that_differs_from_the_running_daemon_needs_a_restart() {
+    use_variants(&[Variant::Sets]);
     let yaml = TREE.replace("hosts: top,", "hosts: top, worker_threads: 4, storage_threads: 4,");
     for (version, expected) in [
         (LdmsVersion::V44, &[][..]),
@@ -144,6 +148,7 @@ fn thread_count_that_differs_from_the_running_daemon_needs_a_restart() {
 
 #[test]
 fn updater_offset_conflict_is_reported_while_it_lasts() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::Main, read(&written("basic-current")));
     world.start_maestro();
     world.run_for(REPORTED_WITHIN_US);
@@ -164,6 +169,8 @@ fn updater_offset_conflict_is_reported_while_it_lasts() {
 
 #[test]
 fn restart_of_all_samplers_causes_no_configuration_warning() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, fixture("basic-current"));
     let samplers: Vec<_> = (1..=8).map(|number| name(&format!("sampler-{number}"))).collect();
     samplers.iter().for_each(|sampler| world.kill(sampler));
@@ -178,6 +185,8 @@ fn restart_of_all_samplers_causes_no_configuration_warning() {
 
 #[test]
 fn manually_added_objects_are_reported_once_and_kept() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     not_in(&Variant::ADVERTISING, "an advertised producer has no address that a second producer could repeat");
     let mut world = converged_world(1, fixture("basic-current"));
     let aggregators = ["l1-agg-1", "l1-agg-2", "l1-agg-3"].map(name);
@@ -223,6 +232,7 @@ fn manually_added_objects_are_reported_once_and_kept() {
 
 #[test]
 fn second_cluster_on_an_aggregator_of_ldms_4_4_is_reported() {
+    use_variants(&[Variant::Aliased]);
     let mut world = World::new(1, LdmsVersion::V44, read(TREE));
     world.start_maestro();
     world.run_for(REPORTED_WITHIN_US);
@@ -250,6 +260,8 @@ fn second_cluster_on_an_aggregator_of_ldms_4_4_is_reported() {
 
 #[test]
 fn objects_created_by_maestro_are_not_reported_as_foreign() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, fixture("basic-current"));
     let aggregator = name("l1-agg-1");
     for updater in ["updtr_0_l1-agg-1", "boost-7"] {
@@ -278,6 +290,7 @@ fn objects_created_by_maestro_are_not_reported_as_foreign() {
 
 #[test]
 fn set_names_that_a_restart_would_change_are_reported_in_advance() {
+    use_variants(&[Variant::Advertise]);
     let mut world = World::new(1, LdmsVersion::Main, generated(4, 2, 0));
     let samplers: Vec<_> = (1..=4).map(|number| name(&format!("sampler-{number}"))).collect();
     for (number, sampler) in (1..).zip(&samplers) {
@@ -312,6 +325,7 @@ fn set_names_that_a_restart_would_change_are_reported_in_advance() {
 
 #[test]
 fn group_is_reported_as_balanced_when_its_data_arrives() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     for seed in 0..3 {
         let mut world = World::new(seed, LdmsVersion::Main, fixture("basic-current"));
         let begin_us = world.now_us();
@@ -354,6 +368,7 @@ fn producers_without_data_do_not_keep_a_group_from_being_balanced() {
 
 #[test]
 fn ineffective_log_settings_are_reported_once() {
+    use_variants(&[Variant::Advertise]);
     for (version, expected_reports) in [(LdmsVersion::Main, 0), (LdmsVersion::V44, 1)] {
         let mut cluster = fixture("basic-current");
         let options = [("log_levels", "store=DEBUG"), ("log_rotation", "1m")];

@@ -11,6 +11,7 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::name;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 use crate::stores::rows_in;
 
@@ -30,6 +31,7 @@ fn as_other_user(yaml: &str) -> World {
 
 #[test]
 fn set_that_the_aggregator_may_not_read_is_critical() {
+    use_variants(&[Variant::Sets]);
     let mut world = as_other_user(&readable(TREE, "meminfo"));
     assert_eq!(problems(&world), [problem(SetsNotPermitted::CODE, "0:0:440 via agg-[1-3]", "node-[1-6]")]);
     assert_eq!(world.verdict(), (Verdict::Critical, "6 metric sets do not arrive".to_owned()));
@@ -43,6 +45,7 @@ fn set_that_the_aggregator_may_not_read_is_critical() {
 
 #[test]
 fn unreadable_set_that_no_updater_wants_is_no_problem() {
+    use_variants(&[Variant::Peers]);
     let only_meminfo = "offset: 200ms, sets: [ { field: schema, regex: meminfo } ]";
     let mut world = as_other_user(&readable(TREE, "meminfo").replace("offset: 200ms", only_meminfo));
     world.run_for(10 * SECOND_US);
@@ -61,6 +64,7 @@ fn with_slow_meminfo(version: LdmsVersion, duration_ms: u64) -> World {
 
 #[test]
 fn plugin_that_is_still_sampling_at_each_fetch_is_blamed_instead_of_the_store() {
+    use_variants(&[Variant::Advertise]);
     for version in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = with_slow_meminfo(version, 300);
         assert_eq!(problems(&world), [problem(PluginTooSlow::CODE, "meminfo", "node-1")]);
@@ -80,6 +84,7 @@ fn plugin_that_is_still_sampling_at_each_fetch_is_blamed_instead_of_the_store() 
 
 #[test]
 fn plugin_that_finishes_before_the_fetch_is_no_problem() {
+    use_variants(&[Variant::Peers]);
     let world = with_slow_meminfo(LdmsVersion::V45, 150);
     assert_eq!(problems(&world), []);
     world.assert_converges();
@@ -88,6 +93,7 @@ fn plugin_that_finishes_before_the_fetch_is_no_problem() {
 /// The simulator never connects a passive producer, like an aggregator whose bridges come from unexpected addresses.
 #[test]
 fn every_daemon_starts_its_bridge_and_a_passive_producer_without_a_connection_is_not_collected() {
+    use_variants(&[Variant::Aliased]);
     let yaml = "
 daemons:
   - { names: 'node-[1-2]', hosts: 'h-[1-2]', endpoints: [ { ports: 411, maestro_comm: true } ] }
@@ -117,6 +123,7 @@ samplers: [ { daemons: 'node-[1-2]', plugins: [ { name: meminfo, interval: 1s } 
 
 #[test]
 fn level_is_not_blamed_for_the_time_in_which_the_level_before_it_had_no_sets() {
+    use_variants(&[Variant::Advertise]);
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     let nodes = (1..=6).map(|number| name(&format!("node-{number}")));
     nodes.clone().for_each(|node| world.refuse(&node, Verb::Load));
@@ -137,6 +144,7 @@ fn level_is_not_blamed_for_the_time_in_which_the_level_before_it_had_no_sets() {
 
 #[test]
 fn advice_for_a_slow_plugin_under_an_auto_updater_works() {
+    use_variants(&[Variant::Sets]);
     let mut world = with_slow_meminfo(LdmsVersion::V45, 300);
     let auto = TREE.replace("offset: 200ms", "mode: auto").replace(", offset: 400ms", "");
     world.configure(read(&auto));

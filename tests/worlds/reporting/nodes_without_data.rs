@@ -10,7 +10,7 @@ use maestro::simulation::daemon::Conditions;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::codes;
 use crate::harness::scenarios::{name, running_world};
-use crate::harness::variants::{Variant, as_written};
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns the result of `status`, the first line of `status NAME`, and the node's severity in `nodes`.
@@ -33,6 +33,7 @@ fn assert_missing_in_all_views(world: &mut World, node: &str) {
 
 #[test]
 fn node_that_no_group_collects_is_missing() {
+    use_variants(&[Variant::Aliased]);
     let yaml = TREE.replace("endpoints: \"node-[1-6]-ep\"", "endpoints: \"node-[1-5]-ep\"");
     assert_missing_in_all_views(&mut running_world(LdmsVersion::V45, &yaml), "node-6");
 }
@@ -54,6 +55,7 @@ fn expected_advertiser_that_never_came_is_missing() {
 
 #[test]
 fn node_without_plugins_gets_a_note() {
+    use_variants(&[Variant::Advertise]);
     let yaml = TREE.replace("\"node-[1-6]\", plugins", "\"node-[1-5]\", plugins");
     let mut world = running_world(LdmsVersion::V45, &yaml);
     world.run_for(60 * SECOND_US);
@@ -63,6 +65,7 @@ fn node_without_plugins_gets_a_note() {
 
 #[test]
 fn rejected_load_is_no_missing_device() {
+    use_variants(&[Variant::Peers]);
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     world.refuse(&name("node-2"), Verb::Load);
     world.start_maestro();
@@ -73,6 +76,7 @@ fn rejected_load_is_no_missing_device() {
 
 #[test]
 fn plugin_that_skips_its_samples_without_a_device_is_idle() {
+    use_variants(&[Variant::Advertise]);
     for version in LdmsVersion::ALL {
         let mut world = running_world(version, &TREE.replace("loadavg", "lnet_stats"));
         let skipping_plugins = ["lnet_stats".to_owned()].into();
@@ -89,6 +93,7 @@ fn plugin_that_skips_its_samples_without_a_device_is_idle() {
 
 #[test]
 fn first_line_says_what_is_lost_although_all_producers_are_collected() {
+    use_variants(&[Variant::Sets]);
     let mut world = World::new(1, LdmsVersion::V45, read(TREE));
     world.refuse(&name("top"), Verb::StrgpAdd);
     world.start_maestro();
@@ -101,6 +106,7 @@ fn first_line_says_what_is_lost_although_all_producers_are_collected() {
 
 #[test]
 fn first_line_says_that_it_is_planned_if_nothing_is_stored() {
+    use_variants(&[Variant::Advertise]);
     let mut world = running_world(LdmsVersion::V45, TREE);
     let daemons: Vec<_> = world.cluster.daemons.keys().cloned().collect();
     daemons.iter().for_each(|daemon| world.drain(daemon));

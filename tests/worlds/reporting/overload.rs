@@ -7,7 +7,7 @@ use maestro::report::catalog::daemons::{AggregatorDown, ClockSkew};
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Starts a maestro that gets the reports of samplers `delay_s` late.
@@ -21,6 +21,7 @@ fn overloaded(delay_s: u64) -> World {
 
 #[test]
 fn late_reports_are_not_taken_for_wrong_clocks_and_delay_no_failover() {
+    use_variants(&[Variant::Sets]);
     let mut world = overloaded(12);
     world.skip_convergence_check();
     world.run_for(90 * SECOND_US);

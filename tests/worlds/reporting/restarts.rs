@@ -6,7 +6,7 @@ use maestro::simulation::daemon::Conditions;
 
 use crate::harness::clusters::{TREE, edited, read};
 use crate::harness::scenarios::{converged_on, name};
-use crate::harness::variants::as_written;
+use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 fn awaiting_restart(world: &mut World) -> String {
@@ -29,6 +29,7 @@ fn with_ids(ids: &str) -> String {
 
 #[test]
 fn version_is_as_precise_as_the_daemon_reveals() {
+    use_variants(&[Variant::Peers]);
     for (version, shown) in [(LdmsVersion::V44, "4.4"), (LdmsVersion::V45, "4.5.3-simulated")] {
         let mut world = converged_on(version, 1, read(TREE));
         world.kill(&name("node-2"));

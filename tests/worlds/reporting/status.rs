@@ -15,6 +15,7 @@ use crate::harness::random_worlds::{Draft, VERSIONS};
 use crate::harness::scenarios::{converged_world, name};
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 5;
@@ -33,6 +34,8 @@ fn uncollected(world: &World) -> Vec<Uncollected> {
 
 #[test]
 fn failed_aggregator_is_reported_and_its_producers_fail_over() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, fixture("three-levels-current"));
     let status = world.status();
     assert!(status.is_complete(), "{status:#?}");
@@ -49,6 +52,8 @@ fn failed_aggregator_is_reported_and_its_producers_fail_over() {
 
 #[test]
 fn failback_reports_nothing_as_missing() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(6, fixture("three-levels-current"));
     let returning = world.status().groups[0].aggregators[0].name.clone();
     world.kill(&returning);
@@ -64,6 +69,7 @@ fn failback_reports_nothing_as_missing() {
 
 #[test]
 fn advertised_daemons_are_not_missing() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     for seed in 0..8 {
         let mut world = World::new(seed, LdmsVersion::Main, fixture("advertise-current"));
         world.start_maestro();
@@ -75,6 +81,8 @@ fn advertised_daemons_are_not_missing() {
 
 #[test]
 fn samples_of_a_sampler_that_is_down_are_missing() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::Main]);
     for case in ["basic-current", "advertise-current"] {
         let mut world = converged_world(2, fixture(case));
         let sampler = name("sampler-3");
@@ -93,6 +101,7 @@ fn samples_of_a_sampler_that_is_down_are_missing() {
 
 #[test]
 fn sampler_without_configured_plugins_is_missing_only_when_down() {
+    use_variants(&[Variant::Sets]);
     let mut cluster = fixture("basic-current");
     cluster.samplers.clear();
     let mut world = World::new(7, LdmsVersion::Main, cluster);
@@ -108,6 +117,8 @@ fn sampler_without_configured_plugins_is_missing_only_when_down() {
 
 #[test]
 fn connected_sampler_without_samples_is_reported() {
+    use_variants(&[Variant::Advertise]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(3, fixture("basic-current"));
     // Maestro cannot see that the sampler hangs.
     world.cut(&name("sampler-3"), false);
@@ -125,6 +136,8 @@ fn connected_sampler_without_samples_is_reported() {
 
 #[test]
 fn set_with_a_long_interval_is_not_late() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(4, fixture("basic-current"));
     world.sample_every(120);
     world.run_for(20 * SECOND_US);
@@ -137,6 +150,8 @@ fn set_with_a_long_interval_is_not_late() {
 
 #[test]
 fn daemon_with_an_orphaned_set_name_is_reported_as_needing_a_restart() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(1, read(crate::harness::clusters::TREE));
     world.network.leak_set_name("top", "node-1/meminfo");
     let owner = world.holder_of("agg-[1-3]", "node-1/meminfo");
@@ -167,6 +182,8 @@ fn seconds_until(world: &mut World, is_complete: bool) -> u64 {
 
 #[test]
 fn node_power_loss_and_recovery_are_both_reported_soon() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
+    use_versions(&[LdmsVersion::Main, LdmsVersion::V45]);
     for seed in 0..3 {
         let mut world = converged_world(seed, fixture("basic-current"));
         let node = name("sampler-3");
@@ -190,6 +207,8 @@ fn node_power_loss_and_recovery_are_both_reported_soon() {
 
 #[test]
 fn sample_queries_cover_all_aggregators_and_change_nothing() {
+    use_variants(&[Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45]);
     let mut world = converged_world(5, generated(100, 5, 1));
     let begin_us = world.now_us();
     world.run_for(65 * SECOND_US);
@@ -272,6 +291,7 @@ pub(crate) fn judge_status(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn uncollected_producers_are_reported_and_no_others() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_status);
 }
 
@@ -297,6 +317,7 @@ plugins: {{ meminfo: {{ interval: 1s }} }}
 
 #[test]
 fn unaccepted_daemons_are_reported_with_the_cause() {
+    use_variants(&[Variant::Sets]);
     let mut world = advertising("regex: \"compute.*\", ", "to: \"agg-[1-2]\"");
     world.skip_convergence_check();
     let filters = vec!["`regex: compute.*`".to_owned()];
@@ -306,6 +327,7 @@ fn unaccepted_daemons_are_reported_with_the_cause() {
 
 #[test]
 fn daemons_that_know_only_the_failed_aggregator_are_reported() {
+    use_variants(&[Variant::Aliased]);
     let mut world = advertising("", "hosts: agg-1, port: 10412, xprt: sock");
     assert_eq!(uncollected(&world), []);
     world.kill(&name("agg-1"));
@@ -316,6 +338,8 @@ fn daemons_that_know_only_the_failed_aggregator_are_reported() {
 
 #[test]
 fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(12, 3, 1));
     let aggregator = world.busiest("l1-agg-[1-3]");
     let samplers: Vec<Name> = world.collected_on(&aggregator).iter().map(|each| world.daemon_of(each)).collect();
@@ -331,6 +355,8 @@ fn aggregator_whose_samplers_return_together_is_not_missing_downstream() {
 
 #[test]
 fn uncollected_since_is_not_earlier_than_the_aggregator_failure() {
+    use_variants(&[Variant::Sets]);
+    use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, generated(12, 3, 1));
     world.run_for(60 * SECOND_US);
     world.kill(&name("l1-agg-1"));

@@ -13,6 +13,7 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use super::rows_in;
 use crate::harness::clusters::TREE;
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const POLICIES: [&str; 6] = ["memory", "p1", "p2", "p3", "p4", "p5"];
@@ -52,6 +53,7 @@ fn reported(world: &World) -> Vec<String> {
 
 #[test]
 fn fatal_policy_is_found_at_any_interval_and_crashes_become_rare() {
+    use_variants(&[Variant::Sets]);
     for interval_s in [1, 10, 30, 60] {
         let mut world = site(interval_s);
         make_fatal(&mut world, &["p4"]);
@@ -73,6 +75,7 @@ fn fatal_policy_is_found_at_any_interval_and_crashes_become_rare() {
 
 #[test]
 fn every_policy_that_has_no_rows_during_the_search_is_reported() {
+    use_variants(&[Variant::Advertise]);
     let mut world = site(10);
     make_fatal(&mut world, &["p5"]);
     let mut longest_wait = 0;
@@ -93,6 +96,7 @@ fn every_policy_that_has_no_rows_during_the_search_is_reported() {
 
 #[test]
 fn policies_store_again_after_a_passing_cause() {
+    use_variants(&[Variant::Aliased]);
     let mut world = site(5);
     make_fatal(&mut world, &POLICIES);
     supervise(&mut world, 120);
@@ -108,6 +112,7 @@ fn policies_store_again_after_a_passing_cause() {
 
 #[test]
 fn restarts_by_an_operator_withhold_nothing() {
+    use_variants(&[Variant::Advertise]);
     for (interval_s, restarts, apart_ms) in
         [(5, 2, 4_000), (5, 3, 5_000), (1, 3, 3_000), (1, 8, 5_100), (60, 8, 47_000)]
     {
@@ -128,6 +133,7 @@ fn restarts_by_an_operator_withhold_nothing() {
 
 #[test]
 fn restarts_while_a_node_is_off_withhold_nothing() {
+    use_variants(&[Variant::Peers]);
     let mut world = site(60);
     world.kill(&name("node-1"));
     for _ in 0..4 {
@@ -140,6 +146,7 @@ fn restarts_while_a_node_is_off_withhold_nothing() {
 
 #[test]
 fn restart_by_an_operator_ends_the_search() {
+    use_variants(&[Variant::Peers]);
     let mut world = site(60);
     make_fatal(&mut world, &["p4"]);
     while reported(&world).is_empty() {
@@ -172,6 +179,7 @@ fn notified(world: &mut World, state: &mut NotificationState, policy: &str) -> V
 
 #[test]
 fn fatal_policy_stays_reported_until_it_has_survived_a_trial() {
+    use_variants(&[Variant::Peers]);
     for (interval_s, policy) in [(60, "p5"), (20, "memory"), (5, "p3")] {
         let (mut world, mut state) = (site(interval_s), NotificationState::default());
         make_fatal(&mut world, &[policy]);
@@ -203,6 +211,7 @@ fn fatal_policy_stays_reported_until_it_has_survived_a_trial() {
 
 #[test]
 fn repaired_policy_is_not_blamed_for_the_crashes_of_another() {
+    use_variants(&[Variant::Aliased]);
     let mut world = site(5);
     make_fatal(&mut world, &["p1", "p4"]);
     supervise(&mut world, 600);

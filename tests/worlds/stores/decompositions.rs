@@ -10,6 +10,7 @@ use super::rows_in;
 use crate::harness::clusters::{read, with_store};
 use crate::harness::problems::codes;
 use crate::harness::scenarios::name;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 const RIGHT: [(&str, &str); 1] = [("/rows.json", "metric_4")];
@@ -28,6 +29,7 @@ fn started_with(files: &[(&str, &str)]) -> World {
 
 #[test]
 fn corrected_file_ends_the_alarm_only_when_ldmsd_has_loaded_it() {
+    use_variants(&[Variant::Peers]);
     let mut world = started_with(&MISTYPED);
     assert_eq!(codes(&world), [DecompositionNoRows::CODE.as_str()]);
 
@@ -47,6 +49,7 @@ fn corrected_file_ends_the_alarm_only_when_ldmsd_has_loaded_it() {
 
 #[test]
 fn file_that_is_edited_in_advance_raises_no_alarm() {
+    use_variants(&[Variant::Sets]);
     let mut world = started_with(&RIGHT);
     world.write_decompositions(&MISTYPED);
     assert_eq!(rows_in(&mut world, 40, "memory"), 6 * 40);
@@ -56,6 +59,7 @@ fn file_that_is_edited_in_advance_raises_no_alarm() {
 
 #[test]
 fn policy_that_maestro_has_not_seen_created_is_not_verified() {
+    use_variants(&[Variant::Sets]);
     let mut world = started_with(&MISTYPED);
     world.stop_maestro();
     world.write_decompositions(&RIGHT);
@@ -67,6 +71,7 @@ fn policy_that_maestro_has_not_seen_created_is_not_verified() {
 
 #[test]
 fn policy_that_an_operator_has_re_created_is_not_verified() {
+    use_variants(&[Variant::Aliased]);
     let mut world = started_with(&MISTYPED);
     world.write_decompositions(&RIGHT);
     let add = "strgp_add name=memory plugin=store container=all schema=meminfo decomposition=/rows.json";

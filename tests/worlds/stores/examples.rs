@@ -7,6 +7,7 @@ use serde_yaml::Mapping;
 
 use crate::harness::problems::problems;
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 
 /// Returns each example as a complete file: the page's first YAML block, merged with one of the later blocks.
 fn examples() -> Vec<String> {
@@ -34,6 +35,7 @@ fn examples_pass_the_check_without_a_warning() {
 
 #[test]
 fn examples_load_their_stores_and_are_ok() {
+    use_variants(&[Variant::Aliased]);
     let libraries = ["store_csv", "store_sos", "store_kafka", "blob_stream_writer"];
     assert_eq!(examples().len(), libraries.len());
     for (example, library) in examples().iter().zip(libraries) {

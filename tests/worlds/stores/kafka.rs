@@ -10,6 +10,7 @@ use super::sent_to_top;
 use crate::harness::clusters::{read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 fn kafka(settings: &str) -> String {
@@ -22,6 +23,7 @@ fn avro_kafka(settings: &str) -> String {
 
 #[test]
 fn policy_waits_until_store_kafka_has_read_its_settings() {
+    use_variants(&[Variant::Sets]);
     let mut world = World::new(1, LdmsVersion::V45, read(&kafka("/kafka.json")));
     let missing_files = ["/kafka.json".to_owned()].into();
     world.set_conditions(&name("top"), Conditions { missing_files, ..Conditions::default() });
@@ -40,6 +42,7 @@ fn policy_waits_until_store_kafka_has_read_its_settings() {
 
 #[test]
 fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running_world(LdmsVersion::V45, &with_store("name: store_kafka", ""));
     assert_eq!(problems(&world), [problem(StoreNotWriting::CODE, "memory on top", "node-[1-6]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
@@ -48,6 +51,7 @@ fn policy_without_a_decomposition_is_critical_although_ldmsd_does_not_report_it(
 
 #[test]
 fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
+    use_variants(&[Variant::Sets]);
     let mut world = running_world(LdmsVersion::V45, &kafka("/old.json"));
     let begin_us = world.now_us();
     world.configure(read(&kafka("/new.json")));
@@ -70,6 +74,7 @@ fn new_settings_of_store_kafka_wait_for_a_restart_of_the_ldmsd() {
 
 #[test]
 fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
+    use_variants(&[Variant::Peers]);
     let mut world = running_world(LdmsVersion::V44, &kafka("/old.json"));
     let begin_us = world.now_us();
     world.configure(read(&kafka("/new.json")));
@@ -80,6 +85,7 @@ fn new_settings_of_store_kafka_are_applied_on_ldms_4_4() {
 
 #[test]
 fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
+    use_variants(&[Variant::Sets]);
     let mut world = running_world(LdmsVersion::V45, &kafka("/kafka.json"));
     world.configure(read(kafka("/kafka.json").split("stores:").next().unwrap()));
     world.run_for(20 * SECOND_US);
@@ -91,6 +97,7 @@ fn store_kafka_that_is_removed_and_added_again_works_without_a_restart() {
 
 #[test]
 fn sender_without_a_broker_is_critical_until_it_sends_again() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running_world(LdmsVersion::Main, &avro_kafka("/kafka.conf"));
     assert_eq!(world.verdict().0, Verdict::Ok);
 
@@ -108,6 +115,7 @@ fn sender_without_a_broker_is_critical_until_it_sends_again() {
 
 #[test]
 fn change_that_blocks_the_ldmsd_names_the_broker_and_is_made_once() {
+    use_variants(&[Variant::Sets]);
     let original = avro_kafka("/kafka.conf");
     for changed in [original.replace("/rows.json", "/other.json"), avro_kafka("/other.conf")] {
         let mut world = running_world(LdmsVersion::Main, &original);

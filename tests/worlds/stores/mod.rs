@@ -17,6 +17,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{read, with_store};
 use crate::harness::problems::problems;
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Counts the commands of one kind that `top` has received.
@@ -33,6 +34,7 @@ pub(crate) fn rows_in(world: &mut World, seconds: u64, policy: &str) -> usize {
 
 #[test]
 fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
+    use_variants(&[Variant::Aliased]);
     let cases = [
         ("name: store_csv, config: { path: /data }", "", (false, false)),
         ("name: store_sos, config: { path: /data }", "", (true, false)),
@@ -51,6 +53,7 @@ fn only_a_store_whose_calls_prove_rows_counts_as_verified() {
 
 #[test]
 fn flush_is_not_sent_for_a_store_that_it_would_crash() {
+    use_variants(&[Variant::Sets]);
     let mut world =
         running_world(LdmsVersion::V45, &with_store("name: store_influx, config: { host_port: db }", ", flush: 2s"));
     let policies = world.query(&name("top"), Verb::StrgpStatus).unwrap();
@@ -60,6 +63,7 @@ fn flush_is_not_sent_for_a_store_that_it_would_crash() {
 
 #[test]
 fn store_is_not_unloaded_while_its_daemon_refuses_policies() {
+    use_variants(&[Variant::Advertise]);
     let at = |path: &str| read(&with_store(&format!("name: store_csv, config: {{ path: {path} }}"), ""));
     let mut world = running_world(LdmsVersion::V45, &with_store("name: store_csv, config: { path: /first }", ""));
     let begin_us = world.now_us();
@@ -77,6 +81,7 @@ fn store_is_not_unloaded_while_its_daemon_refuses_policies() {
 
 #[test]
 fn removed_store_is_unloaded_safely_if_no_policy_has_used_it_since_its_reload() {
+    use_variants(&[Variant::Aliased]);
     let yaml = with_store("name: store_csv, config: { path: /data }", "");
     let mut world = running_world(LdmsVersion::V45, &yaml);
     world.configure(read(&yaml.replace("/data", "/other")));

@@ -8,7 +8,7 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use super::rows_in;
 use crate::harness::clusters::TREE;
 use crate::harness::scenarios::{name, running_world};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a cluster whose three aggregators store what they collect.
@@ -51,6 +51,7 @@ fn aggregator_that_returns_without_its_policy_gets_no_producers_until_it_stores(
 
 #[test]
 fn aggregator_whose_policy_is_withheld_leaves_the_producers_to_the_others() {
+    use_variants(&[Variant::Peers]);
     let (mut world, aggregator) = (storing_group(&[]), name("agg-1"));
     world.history.expected_findings = [StoragePolicyCrashes::CODE].into();
     let fatal_policies = ["memory".to_owned()].into();
@@ -68,6 +69,7 @@ fn aggregator_whose_policy_is_withheld_leaves_the_producers_to_the_others() {
 
 #[test]
 fn search_without_samples_disables_no_healthy_policy() {
+    use_variants(&[Variant::Sets]);
     let (mut world, aggregator) = (storing_group(&["p1", "p2", "p3"]), name("agg-1"));
     world.history.expected_findings = [StoragePolicyCrashes::CODE].into();
     world.set_conditions(
@@ -87,6 +89,7 @@ fn search_without_samples_disables_no_healthy_policy() {
 
 #[test]
 fn rows_that_a_rejected_policy_loses_are_counted() {
+    use_variants(&[Variant::Sets]);
     let (mut world, top) = (running_world(LdmsVersion::V45, TREE), name("top"));
     let begin_us = world.now_us();
     world.refuse(&top, Verb::StrgpAdd);

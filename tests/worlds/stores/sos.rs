@@ -10,6 +10,7 @@ use super::sent_to_top;
 use crate::harness::clusters::{read, with_store};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{name, running_world};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::SECOND_US;
 
 fn sos(policy_keys: &str) -> String {
@@ -22,6 +23,7 @@ fn with_other_metrics(yaml: &str) -> String {
 
 #[test]
 fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() {
+    use_variants(&[Variant::Peers]);
     let changed = with_other_metrics(&sos(""));
     for version in [LdmsVersion::V45, LdmsVersion::Main] {
         let mut world = running_world(version, &sos(""));
@@ -52,6 +54,7 @@ fn changed_metrics_stay_critical_through_restarts_until_the_container_changes() 
 
 #[test]
 fn changed_metrics_are_no_problem_with_a_decomposition() {
+    use_variants(&[Variant::Peers]);
     let yaml = sos(", decomposition: /rows.json");
     let mut world = running_world(LdmsVersion::V45, &yaml);
     world.configure(read(&with_other_metrics(&yaml)));
@@ -62,6 +65,7 @@ fn changed_metrics_are_no_problem_with_a_decomposition() {
 
 #[test]
 fn changed_selection_of_metrics_is_predicted_and_reported() {
+    use_variants(&[Variant::Sets]);
     let [before, after] = [", metrics: [ MemFree ]", ", metrics: [ MemFree, Cached ]"].map(sos);
     let changes = predict_changes(read(&before), read(&after), None);
     assert_eq!((changes[0].loss, &changes[0].consequences[..]), (Loss::Data, &[Consequence::ColumnsKept][..]));
@@ -76,6 +80,7 @@ fn changed_selection_of_metrics_is_predicted_and_reported() {
 
 #[test]
 fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() {
+    use_variants(&[Variant::Peers]);
     let top = name("top");
     let mut world = running_world(LdmsVersion::V45, &sos(""));
     for _ in 0..5 {
@@ -101,6 +106,7 @@ fn aggregator_that_blocks_at_its_first_row_is_suspected_of_a_locked_container() 
 
 #[test]
 fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
+    use_variants(&[Variant::Aliased]);
     let mut world = running_world(LdmsVersion::V45, &sos(""));
     world.run_for(150 * SECOND_US);
     world.hang(&name("top"));
@@ -111,6 +117,7 @@ fn aggregator_that_hangs_after_storing_for_long_is_not_suspected() {
 
 #[test]
 fn nodes_with_one_component_id_are_a_warning_that_leaves_the_result_ok() {
+    use_variants(&[Variant::Sets]);
     let mut world = running_world(LdmsVersion::V45, &sos("").replace(", component_id: '[1-6]'", ""));
     assert_eq!(problems(&world), [problem(RowsUnidentified::CODE, "", "")]);
     assert_eq!(world.verdict().0, Verdict::Ok);
@@ -133,6 +140,7 @@ stores: { all: { daemons: top, plugin: store_sos, container: c, schema: vmstat }
 
 #[test]
 fn two_plugins_under_one_schema_are_reported_for_advertisers() {
+    use_variants(&[Variant::Sets]);
     let mut world = running_world(LdmsVersion::V45, SHARED_SCHEMA);
     assert_eq!(problems(&world), [problem(SchemaMismatch::CODE, "all on top", "node-[1-2]")]);
     assert_eq!(world.verdict().0, Verdict::Critical);
@@ -141,6 +149,7 @@ fn two_plugins_under_one_schema_are_reported_for_advertisers() {
 
 #[test]
 fn container_keeps_the_columns_of_the_sets_that_were_stored_while_others_were_refused() {
+    use_variants(&[Variant::Sets]);
     let (mut world, top) = (running_world(LdmsVersion::V45, SHARED_SCHEMA), name("top"));
     let stored = world.network.rows.last().unwrap().instance.clone();
     let yaml = if stored.ends_with("procstat") {

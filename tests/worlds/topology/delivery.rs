@@ -13,13 +13,14 @@ use super::{causes, reported_loss, rows};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 const AGGREGATORS: [&str; 3] = ["agg-1", "agg-2", "agg-3"];
 
 #[test]
 fn nodes_whose_updaters_have_stopped_are_late_and_their_loss_is_counted() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         assert!(rows(&world).values().all(|row| row.aggregator.is_some() && row.newest_age_s.is_some()));
@@ -43,6 +44,7 @@ fn nodes_whose_updaters_have_stopped_are_late_and_their_loss_is_counted() {
 
 #[test]
 fn samples_that_a_plugin_loses_are_counted() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         let begin_us = world.now_us();
@@ -59,6 +61,7 @@ fn samples_that_a_plugin_loses_are_counted() {
 
 #[test]
 fn updater_of_an_operator_is_not_taken_for_a_second_cluster() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         let begin_us = world.now_us();
@@ -83,6 +86,7 @@ fn updater_of_an_operator_is_not_taken_for_a_second_cluster() {
 
 #[test]
 fn events_of_a_node_include_its_moves() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         let begin_us = world.now_us();
@@ -97,6 +101,7 @@ fn events_of_a_node_include_its_moves() {
 
 #[test]
 fn node_that_moves_away_from_its_store_is_predicted_and_reported() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL[..3], || {
         let everything =
             r#"{ endpoints: "agg-[1-3]-ep", reconnect: 1s, updaters: [ { interval: 1s, offset: 400ms } ] }"#;

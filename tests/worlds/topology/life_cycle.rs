@@ -13,7 +13,7 @@ use crate::harness::faults::without;
 use crate::harness::invariants::LEFTOVERS;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_versions};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 fn without_node_6() -> Cluster {
@@ -24,6 +24,7 @@ fn without_node_6() -> Cluster {
 
 #[test]
 fn returned_aggregator_gets_its_own_producers_back_even_after_maestro_restarts() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         let owners = world.owners();
@@ -42,6 +43,7 @@ fn returned_aggregator_gets_its_own_producers_back_even_after_maestro_restarts()
 
 #[test]
 fn upgrade_moves_no_advertised_producer() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ADVERTISING, || {
         let mut world = converged_world(1, read(TREE));
         world.kill(&name("agg-1"));
@@ -58,6 +60,7 @@ fn upgrade_moves_no_advertised_producer() {
 
 #[test]
 fn removed_aggregator_hands_over_without_loss() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         let begin_us = world.now_us();
@@ -71,6 +74,7 @@ fn removed_aggregator_hands_over_without_loss() {
 
 #[test]
 fn removed_node_is_no_longer_collected() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         world.configure(without_node_6());
@@ -115,6 +119,7 @@ fn added_node_raises_no_alarm_at_any_interval() {
 
 #[test]
 fn node_that_returns_under_another_host_name_keeps_its_aggregator() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         let aggregator = rows(&world)[&name("node-3")].aggregator.clone();
@@ -132,6 +137,7 @@ fn node_that_returns_under_another_host_name_keeps_its_aggregator() {
 
 #[test]
 fn node_that_was_off_with_its_aggregator_is_soon_collected_again() {
+    use_versions(&[LdmsVersion::Main]);
     // A configured producer that connects to a host without power has to wait for TCP's backoff.
     in_each(&Variant::ADVERTISING, || {
         let mut world = converged_world(1, read(TREE));
@@ -155,6 +161,7 @@ fn node_that_was_off_with_its_aggregator_is_soon_collected_again() {
 
 #[test]
 fn hung_aggregator_that_becomes_a_sampler_is_collected_after_its_restart() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ALL, || {
         let mut world = converged_world(1, read(TREE));
         world.hang(&name("agg-3"));
@@ -193,6 +200,7 @@ fn advertising_samplers_are_balanced_by_data_rate() {
 
 #[test]
 fn sampler_of_4_4_is_collected_by_later_versions_or_reported_as_incompatible() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ALL[..3], || {
         let mut world = converged_world(1, read(TREE));
         world.kill(&name("node-6"));

@@ -8,7 +8,7 @@ use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::problems::problems;
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::{SECOND_US, World};
 use crate::stores::rows_in;
 
@@ -25,6 +25,7 @@ fn with_set_groups(yaml: &str) -> World {
 
 #[test]
 fn producers_with_set_groups_move_away_and_back() {
+    use_variants(&[Variant::Aliased]);
     let mut world = with_set_groups(TREE);
     let owners = world.owners();
     for step in [World::drain, World::undrain] {

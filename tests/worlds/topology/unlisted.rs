@@ -1,14 +1,14 @@
 //! Tests samplers that advertise themselves although the YAML file does not list them.
 
 use maestro::report::status::Verdict;
-use maestro::simulation::daemon::Conditions;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 use maestro::util::Name;
 
 use super::{causes, rows};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::without;
 use crate::harness::scenarios::{converged_world, name};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a world whose maestro has never known node-6 from the configuration, and the producer of node-6.
@@ -27,6 +27,7 @@ fn with_unlisted_node() -> (World, Name) {
 
 #[test]
 fn unlisted_sampler_is_listed_and_can_be_drained() {
+    use_versions(&[LdmsVersion::V45]);
     in_each(&Variant::ADVERTISING, || {
         let (mut world, producer) = with_unlisted_node();
         assert!(rows(&world)[&producer].aggregator.is_some());
@@ -42,6 +43,7 @@ fn unlisted_sampler_is_listed_and_can_be_drained() {
 
 #[test]
 fn status_says_that_the_aggregator_cannot_resolve_the_host_name() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ADVERTISING, || {
         let (mut world, producer) = with_unlisted_node();
         let owner = rows(&world)[&producer].aggregator.clone().unwrap();
@@ -58,6 +60,7 @@ fn status_says_that_the_aggregator_cannot_resolve_the_host_name() {
 
 #[test]
 fn unlisted_sampler_that_is_down_holds_up_no_drain() {
+    use_versions(&[LdmsVersion::Main]);
     in_each(&Variant::ADVERTISING, || {
         let (mut world, producer) = with_unlisted_node();
         world.kill(&name("node-6"));

@@ -6,6 +6,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Runs an action, and returns the code and the text of each event that the first level then logs.
@@ -20,6 +21,7 @@ fn logged(world: &mut World, action: impl FnOnce(&mut World)) -> Vec<(String, St
 
 #[test]
 fn drain_and_return_in_batches_are_one_action_each() {
+    use_variants(&[Variant::Advertise]);
     let shape = Shape { nodes: 18, interval_us: 5 * SECOND_US, ..SHAPE };
     let mut world = World::new(1, LdmsVersion::V45, read(&shape.yaml()));
     world.settings.max_handovers = 2;

@@ -12,6 +12,7 @@ use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds, run_seeds};
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::timeline::{Incident, Time, Timeline};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 12;
@@ -107,6 +108,7 @@ pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn drains_failures_and_returns_cost_what_the_manual_promises() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_lone_events);
 }
 
@@ -124,6 +126,7 @@ const MOVES: [(&str, FaultKind); 3] =
 
 #[test]
 fn maestro_fetches_the_pending_samples_before_it_exits() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&[0, 1, 2], |seed| {
         let (aggregator, event) = MOVES[seed as usize];
         let mut world = world_awaiting_a_tick(seed, aggregator, event);
@@ -138,6 +141,7 @@ fn maestro_fetches_the_pending_samples_before_it_exits() {
 
 #[test]
 fn new_maestro_fetches_the_samples_that_a_killed_one_left_pending() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_seeds(&[0, 1, 2, 3, 4, 5], |seed| {
         let (aggregator, event) = MOVES[seed as usize % 3];
         let mut world = world_awaiting_a_tick(seed, aggregator, event);
@@ -156,6 +160,7 @@ fn new_maestro_fetches_the_samples_that_a_killed_one_left_pending() {
 
 #[test]
 fn drain_that_ends_before_the_next_tick_costs_nothing() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&[0, 1, 2], |seed| {
         let mut world = SHAPE.world(seed);
         SHAPE.settle(&mut world, 6 * SECOND_US);
@@ -172,6 +177,7 @@ fn drain_that_ends_before_the_next_tick_costs_nothing() {
 
 #[test]
 fn restart_of_the_only_aggregator_stores_no_sample_twice() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_seeds(&[0, 1, 2, 3], |seed| {
         let shape = Shape { aggregators: 1, reconnect_s: [1, 120][seed as usize % 2], ..SHAPE };
         let aggregator = name(["agg-1", "top-1"][seed as usize / 2]);
@@ -190,6 +196,7 @@ fn restart_of_the_only_aggregator_stores_no_sample_twice() {
 
 #[test]
 fn hang_just_before_the_end_of_a_handover_stores_no_sample_twice() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_seeds(&[0, 1, 2], |seed| {
         let shape = Shape { levels: 3, tops: 2, ..SHAPE };
         let handing_over = || {
@@ -220,6 +227,7 @@ fn hang_just_before_the_end_of_a_handover_stores_no_sample_twice() {
 
 #[test]
 fn hang_after_the_first_sample_of_a_move_stores_no_sample_twice() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_seeds(&[0, 1], |seed| {
         let shape = Shape { tops: 2, interval_us: 60 * SECOND_US, ..SHAPE };
         let mut world = shape.world(seed);

@@ -8,13 +8,14 @@ use maestro::report::status::Verdict;
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
-use crate::harness::variants::{Variant, not_in};
+use crate::harness::variants::{Variant, not_in, use_variants};
 use crate::harness::world::SECOND_US;
 
 const FAST: Shape = Shape { interval_us: SECOND_US, ..SHAPE };
 
 #[test]
 fn aggregator_that_is_added_again_loses_the_producers_that_were_removed_meanwhile() {
+    use_variants(&[Variant::Peers]);
     not_in(&Variant::ADVERTISING, "it deletes a producer, which is impossible for an advertised one");
     for (is_hung, restarts_maestro) in [(true, false), (true, true), (false, true)] {
         let mut world = FAST.world(1);
@@ -44,6 +45,7 @@ fn aggregator_that_is_added_again_loses_the_producers_that_were_removed_meanwhil
 
 #[test]
 fn removed_aggregator_is_forgotten_after_a_month() {
+    use_variants(&[Variant::Sets]);
     let mut world = FAST.world(1);
     FAST.settle(&mut world, 0);
     world.configure(read(&Shape { aggregators: 2, ..FAST }.yaml()));
@@ -57,6 +59,7 @@ fn removed_aggregator_is_forgotten_after_a_month() {
 
 #[test]
 fn advertised_producers_are_replaced_by_peers_even_without_a_checkpoint() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "it switches between the two kinds itself");
     let shape = Shape { aggregators: 1, advertises: true, ..FAST };
     let mut world = shape.world(1);
@@ -76,6 +79,7 @@ fn advertised_producers_are_replaced_by_peers_even_without_a_checkpoint() {
 
 #[test]
 fn paused_aggregator_that_stores_what_another_has_taken_over_is_a_warning() {
+    use_variants(&[Variant::Advertise]);
     let shape = Shape { tops: 3, ..FAST };
     let mut world = shape.world(1);
     shape.settle(&mut world, 0);
@@ -93,6 +97,7 @@ fn paused_aggregator_that_stores_what_another_has_taken_over_is_a_warning() {
 
 #[test]
 fn standbys_are_stopped_when_their_group_gets_a_subscription() {
+    use_variants(&[Variant::Aliased]);
     let mut world = FAST.world(1);
     world.settings.standby = true;
     FAST.settle(&mut world, 0);

@@ -7,6 +7,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// Returns the YAML of a cluster whose first level subscribes to a stream.
@@ -16,6 +17,7 @@ pub(super) fn with_subscription(shape: Shape) -> String {
 
 #[test]
 fn handover_in_a_group_with_subscriptions_is_short_and_loses_no_sample() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     let shape = Shape { interval_us: SECOND_US, ..SHAPE };
     for seed in 0..5 {
         let mut world = World::new(seed, LdmsVersion::V45, read(&with_subscription(shape)));

@@ -16,7 +16,7 @@ use crate::harness::random_worlds::VERSIONS;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::timeline::{Incident, Time, Timeline};
-use crate::harness::variants::Variant;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 14;
@@ -227,5 +227,6 @@ pub(crate) fn judge_two_faults(timeline: &Timeline) -> Judgement {
 
 #[test]
 fn two_faults_cost_no_more_than_the_manual_promises() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_two_faults).assert_mostly_limited();
 }

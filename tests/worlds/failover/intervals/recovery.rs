@@ -14,6 +14,7 @@ use crate::harness::open_defects::tolerate;
 use crate::harness::scenarios::name;
 use crate::harness::seeds::run_seeds;
 use crate::harness::shape::{SHAPE, Shape, names};
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 use crate::regressions::open;
 
@@ -23,6 +24,7 @@ fn numbers(count: u64) -> Vec<u64> {
 
 #[test]
 fn aggregator_that_hangs_while_it_is_handed_over_costs_no_more_than_another_hang() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     run_seeds(&numbers(4), |seed| {
         let shape = Shape { nodes: 4, aggregators: 2, tops: 2, interval_us: SECOND_US, ..SHAPE };
         let mut world = shape.world(seed);
@@ -42,6 +44,7 @@ fn aggregator_that_hangs_while_it_is_handed_over_costs_no_more_than_another_hang
 
 #[test]
 fn unresponsive_aggregator_between_two_slow_fetches_costs_at_most_one_sample() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&numbers(4), |seed| {
         let shape = Shape { interval_us: [5, 20][seed as usize % 2] * SECOND_US, reconnect_s: 20, ..SHAPE };
         let fault = [FaultKind::Hanging, FaultKind::WithoutPower][seed as usize / 2];
@@ -57,6 +60,7 @@ fn unresponsive_aggregator_between_two_slow_fetches_costs_at_most_one_sample() {
 
 #[test]
 fn unreachable_aggregator_stays_connected_while_it_delivers_and_costs_no_sample_when_it_hangs_later() {
+    use_variants(&[Variant::Sets]);
     let mut world = SHAPE.world(0);
     SHAPE.settle(&mut world, 2 * SECOND_US);
     let begin_us = world.now_us();
@@ -70,6 +74,7 @@ fn unreachable_aggregator_stays_connected_while_it_delivers_and_costs_no_sample_
 
 #[test]
 fn restarted_node_loses_none_of_the_samples_that_it_takes() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_seeds(&numbers(6), |seed| {
         let shape = Shape { interval_us: 10 * SECOND_US, reconnect_s: [2, 120][seed as usize % 2], ..SHAPE };
         let mut world = shape.world(seed);
@@ -83,6 +88,7 @@ fn restarted_node_loses_none_of_the_samples_that_it_takes() {
 
 #[test]
 fn restarted_node_of_another_instance_loses_no_sample() {
+    use_variants(&[Variant::Peers]);
     let mut world = SHAPE.world(0);
     world.start_instances(3);
     SHAPE.settle(&mut world, 2 * SECOND_US);
@@ -96,6 +102,7 @@ fn restarted_node_of_another_instance_loses_no_sample() {
 
 #[test]
 fn restarted_node_that_advertises_itself_loses_no_sample() {
+    use_variants(&[Variant::Peers]);
     let mut world = Shape { advertises: true, ..SHAPE }.world(1);
     SHAPE.settle(&mut world, 2 * SECOND_US);
     world.kill(&name("node-1"));
@@ -106,6 +113,7 @@ fn restarted_node_that_advertises_itself_loses_no_sample() {
 
 #[test]
 fn restart_of_the_only_aggregator_between_two_samples_loses_nothing() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&numbers(3), |seed| {
         let shape = Shape { aggregators: 1, reconnect_s: [1, 120][seed as usize % 2], ..SHAPE };
         let mut world = shape.world(seed);
@@ -120,6 +128,7 @@ fn restart_of_the_only_aggregator_between_two_samples_loses_nothing() {
 
 #[test]
 fn nodes_that_boot_together_share_their_temporary_updaters() {
+    use_variants(&[Variant::Sets]);
     let shape = Shape { nodes: 40, reconnect_s: 20, ..SHAPE };
     let mut world = shape.world(1);
     shape.settle(&mut world, 2 * SECOND_US);
@@ -151,6 +160,7 @@ fn nodes_that_boot_together_share_their_temporary_updaters() {
 
 #[test]
 fn failover_reaches_the_stores_on_every_branch_of_a_diamond() {
+    use_variants(&[Variant::Sets]);
     // `join` collects from `mid-b` and from `mid-c`. `top-1` collects from `mid-a` only.
     let levels = [
         ("agg-[1-2]", "node-[1-6]"),
@@ -183,6 +193,7 @@ plugins: {{ meminfo: {{ interval: 20s }} }}\n",
 
 #[test]
 fn advertisers_do_not_wait_for_their_reconnect_interval_when_the_whole_site_restarts() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&numbers(4), |seed| {
         let shape = Shape { advertises: true, reconnect_s: 120, ..SHAPE };
         let mut world = shape.world(seed);
@@ -203,6 +214,7 @@ fn advertisers_do_not_wait_for_their_reconnect_interval_when_the_whole_site_rest
 
 #[test]
 fn node_that_is_power_cycled_is_collected_before_its_reconnect_interval_has_passed() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     run_seeds(&numbers(3), |seed| {
         let shape = Shape { interval_us: SECOND_US, reconnect_s: 120, ..SHAPE };
         let mut world = shape.world(seed);
@@ -217,6 +229,7 @@ fn node_that_is_power_cycled_is_collected_before_its_reconnect_interval_has_pass
 
 #[test]
 fn new_owner_that_stops_responding_at_the_end_of_a_handover_costs_no_more_than_another_hang() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     tolerate(Rule::LostBeyondCeiling, ", 1 too many", open::moves::hang_at_the_end_of_a_handover_costs_four_samples);
     hang_at_the_end_of_a_handover();
 }
@@ -242,6 +255,7 @@ pub(crate) fn hang_at_the_end_of_a_handover() {
 
 #[test]
 fn node_that_restarts_while_maestro_is_down_loses_no_sample_once_it_is_configured() {
+    use_variants(&[Variant::Sets]);
     let mut world = SHAPE.world(1);
     SHAPE.settle(&mut world, SECOND_US);
     world.stop_maestro();
@@ -254,6 +268,7 @@ fn node_that_restarts_while_maestro_is_down_loses_no_sample_once_it_is_configure
 
 #[test]
 fn node_that_restarts_with_maestro_does_not_make_a_running_site_look_like_a_starting_one() {
+    use_variants(&[Variant::Advertise]);
     let shape = Shape { interval_us: 60 * SECOND_US, ..SHAPE };
     let mut world = shape.world(1);
     shape.settle(&mut world, 5 * SECOND_US);
@@ -271,6 +286,7 @@ fn node_that_restarts_with_maestro_does_not_make_a_running_site_look_like_a_star
 
 #[test]
 fn node_that_restarts_between_two_samples_loses_one_at_an_interval_of_a_second() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_seeds(&numbers(8), |seed| {
         let shape = Shape { interval_us: SECOND_US, reconnect_s: [1, 20][seed as usize % 2], ..SHAPE };
         let mut world = shape.world(seed);
@@ -284,6 +300,7 @@ fn node_that_restarts_between_two_samples_loses_one_at_an_interval_of_a_second()
 
 #[test]
 fn nodes_that_boot_together_get_one_temporary_updater_per_second_and_aggregator() {
+    use_variants(&[Variant::Peers]);
     let shape = Shape { nodes: 120, interval_us: SECOND_US, ..SHAPE };
     let mut world = shape.world(1);
     shape.settle(&mut world, 0);
@@ -306,6 +323,7 @@ fn nodes_that_boot_together_get_one_temporary_updater_per_second_and_aggregator(
 
 #[test]
 fn aggregator_that_restarts_while_maestro_is_down_loses_no_sample_that_is_still_on_offer() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_seeds(&numbers(6), |seed| {
         let shape = Shape { advertises: true, interval_us: 5 * SECOND_US, reconnect_s: 20, ..SHAPE };
         let mut world = shape.world(seed);

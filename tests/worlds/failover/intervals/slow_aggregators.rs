@@ -1,14 +1,18 @@
 //! An aggregator that is only slow keeps its producers, and one that keeps failing waits longer each time.
 
 use maestro::report::catalog::events::failover::{AggregatorFailed, AggregatorUp, Rejoin};
+use maestro::simulation::daemon::LdmsVersion;
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
 use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::variants::{Variant, use_variants, use_versions};
 use crate::harness::world::{MS_US, SECOND_US};
 
 #[test]
 fn slow_aggregator_keeps_its_producers_if_only_some_of_its_sets_are_sampled_often() {
+    use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
+    use_versions(&[LdmsVersion::V45, LdmsVersion::Main]);
     let cluster = read(&TREE.replace("loadavg, interval: 1s", "loadavg, interval: 5s"));
     for seed in 0..6 {
         let mut world = converged_world(seed, cluster.clone());
@@ -26,6 +30,7 @@ fn slow_aggregator_keeps_its_producers_if_only_some_of_its_sets_are_sampled_ofte
 
 #[test]
 fn slow_aggregator_keeps_its_producers_if_no_sample_is_due_while_it_is_silent() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     for seed in 0..3 {
         let mut world = SHAPE.world(seed);
         SHAPE.settle(&mut world, (2 + 5 * seed) * SECOND_US);
@@ -39,6 +44,7 @@ fn slow_aggregator_keeps_its_producers_if_no_sample_is_due_while_it_is_silent() 
 
 #[test]
 fn hang_between_two_slow_fetches_is_detected_without_waiting_for_the_next() {
+    use_variants(&[Variant::Advertise]);
     let mut world = SHAPE.world(1);
     SHAPE.settle(&mut world, 2 * SECOND_US);
     world.hang(&name("agg-1"));
@@ -49,6 +55,7 @@ fn hang_between_two_slow_fetches_is_detected_without_waiting_for_the_next() {
 
 #[test]
 fn aggregator_that_keeps_hanging_waits_longer_each_time() {
+    use_variants(&[Variant::Sets]);
     let shape = Shape { interval_us: SECOND_US, ..SHAPE };
     let mut world = shape.world(1);
     shape.settle(&mut world, 0);

@@ -7,7 +7,7 @@ use maestro::simulation::daemon::Conditions;
 
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
-use crate::harness::variants::{Variant, as_written, not_in};
+use crate::harness::variants::{Variant, as_written, not_in, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 const FAST: Shape = Shape { interval_us: SECOND_US, ..SHAPE };
@@ -38,6 +38,7 @@ fn producer_that_its_new_owner_cannot_connect_to_moves_on() {
 
 #[test]
 fn producer_that_its_new_owner_refuses_to_start_moves_on() {
+    use_variants(&[Variant::Sets]);
     let mut world = settled(FAST);
     let [refusing, failing] = ["node-2/meminfo", "node-6/meminfo"].map(|set| world.holder_of("agg-[1-3]", set));
     world.refuse(&refusing, Verb::PrdcrStartRegex);
@@ -50,6 +51,7 @@ fn producer_that_its_new_owner_refuses_to_start_moves_on() {
 
 #[test]
 fn each_aggregator_is_tried_once_with_backoff_if_none_can_connect() {
+    use_variants(&[Variant::Sets]);
     not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
     let mut world = settled(Shape { aggregators: 6, ..FAST });
     world.network.deaf.insert("node-6".to_owned());
@@ -64,6 +66,7 @@ fn each_aggregator_is_tried_once_with_backoff_if_none_can_connect() {
 
 #[test]
 fn failover_whose_samples_never_arrive_is_reported_as_incomplete() {
+    use_variants(&[Variant::Aliased]);
     let mut world = settled(FAST);
     world.pause_daemons(Some(&name("top-1")));
     world.hang(&name("agg-3"));
@@ -77,6 +80,7 @@ fn failover_whose_samples_never_arrive_is_reported_as_incomplete() {
 
 #[test]
 fn fault_downstream_moves_no_producer_and_delays_the_end_of_the_failover() {
+    use_variants(&[Variant::Peers]);
     let mut world = settled(FAST);
     let failed_us = world.now_us();
     // The paused aggregator keeps its connection to the hung one, and rejects the sets of the new owners.

@@ -8,7 +8,7 @@ use crate::harness::clusters::{edited, read};
 use crate::harness::scenarios::{name, sent};
 use crate::harness::seeds::run_seeds;
 use crate::harness::shape::{SHAPE, Shape, names};
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const EVERY_5_S: Shape = Shape { aggregators: 2, interval_us: 5 * SECOND_US, ..SHAPE };
@@ -32,6 +32,7 @@ fn costs(world: &World, shape: Shape, begin_us: u64) -> Vec<String> {
 
 #[test]
 fn moves_beside_a_node_that_is_down_are_exact() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     run_seeds(&Vec::from_iter(0..8), |seed| {
         let shape =
             Shape { interval_us: [5, 10][seed as usize % 2] * SECOND_US, levels: 2 + seed as usize / 4, ..EVERY_5_S };
@@ -111,6 +112,7 @@ fn undrains_in_quick_succession_disconnect_nothing() {
 
 #[test]
 fn handover_outlasts_the_silence_of_the_downstream_group() {
+    use_variants(&[Variant::Advertise]);
     let mut world = EVERY_5_S.world(1);
     EVERY_5_S.settle(&mut world, SECOND_US);
     world.hang(&name("agg-1"));
@@ -128,6 +130,7 @@ fn handover_outlasts_the_silence_of_the_downstream_group() {
 
 #[test]
 fn plugin_is_not_unloaded_while_a_temporary_updater_fetches_its_set() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&Vec::from_iter(0..4), |seed| {
         let shape = Shape { levels: 1 + seed as usize % 2, tops: 2, ..EVERY_5_S };
         let mut world = World::new(seed, LdmsVersion::Main, read(&shape.yaml()));

@@ -19,7 +19,7 @@ use crate::harness::replay::{Scenario, without_each};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::timeline::VersionText;
-use crate::harness::variants::Variant;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// Jobs start during this number of intervals.
@@ -97,6 +97,7 @@ fn draw(seed: u64) -> ChangedSite {
 
 #[test]
 fn status_agrees_with_the_stored_rows() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_random_worlds(CHANGES.len(), draw, judge_truth);
 }
 

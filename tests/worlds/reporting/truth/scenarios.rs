@@ -11,7 +11,7 @@ use super::changes::Change;
 use super::site::{Site, YAML, nodes};
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, in_each};
+use crate::harness::variants::{Variant, in_each, use_variants};
 use crate::harness::world::MS_US;
 
 fn running(yaml: &str) -> Site {
@@ -23,6 +23,7 @@ fn running(yaml: &str) -> Site {
 
 #[test]
 fn jobs_cause_no_events_no_writes_and_no_moves() {
+    use_variants(&[Variant::Sets]);
     let mut site = Site::new(1, LdmsVersion::V45, YAML);
     site.world.settings.rebalance = Rebalance::Sets;
     site.world.start_instances(3);
@@ -61,6 +62,7 @@ fn sampler_that_was_split_earlier_delivers_its_jobs_and_forgets_them() {
 
 #[test]
 fn node_without_sets_does_not_hide_the_loss_of_the_others() {
+    use_variants(&[Variant::Sets]);
     let mut site = Site::new(1, LdmsVersion::V45, &YAML.replace("\"node-[1-6]\", plugins", "node-6, plugins"));
     let refusing_plugins = ["meminfo", "loadavg", "vmstat"].map(str::to_owned).into();
     site.world.set_conditions(&name("node-3"), Conditions { refusing_plugins, ..Conditions::default() });
@@ -75,6 +77,7 @@ fn node_without_sets_does_not_hide_the_loss_of_the_others() {
 
 #[test]
 fn policy_that_only_a_future_job_can_match_is_not_verified_for_those_nodes() {
+    use_variants(&[Variant::Sets]);
     let yaml = YAML.replace("\"node-[1-6]\", plugins", "node-6, plugins").replace("schema: progress, ", "");
     let mut site = running(&(yaml + "  solver: { schema: solver, daemons: top, plugin: csv, container: all }\n"));
     let reported = site.world.history.reported::<NotVerified>();
@@ -87,6 +90,7 @@ fn policy_that_only_a_future_job_can_match_is_not_verified_for_those_nodes() {
 
 #[test]
 fn restart_that_changes_the_columns_of_a_file_is_logged_with_the_old_ones() {
+    use_variants(&[Variant::Aliased]);
     let mut site = running(YAML);
     site.apply(Change::Image(6, NodeImage { added_metrics: 0, revision: 1 }));
     site.run(20);

@@ -17,7 +17,7 @@ use crate::harness::replay::{Scenario, without_each};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds};
 use crate::harness::timeline::VersionText;
-use crate::harness::variants::Variant;
+use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
 /// The number of metric sets of the periodic plugins.
@@ -67,11 +67,13 @@ fn draw(seed: u64) -> StrainedSite {
 
 #[test]
 fn steady_losses_are_reported_as_the_rows_show_them() {
+    use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(12, draw, judge_steady_loss);
 }
 
 #[test]
 fn store_that_blocks_its_aggregator_is_reported_as_a_steady_loss() {
+    use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
     for (latencies, interval_s, percent) in [(211, 20, 171), (1, 10, 200)] {
         let (version, variant, strain) = (LdmsVersion::V45, Variant::choose(latencies), Strain::SlowStore(percent));
         let scenario = StrainedSite { version, variant, latencies, interval_s, strain, jobs: Vec::new() };
@@ -191,6 +193,7 @@ fn running(yaml: &str) -> Site {
 
 #[test]
 fn loss_on_the_first_level_is_not_blamed_on_the_second() {
+    use_variants(&[Variant::Advertise]);
     let mut site = running(YAML);
     let aggregator = site.world.holder_of("agg-[1-3]", "node-1/meminfo");
     let sets = site.world.sets_on(&aggregator).len() as u64;
@@ -203,6 +206,7 @@ fn loss_on_the_first_level_is_not_blamed_on_the_second() {
 
 #[test]
 fn updaters_that_are_faster_or_slower_than_their_samplers_raise_nothing() {
+    use_variants(&[Variant::Aliased]);
     let overlapping = "{ interval: 2s, offset: 200ms }, { interval: 2s, offset: 200ms }";
     let two_expressions = "{ interval: 2s, offset: 200ms, sets: [ 'node', '/' ] }";
     for first_level in
@@ -216,6 +220,7 @@ fn updaters_that_are_faster_or_slower_than_their_samplers_raise_nothing() {
 
 #[test]
 fn plugins_that_stop_one_after_another_are_no_steady_loss() {
+    use_variants(&[Variant::Advertise]);
     let mut site = running(YAML);
     for node in nodes() {
         site.world.set_conditions(
