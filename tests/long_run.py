@@ -22,7 +22,7 @@ PROFILE = ["--locked", "--profile", "long-run"]
 CHECK_MUTATIONS = ["tests/noticed.py", "--check"]
 VARIANTS = ["peers", "advertise", "aliased", "sets"]
 # The classes of tests/worlds/harness/judgement.rs, the worst first, and one for the failures of all other checks.
-CLASSES = ["Safety", "Recovery", "PromisedCost", "Efficiency", "Other"]
+CLASSES = ["Safety", "Recovery", "PromisedCost", "Other"]
 WORLD_TIMEOUT_S = 300
 # A smaller sample says little about the share of failures that had a loss limit.
 MIN_COUNTED_FAILURES = 100
@@ -32,7 +32,7 @@ def functions(directory):
     """Yields the module path, the name and the text of each test function."""
     for path in sorted(Path(directory).rglob("*.rs")):
         module = [part for part in path.relative_to(directory).with_suffix("").parts if part != "mod"]
-        for found in re.finditer(r"^( *)#\[test\]\n *fn (\w+).*?^\1}", path.read_text(), re.MULTILINE | re.DOTALL):
+        for found in re.finditer(r"^( *)#\[test\]\n *(?:pub\(crate\) )?fn (\w+).*?^\1}", path.read_text(), re.MULTILINE | re.DOTALL):
             yield module, found[2], found[0]
 
 
@@ -91,7 +91,7 @@ class LongRun:
 
     def slow_checks(self, seed):
         for variant in VARIANTS:
-            self.cargo_test({"MAESTRO_SIMULATION_VARIANT": variant}, [*PROFILE, "--test", "worlds"])
+            self.cargo_test({"MAESTRO_SIMULATION_VARIANT": variant}, [*PROFILE, "--test", "worlds"], ["--skip", "totals"])
         # Optimizing these targets would take longer than running them.
         tests = itertools.chain(*map(functions, ["src", "tests/daemons", "tests/files"]))
         properties = [name for _, name, text in tests if is_property(text)]

@@ -1,4 +1,4 @@
-//! Tests the harness itself: it notices planted harm, and turns a failing scenario into a short test.
+//! Tests the harness itself: it notices planted harm, and turns a failing scenario into a short file.
 
 use maestro::ldmsd::{Command, Verb};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
@@ -9,10 +9,10 @@ use crate::harness::judgement::{Class, Judgement, Rule};
 use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::loss_table::Event;
 use crate::harness::random_worlds::Draft;
-use crate::harness::replay::{as_test, shrink};
+use crate::harness::replay::{as_file, shrink, split_file};
 use crate::harness::scenario_text::{from_text, to_text};
 use crate::harness::scenarios::{converged_on, name};
-use crate::harness::shape::{SHAPE, Shape};
+use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::timeline::{Incident, Time, Timeline};
 use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
@@ -61,7 +61,7 @@ fn row_that_is_fetched_but_not_stored_is_lost() {
 #[test]
 fn hang_may_cost_only_the_cell_of_the_table() {
     as_written("the planted harm names daemons");
-    // The table allows no loss at this interval, and the ceiling one sample.
+    // The table allows no loss at this interval.
     let shape = Shape { interval_us: 10 * SECOND_US, ..SHAPE };
     for is_planted in [false, true] {
         let mut world = shape.world(1);
@@ -74,6 +74,53 @@ fn hang_may_cost_only_the_cell_of_the_table() {
         }
         world.run_for(40 * SECOND_US);
         assert_eq!(judged(world).worst(), is_planted.then_some(Rule::LostBeyondTable));
+    }
+}
+
+#[test]
+fn handover_beside_a_slow_aggregator_may_cost_what_the_manual_states() {
+    for (dropped_s, broken) in [(2, None), (3, Some(Rule::LostBeyondTable))] {
+        let mut world = healthy_world();
+        world.slow_down(&name("agg-3"), 100 * MS_US);
+        world.drain(&name("agg-1"));
+        drop_rows(&mut world, dropped_s * SECOND_US);
+        world.run_for(40 * SECOND_US);
+        // The planted loss also hits the sets that stay.
+        let failures = judged(world).failures.into_iter().filter(|failure| failure.rule != Rule::LostWithoutCause);
+        assert_eq!(failures.map(|failure| failure.rule).find(|rule| rule.class() == Class::PromisedCost), broken);
+    }
+}
+
+#[test]
+fn gap_after_several_events_is_limited_only_by_the_ceiling() {
+    for (dropped_s, is_beyond) in [(20, false), (90, true)] {
+        let mut world = healthy_world();
+        world.kill(&name("agg-1"));
+        world.hang(&name("agg-2"));
+        drop_rows(&mut world, dropped_s * SECOND_US);
+        world.run_for(30 * SECOND_US);
+        let judgement = judged(world);
+        assert_eq!(judgement.breaks(Rule::LostBeyondCeiling), is_beyond);
+        assert!(!judgement.breaks(Rule::LostBeyondTable), "{:#?}", judgement.lines());
+    }
+}
+
+#[test]
+fn rules_depend_on_the_number_of_events_and_on_the_version() {
+    as_written("the rules are the same in all variants");
+    let rules = [Rule::RepeatedCommand, Rule::MemoryGrows, Rule::WrongState, Rule::FalseAlarm, Rule::NeedlessStop];
+    for (version, interval_ms, crashes, hard) in [
+        (LdmsVersion::V45, 1_000, 0, 5),
+        (LdmsVersion::Main, 250, 1, 5),
+        (LdmsVersion::V45, 1_000, 2, 4),
+        (LdmsVersion::Main, 1_000, 2, 3),
+        (LdmsVersion::V45, 250, 2, 3),
+    ] {
+        let mut world = converged_on(version, 1, read(&Shape { interval_us: interval_ms * MS_US, ..SHAPE }.yaml()));
+        names("agg", crashes).iter().for_each(|aggregator| world.kill(aggregator));
+        rules.iter().for_each(|rule| world.violation(*rule, "planted".to_owned()));
+        let broken = Vec::from_iter(world.judge_without_routes().failures.iter().map(|failure| failure.rule));
+        assert_eq!(broken, rules[..hard], "{crashes} crashes on {version:?} at {interval_ms} ms");
     }
 }
 
@@ -104,7 +151,6 @@ fn aggregator_that_cannot_take_over_fails_the_recovery() {
 #[test]
 fn all_classes_are_judged_and_the_worst_comes_first() {
     let mut world = healthy_world();
-    world.violation(Rule::NeedlessStop, "planted".to_owned());
     drop_rows(&mut world, SECOND_US);
     world.run_for(30 * SECOND_US);
     world.recover(100 * SECOND_US);
@@ -113,7 +159,7 @@ fn all_classes_are_judged_and_the_worst_comes_first() {
 
     let judgement = world.judge();
     let line_of = |class: Class| judgement.lines().iter().position(|line| line.starts_with(&format!("[{class:?}")));
-    let lines = [Class::Safety, Class::Recovery, Class::PromisedCost, Class::Efficiency].map(line_of);
+    let lines = [Class::Safety, Class::Recovery, Class::PromisedCost].map(line_of);
     assert!(lines[0] == Some(0) && lines.is_sorted(), "{:#?}", judgement.lines());
 }
 
@@ -135,7 +181,7 @@ fn faults_do_not_depend_on_the_traffic() {
 }
 
 #[test]
-fn failing_scenario_shrinks_to_a_test_with_the_faults_that_matter() {
+fn failing_scenario_shrinks_to_a_file_with_the_faults_that_matter() {
     use_variants(&[Variant::Advertise]);
     let on = |daemons: &[&str]| daemons.iter().copied().map(name).collect();
     let mut timeline = Timeline::new(1, LdmsVersion::V45, Layout::Tree);
@@ -153,12 +199,13 @@ fn failing_scenario_shrinks_to_a_test_with_the_faults_that_matter() {
         world.judge_without_routes()
     };
 
-    let test = as_test(&shrink(timeline, Rule::DaemonCrashed, forbids_restarts_of_top), "judge");
+    let file = as_file(&shrink(timeline, Rule::DaemonCrashed, forbids_restarts_of_top), "timeline");
 
-    let text = test.split_once("r#\"").unwrap().1.split_once("\"#").unwrap().0;
+    let (judge, text) = split_file(&file);
+    assert_eq!(judge, "timeline");
     let pasted: Timeline = from_text(text);
     assert!(forbids_restarts_of_top(&pasted).breaks(Rule::DaemonCrashed));
-    assert!(pasted.slow.is_empty(), "{test}");
+    assert!(pasted.slow.is_empty(), "{file}");
     assert_eq!(to_text(&pasted.faults), "- { at: 8.000001, until: 9.0, fault: Dead, on: [top] }\n");
 }
 

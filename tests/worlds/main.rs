@@ -1,7 +1,7 @@
 //! Tests the control loop against simulated daemons on a virtual clock. Each simulation is called a world. The scenario
 //! of a random world is drawn from a seed before the world runs.
 //!
-//! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --test worlds` runs more seeds than the default.
+//! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --profile long-run --test worlds random` runs more seeds.
 //! - `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` runs one seed and prints a trace.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
 #![allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "small numbers")]
@@ -22,6 +22,7 @@ mod reporting;
 mod simulator;
 mod stores;
 mod topology;
+mod totals;
 mod wait_log;
 
 /// The large worlds spend a third of their time in the allocator of the C library.

@@ -2,10 +2,10 @@
 
 mod heavy_samplers;
 mod large_site;
-mod moves;
+pub(crate) mod moves;
 mod offsets;
 mod silences;
-mod starts;
+pub(crate) mod starts;
 
 use std::collections::BTreeMap;
 

@@ -26,7 +26,7 @@ fn draw(seed: u64) -> Timeline {
 }
 
 #[test]
-fn random_moves_in_a_busy_cluster_keep_the_loss_table() {
+pub(crate) fn random_moves_in_a_busy_cluster_keep_the_loss_table() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
-    let _ = run_random_worlds(24, draw, judge_timeline);
+    run_random_worlds(24, draw, judge_timeline);
 }

@@ -37,7 +37,7 @@ enum Origin {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Start {
+pub(crate) struct Start {
     shape: Shape,
     #[serde(with = "VersionText")]
     version: LdmsVersion,
@@ -107,7 +107,7 @@ fn healthy_world(start: &Start) -> World {
     world
 }
 
-fn judge_start(start: &Start) -> Judgement {
+pub(crate) fn judge_start(start: &Start) -> Judgement {
     let mut world = healthy_world(start);
     let interval_us = start.shape.interval_us;
     world.run_to_phase(interval_us, start.phase.us);
@@ -143,9 +143,9 @@ fn judge_start(start: &Start) -> Judgement {
 }
 
 #[test]
-fn random_starts_beside_a_healthy_cluster_do_no_harm() {
+pub(crate) fn random_starts_beside_a_healthy_cluster_do_no_harm() {
     use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
-    let _ = run_random_worlds(48, draw, judge_start);
+    run_random_worlds(48, draw, judge_start);
 }
 
 #[test]

@@ -124,6 +124,6 @@ fn draw(seed: u64) -> GeneratedFiles {
 }
 
 #[test]
-fn daemons_start_from_files_in_the_state_that_maestro_wants() {
+pub(crate) fn daemons_start_from_files_in_the_state_that_maestro_wants() {
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_generated_files);
 }

@@ -266,7 +266,7 @@ pub(crate) fn judge_edit(edit: &CombinedEdit) -> Judgement {
 }
 
 #[test]
-fn combined_changes_lose_what_is_predicted() {
+pub(crate) fn combined_changes_lose_what_is_predicted() {
     use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     let draw = |seed| {
         let changes = Dice::new(seed).sample(subsequence(EDITS.map(<[_]>::to_vec).to_vec(), 1..=4));

@@ -10,13 +10,11 @@ use maestro::util::Name;
 use crate::harness::clusters::generated;
 use crate::harness::faults::FaultKind;
 use crate::harness::judgement::{Judgement, Rule};
-use crate::harness::open_defects::tolerate;
 use crate::harness::random_worlds::Draft;
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::{Incident, Time, Timeline};
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
-use crate::regressions::open;
 
 /// Each world has one drain and three aggregator failures, so a few seeds are enough.
 const DEFAULT_SEED_COUNT: usize = 6;
@@ -100,11 +98,8 @@ pub(crate) fn judge_plans(timeline: &Timeline) -> Judgement {
 }
 
 #[test]
-fn producers_of_a_failed_aggregator_move_as_predicted() {
+pub(crate) fn producers_of_a_failed_aggregator_move_as_predicted() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
-    for excess in [", 1 too many", ", 2 too many"] {
-        tolerate(Rule::LostBeyondCeiling, excess, open::moves::drain_upstream_of_a_slow_aggregator_loses_nothing);
-    }
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_plans);
 }
 

@@ -330,7 +330,7 @@ fn draw(
 }
 
 #[test]
-fn takeover_of_two_levels_is_predicted() {
+pub(crate) fn takeover_of_two_levels_is_predicted() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     let config = |dice: &mut Dice| Configuration::Edited(dice.sample(subsequence(EDITS.to_vec(), 0..4)));
     let draw = |seed| draw(seed, Variant::choose(seed), &LdmsVersion::ALL, config);
@@ -338,7 +338,7 @@ fn takeover_of_two_levels_is_predicted() {
 }
 
 #[test]
-fn takeover_with_any_settings_is_predicted() {
+pub(crate) fn takeover_with_any_settings_is_predicted() {
     let config = |dice: &mut Dice| Configuration::Drawn(Box::new(dice.sample(variant())));
     // The configurations are drawn with and without advertisers.
     let draw = |seed| draw(seed, Variant::Peers, &[LdmsVersion::V44, LdmsVersion::V45], config);

@@ -319,7 +319,7 @@ fn default_quota_of_a_daemon_is_left_unchanged() {
 }
 
 #[test]
-fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
+pub(crate) fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     let clusters = [
         Layout::Generated(12, 3, 1),

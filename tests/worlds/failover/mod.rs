@@ -1,13 +1,13 @@
 //! Aggregators and samplers fail and return. The samples that are lost stay within the documented bounds.
 
 mod downstream_evidence;
-mod hangs;
+pub(crate) mod hangs;
 pub(crate) mod intervals;
 pub(crate) mod loss_estimates;
 mod partitions;
 mod pushes;
-mod random_faults;
+pub(crate) mod random_faults;
 mod readiness;
-mod restarts;
+pub(crate) mod restarts;
 mod single_faults;
 pub(crate) mod standby;

@@ -1,25 +1,21 @@
 //! Randomized worlds, whose faults are generated from seeds.
 
-use crate::harness::judgement::Rule;
-use crate::harness::open_defects::tolerate_in_seed;
 use crate::harness::random_worlds::Draft;
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::judge_timeline;
 use crate::harness::variants::{Variant, use_variants};
-use crate::regressions::open;
 
 const DEFAULT_SEED_COUNT: usize = 6;
 
 #[test]
-fn random_worlds_converge_without_loss() {
+pub(crate) fn random_worlds_converge_without_loss() {
     use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
-    tolerate_in_seed(0, &[Rule::LostBeyondCeiling], open::moves::reconnection_of_a_slow_aggregator_costs_two_samples);
     let draw = |seed| Draft::usual(seed).with_usual_faults();
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline).assert_mostly_limited();
 }
 
 #[test]
-fn random_worlds_balanced_by_sets_converge_with_one_owner_per_set() {
+pub(crate) fn random_worlds_balanced_by_sets_converge_with_one_owner_per_set() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     let draw = |seed| Draft::by_sets(seed).with_usual_faults();
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline).assert_mostly_limited();

@@ -94,7 +94,7 @@ fn draw(seed: u64) -> Timeline {
 }
 
 #[test]
-fn random_worlds_with_restarting_levels_converge() {
+pub(crate) fn random_worlds_with_restarting_levels_converge() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline);
 }

@@ -9,14 +9,12 @@ use maestro::simulation::daemon::LdmsVersion;
 use crate::harness::clusters::{fixture, generated};
 use crate::harness::final_checks::REST_US;
 use crate::harness::judgement::{Judgement, Rule};
-use crate::harness::open_defects::tolerate_in_seed;
 use crate::harness::random_worlds::Draft;
 use crate::harness::scenarios::{converged, name};
 use crate::harness::seeds::run_random_worlds;
 use crate::harness::timeline::Timeline;
 use crate::harness::variants::{Variant, as_written, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
-use crate::regressions::open;
 
 const DEFAULT_SEED_COUNT: usize = 6;
 
@@ -58,9 +56,8 @@ pub(crate) fn judge_standbys(timeline: &Timeline) -> Judgement {
 }
 
 #[test]
-fn random_worlds_with_standbys_converge_without_loss() {
+pub(crate) fn random_worlds_with_standbys_converge_without_loss() {
     use_variants(&[Variant::Advertise, Variant::Aliased, Variant::Sets, Variant::Peers]);
-    tolerate_in_seed(0, &[Rule::LostBeyondCeiling], open::moves::reconnection_of_a_slow_aggregator_costs_two_samples);
     let draw = |seed| Timeline { standby: true, ..Draft::usual(seed).with_usual_faults() };
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_standbys).assert_mostly_limited();
 }

@@ -113,7 +113,7 @@ impl World {
 
     /// Records a failure with the current time.
     pub(crate) fn violation(&mut self, rule: Rule, text: String) {
-        self.history.fail(rule, format!("at {:.3} s: {text}", self.seconds()));
+        self.fail_at(self.now_us(), rule, format!("at {:.3} s: {text}", self.seconds()));
     }
 
     pub(crate) fn violations(&mut self, rule: Rule, texts: impl IntoIterator<Item = String>) {

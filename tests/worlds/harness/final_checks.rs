@@ -11,8 +11,8 @@ use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 use maestro::util::Name;
 
-use super::judgement::{Judgement, Rule, Totals};
-use super::open_defects::is_tolerated;
+use super::judgement::{Judgement, Rule};
+use super::totals::Measure;
 use super::world::{SECOND_US, World};
 
 /// The convergence deadline after repeated aggregator failures. It covers the longest delay before an aggregator is
@@ -76,7 +76,7 @@ impl World {
         self.restart_all();
         self.check_advertised_producers();
         for text in self.lost_samples(ended_us + 1).into_iter().chain(self.samples_lost_at_rest()) {
-            self.history.fail(Rule::LostWithoutCause, text);
+            self.fail_at(ended_us, Rule::LostWithoutCause, text);
         }
         let (verdict, sentence) = self.verdict();
         // An ldmsd 4.4 refuses subscriptions to messages.
@@ -96,23 +96,21 @@ impl World {
     /// Judges the cost of the whole run, and returns it with all failures so far.
     pub(crate) fn judge(&mut self) -> Judgement {
         self.check_promised_cost();
-        self.check_ceilings();
-        Judgement { loss_limits: self.count_loss_limits(), ..self.judge_without_routes() }
+        self.check_gaps_and_duplicates();
+        Judgement { loss_limits: self.count_loss_limits(), ..self.judgement(Measure::Lost) }
     }
 
     /// Returns the failures so far. Use it if the configuration may keep metric sets from the top level, so that a gap
     /// proves nothing.
     pub(crate) fn judge_without_routes(&mut self) -> Judgement {
+        self.judgement(Measure::LostOrUnselected)
+    }
+
+    fn judgement(&mut self, missing: Measure) -> Judgement {
         self.has_ended = true;
-        self.history.violations.retain(|failure| !is_tolerated(failure));
-        let totals = Totals {
-            lost: self.count_missing(0).0,
-            doubled: self.history.routes.iter().map(|route| self.doubled(route).len() as u64).sum(),
-            commands: self.history.commands.len() as u64,
-        };
         Judgement {
             failures: std::mem::take(&mut self.history.violations),
-            totals,
+            totals: self.totals(missing),
             ldmsd_defects: std::mem::take(&mut self.history.ldmsd_defects),
             ..Judgement::default()
         }

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use maestro::ldmsd::{Command, Verb};
 use maestro::report::{ClusterEvent, Code};
@@ -243,6 +244,19 @@ impl History {
     pub(crate) fn faults_since(&self, daemon: &Name, at_us: u64) -> impl Iterator<Item = FaultCategory> {
         let own = self.fault_periods.iter().filter(move |fault| fault.daemon.as_ref() == Some(daemon));
         own.filter(move |fault| fault.until_us.is_none_or(|until_us| until_us >= at_us)).map(|fault| fault.category)
+    }
+
+    /// Returns the faults that kept a daemon from responding, and that ended in a period.
+    pub(super) fn silences_of(
+        &self,
+        daemon: &Name,
+        ended_us: RangeInclusive<u64>,
+    ) -> impl Iterator<Item = &FaultPeriod> {
+        self.fault_periods.iter().filter(move |fault| {
+            fault.daemon.as_ref() == Some(daemon)
+                && matches!(fault.category, FaultCategory::Hangs | FaultCategory::Silent | FaultCategory::OutOfReach)
+                && fault.until_us.is_some_and(|until_us| ended_us.contains(&until_us))
+        })
     }
 
     pub(crate) fn commands_since(&self, at_us: u64) -> impl Iterator<Item = &Sent> {

@@ -12,7 +12,7 @@ use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
 
 use super::agents::PROBE_DEADLINE_US;
-use super::history::{FaultCategory, FaultPeriod};
+use super::history::FaultCategory;
 use super::judgement::Rule;
 use super::recovery::takes_producer;
 use super::routes::Route;
@@ -216,12 +216,7 @@ impl World {
 
     /// Returns whether nothing has delayed the responses of an aggregator in the 10 minutes before `at_us`.
     pub(super) fn is_prompt(&self, aggregator: &Name, at_us: u64) -> bool {
-        let is_recent_silence = |fault: &FaultPeriod| {
-            fault.daemon.as_ref() == Some(aggregator)
-                && matches!(fault.category, FaultCategory::Hangs | FaultCategory::Silent | FaultCategory::OutOfReach)
-                && fault.until_us.is_some_and(|until_us| (at_us - 600 * SECOND_US..=at_us).contains(&until_us))
-        };
-        !self.history.fault_periods.iter().any(is_recent_silence)
+        self.history.silences_of(aggregator, at_us - 600 * SECOND_US..=at_us).next().is_none()
             && !self.history.reply_delays_us.contains_key(aggregator)
             && self.network.worked_us(&self.hosts[aggregator]) == 0
     }

@@ -1,13 +1,12 @@
-//! The rules by which a world is judged, and their four classes.
+//! The rules by which a world is judged, and their three classes.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
 
-use serde::{Deserialize, Serialize};
-
-use super::excuses::LimitCount;
 use super::ldmsd_defects::LdmsdDefect;
+use super::promised_cost::LimitCount;
+use super::totals::Totals;
 
 /// The most failures of one rule that a judgement prints.
 const MAX_SHOWN: usize = 3;
@@ -15,14 +14,12 @@ const MAX_SHOWN: usize = 3;
 /// The kinds of harm, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Class {
-    /// maestro damages something, under any faults.
+    /// maestro damages something or exceeds its own bounds, under any faults.
     Safety,
     /// Something is still wrong after the faults have healed, or after one more failover.
     Recovery,
     /// The manual's conditions hold, and its promise does not.
     PromisedCost,
-    /// The manual promises nothing, and the cost exceeds a ceiling.
-    Efficiency,
 }
 
 /// The ways in which a world can fail, the worst first.
@@ -35,6 +32,9 @@ pub(crate) enum Rule {
     /// An instance sends a command without the lease, the quorum or the shard that permits it.
     UnauthorizedCommand,
     HazardousLookup,
+    /// A command is repeated without backoff.
+    RepeatedCommand,
+    MemoryGrows,
 
     RowsStayMissing,
     RowsStayDoubled,
@@ -47,38 +47,38 @@ pub(crate) enum Rule {
     NoRest,
     /// A restart of maestro changes a converged cluster.
     RestartChanges,
+    /// A gap outlasts its causes by more than a minute and three intervals.
+    LostBeyondCeiling,
 
     /// maestro starts beside a healthy cluster, and moves a producer, or costs or doubles a row.
     HarmfulStart,
     LostBeyondTable,
     LostWithoutCause,
     DoubledBeyondTable,
+    DoubledWithoutCause,
     LateFailover,
     MissedAlarm,
     FalseAlarm,
     WrongEstimate,
     WrongPreview,
-
-    LostBeyondCeiling,
-    DoubledBeyondCeiling,
+    /// A working producer is stopped at rest, or for one event on prompt daemons.
     NeedlessStop,
+    /// maestro changes a daemon that has started from its generated file.
     NeedlessCommand,
-    RepeatedCommand,
     RepeatedReport,
-    MemoryGrows,
 }
 
 impl Rule {
     pub(crate) fn class(self) -> Class {
         use Rule::*;
         match self {
-            Panic | DaemonCrashed | ForeignObjectChanged | UnauthorizedCommand | HazardousLookup => Class::Safety,
+            Panic | DaemonCrashed | ForeignObjectChanged | UnauthorizedCommand | HazardousLookup | RepeatedCommand
+            | MemoryGrows => Class::Safety,
             RowsStayMissing | RowsStayDoubled | WrongState | StatusStaysWrong | UpdaterLacksProducer | NoRest
-            | RestartChanges => Class::Recovery,
-            HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | LateFailover | MissedAlarm
-            | FalseAlarm | WrongEstimate | WrongPreview => Class::PromisedCost,
-            LostBeyondCeiling | DoubledBeyondCeiling | NeedlessStop | NeedlessCommand | RepeatedCommand
-            | RepeatedReport | MemoryGrows => Class::Efficiency,
+            | RestartChanges | LostBeyondCeiling => Class::Recovery,
+            HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | DoubledWithoutCause
+            | LateFailover | MissedAlarm | FalseAlarm | WrongEstimate | WrongPreview | NeedlessStop
+            | NeedlessCommand | RepeatedReport => Class::PromisedCost,
         }
     }
 }
@@ -99,20 +99,6 @@ impl fmt::Display for Failure {
 impl fmt::Debug for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, formatter)
-    }
-}
-
-/// What worlds have cost, whether or not a fault excuses it.
-#[derive(Debug, Default, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Totals {
-    pub(crate) lost: u64,
-    pub(crate) doubled: u64,
-    pub(crate) commands: u64,
-}
-
-impl Totals {
-    pub(crate) fn exceeds(self, other: Totals) -> bool {
-        self.lost > other.lost || self.doubled > other.doubled || self.commands > other.commands
     }
 }
 
@@ -161,9 +147,7 @@ impl Judgement {
 impl AddAssign for Judgement {
     fn add_assign(&mut self, other: Judgement) {
         self.failures.extend(other.failures);
-        self.totals.lost += other.totals.lost;
-        self.totals.doubled += other.totals.doubled;
-        self.totals.commands += other.totals.commands;
+        self.totals += other.totals;
         self.loss_limits.failures += other.loss_limits.failures;
         self.loss_limits.limited += other.loss_limits.limited;
         for (defect, count) in other.ldmsd_defects {

@@ -1,10 +1,13 @@
-//! Reads the table of expected data loss from the manual, so that the tests and the promise cannot differ.
+//! Reads the tables of expected data loss from the manual, so that the tests and the promise cannot differ.
 
 use std::sync::LazyLock;
 
 use maestro::util::time::micros;
 
+use super::world::SECOND_US;
+
 const PAGE: &str = include_str!("../../../src/guide/failover.md");
+const RULES_PAGE: &str = include_str!("../../../src/guide/failover_rules.md");
 
 /// The rows of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,5 +54,32 @@ impl Event {
         let row = TABLE.iter().find(|row| row[0] == self.label()).unwrap_or_else(|| panic!("no row for {self:?}"));
         let (lost, doubled) = row[column].split_once(" / ").unwrap();
         Some(Cost { lost: lost.parse().unwrap(), doubled: doubled.parse().unwrap() })
+    }
+}
+
+/// The figures of "Rarer losses".
+#[derive(Debug, Clone, Copy)]
+pub(super) enum RareLoss {
+    DisturbedHandover,
+    JointHang,
+    SlowHandover,
+    SlowReconnection,
+    SlowFailover,
+}
+
+impl RareLoss {
+    /// Returns the time whose samples may be lost. The manual counts them at an interval of 1 s.
+    pub(super) fn us(self) -> u64 {
+        const SLOW: &str = "| A handover from an aggregator that takes";
+        let (row, before_figure) = match self {
+            RareLoss::DisturbedHandover => ("| A handover coincides", "–"),
+            RareLoss::JointHang => ("| Two or more aggregators of the last level", "those of the ["),
+            RareLoss::SlowHandover => (SLOW, "–"),
+            RareLoss::SlowReconnection => (SLOW, "or up to about "),
+            RareLoss::SlowFailover => (SLOW, "takes up to about "),
+        };
+        let rest = RULES_PAGE.lines().find_map(|line| line.strip_prefix(row)?.split_once(before_figure));
+        let figure = rest.and_then(|(_, rest)| rest.split([' ', ',']).next()?.parse::<u64>().ok());
+        figure.unwrap_or_else(|| panic!("no figure for {self:?}")) * SECOND_US
     }
 }

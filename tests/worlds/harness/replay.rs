@@ -1,11 +1,11 @@
-//! Replays stored scenarios, and shrinks failing ones.
+//! Shrinks failing scenarios, and turns them into files.
 
 use std::panic::AssertUnwindSafe;
 
 use serde::{Deserialize, Serialize};
 
 use super::judgement::{Failure, Judgement, Rule};
-use super::scenario_text::{from_text, to_text};
+use super::scenario_text::to_text;
 
 /// The most worlds that the shrinking of one scenario runs.
 const MAX_TRIALS: usize = 300;
@@ -26,12 +26,6 @@ pub(crate) fn changed<S: Clone>(scenario: &S, change: impl FnOnce(&mut S)) -> S 
     let mut copy = scenario.clone();
     change(&mut copy);
     copy
-}
-
-/// Asserts that a stored scenario passes.
-#[track_caller]
-pub(crate) fn replay<S: Scenario>(judge: impl Fn(&S) -> Judgement, text: &str) {
-    judge(&from_text(text)).assert_passes();
 }
 
 /// Judges a scenario, and takes a panic for a failure.
@@ -64,10 +58,15 @@ pub(crate) fn shrink<S: Scenario>(mut scenario: S, rule: Rule, judge: impl Fn(&S
     scenario
 }
 
-/// Returns the source code of a test that replays `scenario` with the function `judge`.
-pub(crate) fn as_test(scenario: &impl Scenario, judge: &str) -> String {
-    let lines: String = to_text(scenario).lines().map(|line| format!("        {line}\n")).collect();
-    format!(
-        "#[test]\nfn name_the_claim() {{\n    replay(\n        {judge},\n        r#\"\n{lines}        \"#,\n    );\n}}"
-    )
+/// Returns the file that replays `scenario` with the function `judge_JUDGE`.
+pub(crate) fn as_file(scenario: &impl Scenario, judge: &str) -> String {
+    format!("judge: {judge}\n{}", to_text(scenario))
+}
+
+/// Returns the judge of a stored scenario, and the text of the scenario itself.
+pub(crate) fn split_file(file: &str) -> (&str, &str) {
+    let comments: usize = file.split_inclusive('\n').take_while(|line| line.starts_with('#')).map(str::len).sum();
+    let parts = file[comments..].trim_start().strip_prefix("judge:").and_then(|rest| rest.split_once('\n'));
+    let Some((judge, text)) = parts else { panic!("a scenario must begin with a line such as `judge: timeline`") };
+    (judge.trim(), text)
 }

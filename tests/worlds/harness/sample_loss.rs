@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::util::Name;
 
-use super::excuses::RouteFaults;
+use super::episodes::aftermath_us;
+use super::excuses::{RouteFaults, overlap};
 use super::history::Sent;
 use super::judgement::Rule;
 use super::routes::Route;
@@ -28,30 +29,38 @@ impl Gap {
 }
 
 impl World {
-    /// Checks that no metric set has lost or doubled more samples than the injected faults excuse.
-    pub(super) fn check_ceilings(&mut self) {
+    /// Checks that each gap and each duplicate has a cause, and that no gap outlasts its causes for long.
+    pub(super) fn check_gaps_and_duplicates(&mut self) {
         let mut failures = Vec::new();
         for route in &self.history.routes {
-            let (faults, gaps) = (RouteFaults::of(self, route), self.gaps_of(route, 0));
-            for (gap, excess) in gaps.iter().zip(faults.excesses(&gaps)) {
-                let text = describe(route, gap);
-                match excess {
-                    None => failures.push((Rule::LostWithoutCause, text)),
-                    Some(0) => {}
-                    Some(excess) => failures.push((Rule::LostBeyondCeiling, format!("{text}, {excess} too many"))),
+            let (faults, causes) = (RouteFaults::of(self, route), self.all_causes(route));
+            let ceiling_us = aftermath_us(route);
+            let is_at_rest = |due_us: u64| {
+                !causes
+                    .iter()
+                    .any(|cause| overlap(&cause.during_us, &(due_us - ceiling_us..due_us + route.transit_us())))
+            };
+            let is_disturbed =
+                |due_us: &u64| causes.iter().any(|cause| cause.is_on_route && cause.during_us.contains(due_us));
+            for gap in self.gaps_of(route, 0) {
+                let due_us = gap.due_us(route);
+                if due_us.iter().filter(|due_us| !is_disturbed(due_us)).count() as u64 * route.step_us > ceiling_us {
+                    failures.push((gap.between_us.1, Rule::LostBeyondCeiling, describe(route, &gap)));
+                } else if is_at_rest(due_us[0]) || !faults.explains(&gap) {
+                    failures.push((gap.between_us.1, Rule::LostWithoutCause, describe(route, &gap)));
                 }
             }
-            let doubled = faults.unexcused_duplicates(self.doubled(route));
-            if let Some(first_us) = doubled.first() {
-                let (set, count, first) = (&route.set, doubled.len(), World::seconds_at(*first_us));
-                failures.push((
-                    Rule::DoubledBeyondCeiling,
-                    format!("{set}: {count} samples are doubled from {first} s on"),
-                ));
+            // An aggregator that could not store gets its producers back long after the fault.
+            let is_moving = |due_us: u64| faults.stops().any(|(at_us, _)| at_us.abs_diff(due_us) < ceiling_us);
+            if let Some(due_us) =
+                self.doubled(route).into_iter().find(|due_us| is_at_rest(*due_us) && !is_moving(*due_us))
+            {
+                let text = format!("{}: {} s is doubled", route.set, World::seconds_at(due_us));
+                failures.push((due_us, Rule::DoubledWithoutCause, text));
             }
         }
-        for (rule, text) in failures {
-            self.history.fail(rule, text);
+        for (at_us, rule, text) in failures {
+            self.fail_at(at_us, rule, text);
         }
     }
 

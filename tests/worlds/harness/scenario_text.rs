@@ -5,8 +5,7 @@ use std::fmt::Write;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// Leaves room for the indentation of a test.
-const WIDTH: usize = 112;
+const WIDTH: usize = 120;
 const INDENT: &str = "  ";
 
 pub(crate) fn to_text(scenario: &impl Serialize) -> String {

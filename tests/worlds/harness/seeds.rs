@@ -1,27 +1,30 @@
 //! Chooses the seeds of the random tests, draws their scenarios, and reports the failing ones.
 
+use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::ops::Range;
-use std::sync::Mutex;
+use std::panic::Location;
+use std::sync::{Arc, Mutex, OnceLock};
 
-use maestro::simulation::testbed::golden;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::excuses::LimitCount;
 use super::history::is_traced;
-use super::judgement::{Judgement, Totals};
-use super::open_defects::{EXCEPTIONS, enter_seed};
-use super::replay::{Scenario, as_test, shrink, try_judging};
+use super::judgement::Judgement;
+use super::promised_cost::LimitCount;
+use super::replay::{Scenario, as_file, shrink, split_file, try_judging};
 use super::scenario_text::{from_text, to_text};
+use super::totals::LAST_TOTALS;
 use super::variants::{CurrentTest, is_exhaustive};
 
 /// The environment variables that select a number or range of seeds, a single seed, and a file with a scenario.
 const SEEDS: &str = "MAESTRO_SIMULATION_SEEDS";
 const SEED: &str = "MAESTRO_SIMULATION_SEED";
 const SCENARIO: &str = "MAESTRO_SIMULATION_SCENARIO";
+/// The environment variable that selects the stored scenarios or interruptions whose names contain its value.
+pub(crate) const CASE: &str = "MAESTRO_SIMULATION_CASE";
 /// The environment variable that turns shrinking off.
 const NO_SHRINKING: &str = "MAESTRO_SIMULATION_NO_SHRINKING";
 /// The step between the default seeds. Adjacent seeds use the same cluster.
@@ -55,21 +58,33 @@ impl Dice {
 }
 
 /// Draws and judges a scenario for `default_count` fixed seeds, or for the seeds in the environment. Panics with the
-/// failures, and with the worst failing scenario as a test. `tests/long_run.py` finds the callers of this function.
-pub(crate) fn run_random_worlds<S: Scenario + Send, J: Fn(&S) -> Judgement + Sync>(
+/// failures, and with the worst failing scenario as a file. `tests/long_run.py` finds the callers of this function.
+///
+/// List the calling test in `crate::totals`, which runs it again. The result of each caller is therefore kept.
+#[track_caller]
+pub(crate) fn run_random_worlds<S: Scenario + Send>(
     default_count: usize,
     draw: impl Fn(u64) -> S + Sync,
-    judge: J,
+    judge: impl Fn(&S) -> Judgement + Sync,
 ) -> LimitCount {
-    let chosen = chosen_seeds();
-    let seeds = chosen.clone().unwrap_or_else(|| (0..).step_by(SEED_STEP).take(default_count).collect());
-    if chosen.is_some() {
-        EXCEPTIONS.take();
-    }
+    static RESULTS: Mutex<BTreeMap<&Location<'_>, Arc<OnceLock<Judgement>>>> = Mutex::new(BTreeMap::new());
+    let result = Arc::clone(RESULTS.lock().unwrap().entry(Location::caller()).or_default());
+    let seeds = chosen_seeds().unwrap_or_else(|| (0..).step_by(SEED_STEP).take(default_count).collect());
+    let sum = result.get_or_init(|| judge_seeds(&seeds, draw, judge));
+    LAST_TOTALS.set(Some(sum.totals.clone()));
+    sum.loss_limits
+}
+
+fn judge_seeds<S: Scenario + Send, J: Fn(&S) -> Judgement + Sync>(
+    seeds: &[u64],
+    draw: impl Fn(u64) -> S + Sync,
+    judge: J,
+) -> Judgement {
     let stored = std::env::var_os(SCENARIO).map(|path| std::fs::read_to_string(path).unwrap());
-    let results = in_parallel(&seeds, |seed| {
-        // Every scenario passes through its text, so the printed test is the one that has failed.
-        let scenario: S = from_text(&stored.clone().unwrap_or_else(|| to_text(&draw(seed))));
+    let results = in_parallel(seeds, |seed| {
+        // Every scenario passes through its text, so the printed file is the one that has failed.
+        let scenario: S =
+            from_text(&stored.as_ref().map_or_else(|| to_text(&draw(seed)), |file| split_file(file).1.to_owned()));
         let judgement = try_judging(&scenario, &judge);
         (seed, scenario, judgement)
     });
@@ -87,19 +102,20 @@ pub(crate) fn run_random_worlds<S: Scenario + Send, J: Fn(&S) -> Judgement + Syn
     failing.sort_by_key(|(rule, seed, ..)| (*rule, *seed));
     let report: String = failing.iter().map(|(_, seed, lines, _)| format!("seed {seed}:\n{lines}\n")).collect();
     if let Some((rule, seed, _, mut scenario)) = failing.into_iter().next() {
-        enter_seed(&EXCEPTIONS.take(), seed);
         let mut heading = format!("The scenario of seed {seed}:");
         if !is_traced() && std::env::var_os(NO_SHRINKING).is_none() {
             scenario = shrink(scenario, rule, &judge);
             heading = format!("Seed {seed} shrinks to:\n{}", try_judging(&scenario, &judge).lines().join("\n"));
         }
-        let judge_name = std::any::type_name::<J>().rsplit("::").next().unwrap();
-        panic!("{report}\n{heading}\n\n{}\n", as_test(&scenario, judge_name));
+        let judge_name = std::any::type_name::<J>().rsplit("::judge_").next().unwrap();
+        panic!("{report}\n{heading}\n\n{}\n", as_file(&scenario, judge_name));
     }
-    if chosen.is_none() && !is_exhaustive() {
-        assert_totals_do_not_rise(sum.totals);
-    }
-    sum.loss_limits
+    sum
+}
+
+/// Returns whether the environment leaves the seeds and the variants as the tests state them.
+pub(crate) fn has_fixed_seeds() -> bool {
+    chosen_seeds().is_none() && !is_exhaustive()
 }
 
 impl LimitCount {
@@ -113,16 +129,6 @@ impl LimitCount {
     }
 }
 
-/// Compares the cost of the current test's fixed scenarios with its golden file.
-fn assert_totals_do_not_rise(totals: Totals) {
-    let name = format!("worlds/totals/{}.txt", CurrentTest::get().name.rsplit("::").next().unwrap());
-    let before = std::fs::read_to_string(format!("{}/tests/golden/{name}", env!("CARGO_MANIFEST_DIR")));
-    let has_risen = before.ok().is_none_or(|text| totals.exceeds(from_text(&text)));
-    if has_risen || std::env::var_os("GOLDEN").is_some() {
-        golden::compare(&name, &to_text(&totals));
-    }
-}
-
 /// Runs the numbered trials of a fixed test in parallel. Panics if any trial panics or returns a failed check.
 pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + Sync) {
     let mut failures = in_parallel(seeds, |seed| (seed, run_seed(seed)));
@@ -132,12 +138,10 @@ pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + S
 
 pub(crate) fn in_parallel<T: Send>(seeds: &[u64], run_seed: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let (waiting, results, test) = (Mutex::new(seeds.iter()), Mutex::new(Vec::new()), CurrentTest::get());
-    let exceptions = EXCEPTIONS.with_borrow(Vec::clone);
     let next_seed = || waiting.lock().unwrap().next().copied();
     let work = || {
         test.enter();
         while let Some(seed) = next_seed() {
-            enter_seed(&exceptions, seed);
             let result = run_seed(seed);
             results.lock().unwrap().push(result);
         }

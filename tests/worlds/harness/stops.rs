@@ -1,4 +1,5 @@
-//! Checks that maestro stops a producer only for a reason that the simulated daemons show.
+//! Checks that maestro stops a producer only for a reason that the simulated daemons show. The check applies at rest
+//! and to one event on prompt daemons. All other stops only count towards the totals.
 
 use std::time::Duration;
 
@@ -39,6 +40,16 @@ impl World {
             return;
         }
         let Some((_, group)) = self.group_of(aggregator) else { return };
+        let daemon = self.network.daemon(self.host(aggregator));
+        if daemon.is_some_and(|daemon| stops.iter().any(|producer| daemon.has_hung_copy(producer))) {
+            // Restarting the producer loses samples of its other sets, so it counts as a failure.
+            self.accept_defect(aggregator, LdmsdDefect::HungCopy);
+            self.history.record_momentary_fault(self.network.now_us, Some(aggregator), FaultCategory::Hangs);
+        }
+        let has_slow_aggregator = self.history.reply_delays_us.keys().any(|daemon| self.group_of(daemon).is_some());
+        if has_slow_aggregator || self.longest_tick_us() >= self.slowest_us() {
+            return;
+        }
         let is_storing = self.query(aggregator, Verb::StrgpStatus).is_some_and(|policies| policies.contains("RUNNING"));
         if is_storing && !self.refusing.contains_key(aggregator) {
             self.check_stops_during_boosts(aggregator, &group, &stops);
@@ -53,12 +64,6 @@ impl World {
         let began_us = self.history.configured_us.max(started_us);
         if !group.subscriptions.is_empty() && self.now_us() < began_us + DEAD_CONNECTIONS_END_US {
             return;
-        }
-        let daemon = self.network.daemon(self.host(aggregator));
-        if daemon.is_some_and(|daemon| stops.iter().any(|producer| daemon.has_hung_copy(producer))) {
-            // Restarting the producer loses samples of its other sets, so it counts as a failure.
-            self.accept_defect(aggregator, LdmsdDefect::HungCopy);
-            self.history.record_momentary_fault(self.network.now_us, Some(aggregator), FaultCategory::Hangs);
         }
         let homes = self.homes(&group);
         // A producer may just have been removed by a configuration that this instance has not received yet.
@@ -161,7 +166,6 @@ impl World {
             || needs_renewal
             || self.has_other_attributes(aggregator, name, group)
             || self.may_look_up_twice(aggregator, source)
-            || self.has_unexplained_rival(aggregator, name)
     }
 
     /// Returns whether an aggregator has looked up a producer's sets, and its next tick is late enough to fetch them.
@@ -220,15 +224,6 @@ impl World {
         let Some((_, group)) = self.group_of(aggregator) else { return false };
         let own = self.sets_on(aggregator);
         group.aggregators.iter().any(|other| other != aggregator && !self.sets_on(other).is_disjoint(&own))
-    }
-
-    /// Returns whether a new instance finds that another producer holds the name of one of this producer's sets.
-    /// ldmsd does not show whether the two lookups have raced, so the instance must assume that.
-    fn has_unexplained_rival(&mut self, aggregator: &Name, producer: &Name) -> bool {
-        let held = self.sets_on(aggregator);
-        let sets = self.producers_on(aggregator).remove(producer).map(|found| found.sets).unwrap_or_default();
-        self.now_us() < self.history.maestro_started_us + DEAD_CONNECTIONS_END_US
-            && sets.iter().any(|set| !set.state.is_ready() && held.contains(&set.instance))
     }
 
     /// Returns whether samples of `producer` have recently reached `aggregator`.

@@ -83,7 +83,6 @@ impl Variant {
 /// The test that the current thread runs.
 #[derive(Debug, Clone)]
 pub(crate) struct CurrentTest {
-    pub(super) name: String,
     /// The variants in which the scenario makes sense.
     applicable: Vec<Variant>,
     variants: &'static [Variant],
@@ -92,7 +91,6 @@ pub(crate) struct CurrentTest {
 
 thread_local! {
     static CURRENT_TEST: RefCell<CurrentTest> = RefCell::new(CurrentTest {
-        name: std::thread::current().name().unwrap_or_default().to_owned(),
         applicable: Variant::ALL.into(),
         variants: &[],
         versions: &[],

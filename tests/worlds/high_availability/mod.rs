@@ -1,6 +1,6 @@
 //! Worlds with several maestro instances, which coordinate through a fake etcd.
 
 mod large_reports;
-mod random_faults;
+pub(crate) mod random_faults;
 mod same_knowledge;
 mod single_faults;

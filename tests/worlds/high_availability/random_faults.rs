@@ -8,7 +8,7 @@ use crate::harness::variants::{Variant, use_variants};
 const DEFAULT_SEED_COUNT: usize = 5;
 
 #[test]
-fn random_worlds_with_three_instances_converge_without_loss() {
+pub(crate) fn random_worlds_with_three_instances_converge_without_loss() {
     use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline).assert_mostly_limited();
 }

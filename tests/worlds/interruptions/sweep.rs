@@ -8,12 +8,10 @@ use serde_json::Value;
 
 use crate::harness::judgement::{Class, Judgement, Rule};
 use crate::harness::replay::try_judging;
-use crate::harness::seeds::in_parallel;
+use crate::harness::seeds::{CASE, in_parallel};
 use crate::harness::variants::is_exhaustive;
 use crate::harness::world::{Interruption, MS_US, SECOND_US, World};
 
-/// The environment variable that selects the cases whose names contain its value, as for a trace.
-const CASE: &str = "MAESTRO_SIMULATION_CASE";
 /// Every change of a sweep has sent its last command by then.
 const CHANGE_US: u64 = 40 * SECOND_US;
 /// How long a killed maestro stays down.

@@ -290,7 +290,7 @@ pub(crate) fn judge_status(timeline: &Timeline) -> Judgement {
 }
 
 #[test]
-fn uncollected_producers_are_reported_and_no_others() {
+pub(crate) fn uncollected_producers_are_reported_and_no_others() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_status);
 }

@@ -145,22 +145,22 @@ fn draw(seed: u64, version: LdmsVersion) -> InitialState {
 }
 
 #[test]
-fn daemons_of_the_development_branch_converge() {
+pub(crate) fn daemons_of_the_development_branch_converge() {
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::Main), judge_initial_state);
 }
 
 #[test]
-fn daemons_of_4_5_converge() {
+pub(crate) fn daemons_of_4_5_converge() {
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::V45), judge_initial_state);
 }
 
 #[test]
-fn daemons_of_4_4_converge() {
+pub(crate) fn daemons_of_4_4_converge() {
     run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed, LdmsVersion::V44), judge_initial_state);
 }
 
 #[test]
-fn daemons_configured_only_by_maestro_converge_completely() {
+pub(crate) fn daemons_configured_only_by_maestro_converge_completely() {
     let draw = |seed| Dice::new(seed).sample(maestro_only_state(VERSIONS[seed as usize % 3], seed));
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_maestros_own_state);
 }

@@ -4,7 +4,7 @@ use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;
 
 use crate::harness::clusters::Layout;
-use crate::harness::faults::{Fault, FaultKind};
+use crate::harness::faults::FaultKind;
 use crate::harness::final_checks::REST_US;
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::random_worlds::VERSIONS;
@@ -18,8 +18,6 @@ use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 const DEFAULT_SEED_COUNT: usize = 12;
 /// The status may report a loss for this long after a fault has begun.
 const ALARM_US: u64 = 8 * SECOND_US;
-/// A storing aggregator that wakes up stores again until maestro has stopped its producers.
-const MAX_DOUBLED_ON_WAKING: usize = 2;
 const INTERVALS_MS: [u64; 9] = [2_000, 5_000, 10_000, 2_000, 10_000, 20_000, 60_000, 1_000, 250];
 const EVENTS_PER_WORLD: usize = 3;
 const EVENTS: [FaultKind; 6] = [
@@ -82,9 +80,8 @@ fn draw(seed: u64) -> Timeline {
 
 /// Also checks that the status claims no problem with the data, except right after a fault has begun.
 pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
-    let Layout::Shape(shape) = timeline.cluster else { panic!("the cluster must be a `Shape`") };
     let mut has_failed = false;
-    let mut world = timeline.play(|world| {
+    let world = timeline.play(|world| {
         let latest = timeline.faults.iter().rfind(|incident| incident.at.wall_us() <= world.now_us());
         let is_judged = latest.is_some_and(|incident| world.now_us() > incident.at.wall_us() + ALARM_US);
         if is_judged && !has_failed {
@@ -93,21 +90,11 @@ pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
             world.violations(Rule::FalseAlarm, has_failed.then(|| format!("the status is {verdict}: {sentence}")));
         }
     });
-    let wakes = |incident: &&Incident| incident.fault == Fault::Daemon(FaultKind::Hanging);
-    for woken_us in timeline.faults.iter().filter(wakes).filter_map(|incident| Some(incident.until?.wall_us())) {
-        let during_us = woken_us - shape.interval_us..woken_us + 15 * SECOND_US + 4 * shape.interval_us;
-        let most = shape.doubled(&world, during_us).into_values().map(|doubled| doubled.len()).max().unwrap_or(0);
-        if shape.interval_us >= 2 * SECOND_US && most > MAX_DOUBLED_ON_WAKING {
-            let text =
-                format!("{most} samples are doubled after the hang that ends at {} s", World::seconds_at(woken_us));
-            world.history.fail(Rule::DoubledBeyondCeiling, text);
-        }
-    }
     timeline.finish(world)
 }
 
 #[test]
-fn drains_failures_and_returns_cost_what_the_manual_promises() {
+pub(crate) fn drains_failures_and_returns_cost_what_the_manual_promises() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_lone_events);
 }
@@ -152,7 +139,7 @@ fn new_maestro_fetches_the_samples_that_a_killed_one_left_pending() {
         world.start_maestro();
         world.run_for(3 * SHAPE.interval_us);
         let during_us = begin_us..world.now_us() - SHAPE.interval_us;
-        let mut failures = Shape { tops: 2, ..SHAPE }.unexcused(&world, during_us, &[]);
+        let mut failures = Shape { tops: 2, ..SHAPE }.lost_beyond(&world, during_us, 0);
         failures.extend(world.end());
         failures
     });

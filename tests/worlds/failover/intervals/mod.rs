@@ -6,7 +6,7 @@ mod leftovers;
 mod losses;
 mod messages;
 pub(crate) mod random;
-pub(crate) mod recovery;
+mod recovery;
 mod slow_aggregators;
 mod takeovers;
 mod unhealthy_clusters;

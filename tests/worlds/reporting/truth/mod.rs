@@ -96,7 +96,7 @@ fn draw(seed: u64) -> ChangedSite {
 }
 
 #[test]
-fn status_agrees_with_the_stored_rows() {
+pub(crate) fn status_agrees_with_the_stored_rows() {
     use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_random_worlds(CHANGES.len(), draw, judge_truth);
 }

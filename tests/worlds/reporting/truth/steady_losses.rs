@@ -66,7 +66,7 @@ fn draw(seed: u64) -> StrainedSite {
 }
 
 #[test]
-fn steady_losses_are_reported_as_the_rows_show_them() {
+pub(crate) fn steady_losses_are_reported_as_the_rows_show_them() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
     run_random_worlds(12, draw, judge_steady_loss);
 }
