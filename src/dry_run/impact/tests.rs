@@ -242,7 +242,7 @@ fn write_only_settings() {
 fn edit_that_affects_no_daemon_is_not_reported() {
     let first = "aggregators:\n";
     let another = "aggregators:\n  - { daemons: extra, peers: [ { endpoints: *second, reconnect: 1s, updaters: [ { \
-       interval: 1s, offset: 300ms } ] } ] }\n";
+       interval: 1s, offset: 450ms } ] } ] }\n";
     let daemon = "\naggregators:\n";
     let extra = "\n  - { names: extra, hosts: 127.10.3.1, endpoints: [ { names: extra-1, ports: 1, maestro_comm: \
        true } ] }\n\naggregators:\n";
