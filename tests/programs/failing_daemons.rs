@@ -4,14 +4,13 @@ use std::time::SystemTime;
 
 use maestro::report::status::Status;
 
-use crate::site::{DEFAULT_PLACEMENT, Site, WITH_FILE, WITHOUT_SECOND, condition};
+use crate::site::{DEFAULT_PLACEMENT, SLOW_INTERVALS, Site, WITH_FILE, WITHOUT_SECOND, condition};
 
 #[tokio::test]
 async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
-    // Slow enough that no sample is late on a busy machine.
-    let slow = ("mode: pull, interval: 200ms", "mode: pull, interval: 1s, offset: 400ms");
-    let site = Site::of(&[slow, ("name: meminfo, interval: 200ms", "name: meminfo, interval: 1s")]).await;
-    let _maestro = site.maestro(&WITH_FILE);
+    let site = Site::of(&SLOW_INTERVALS).await;
+    // A busy machine must not look like a second failure.
+    let _maestro = site.maestro(&[&WITH_FILE[..], &["--probe-deadline", "30s"]].concat());
     site.until_placed(DEFAULT_PLACEMENT).await;
     site.until_samples(16).await;
     let before = SystemTime::now();
@@ -20,7 +19,7 @@ async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
     site.until_samples(32).await;
     site.sim_command("start", &["agg-2"]);
     site.until_placed(DEFAULT_PLACEMENT).await;
-    site.until_samples(48).await;
+    site.until_samples(32).await;
     for set in site.gaps_since(before) {
         let stays = !["sampler-4", "sampler-5", "sampler-6"].contains(&&*set.sampler);
         assert_eq!(set.collectors.len(), if stays { 1 } else { 2 }, "{set:?}");

@@ -6,7 +6,7 @@ use maestro::simulation::testbed::golden::compare;
 use maestro::simulation::testbed::{FreePort, eventually};
 
 use super::transcript::Transcript;
-use crate::site::{MISTYPED, Maestro, SLOWER, Site, TIMEOUT, WITH_ETCD, list};
+use crate::site::{MISTYPED, Maestro, SLOW_INTERVALS, SLOWER_LOADAVG, Site, TIMEOUT, WITH_ETCD, list};
 
 /// Timeouts long enough that no daemon or maestro instance is marked as down on a busy machine.
 pub(super) const LONG_TIMEOUTS: [&str; 6] = ["--timeout", "60", "--probe-deadline", "30s", "--member-lease", "10s"];
@@ -16,6 +16,10 @@ const BALANCED: [&str; 2] = ["GROUP_BALANCED"; 2];
 
 /// A log counts as complete once it has not grown for this long.
 const QUIET_PERIOD: Duration = Duration::from_secs(1);
+
+pub(super) fn slow_with<'e>(edits: &[(&'e str, &'e str)]) -> Vec<(&'e str, &'e str)> {
+    [&SLOW_INTERVALS, edits].concat()
+}
 
 /// A running maestro, and the number of bytes of its log that are already in the transcript.
 struct LogFollower(Maestro, usize);
@@ -48,15 +52,15 @@ impl LogFollower {
 
 #[tokio::test]
 async fn configuration_in_a_file() {
-    let site = Site::start().await;
+    let site = Site::of(&SLOW_INTERVALS).await;
     let transcript = &mut Transcript::of(&site);
     let mut maestro = LogFollower::start(&site, &["--ldms_config", "cluster.yaml"]);
     maestro.record(transcript, "a maestro starts", &BALANCED).await;
-    site.write("cluster.yaml", &[("container: all, schema: meminfo", "contanier: all, schema: meminfo")]);
+    site.write("cluster.yaml", &slow_with(&[("container: all, schema: meminfo", "contanier: all, schema: meminfo")]));
     maestro.record(transcript, "the file has a mistake", &["CONFIG_INVALID"]).await;
-    site.write("cluster.yaml", &MISTYPED);
+    site.write("cluster.yaml", &slow_with(&MISTYPED));
     maestro.record(transcript, "the file has most samplers no more", &["CONFIG_HELD_BACK"]).await;
-    site.write("cluster.yaml", &[]);
+    site.write("cluster.yaml", &SLOW_INTERVALS);
     maestro.record(transcript, "the file is whole again", &["CONFIG_HELD_BACK resolved"]).await;
     std::fs::rename(site.path("cluster.yaml"), site.path("away.yaml")).unwrap();
     maestro.record(transcript, "the file is away", &["CONFIG_UNREADABLE"]).await;
@@ -64,7 +68,7 @@ async fn configuration_in_a_file() {
     maestro.record(transcript, "the file is back", &["CONFIG_UNREADABLE resolved"]).await;
     maestro.0.process.signal("HUP");
     maestro.record(transcript, "SIGHUP", &["CONFIG_UNCHANGED"]).await;
-    site.write("cluster.yaml", &[SLOWER]);
+    site.write("cluster.yaml", &slow_with(&[SLOWER_LOADAVG]));
     maestro.record(transcript, "the file has another interval", &["CONFIG_APPLIED", "CONFIG_CHANGE"]).await;
     maestro.0.process.signal("TERM");
     maestro.record(transcript, "SIGTERM", &["MAESTRO_STOPPING"]).await;
@@ -73,14 +77,14 @@ async fn configuration_in_a_file() {
 
 #[tokio::test]
 async fn configuration_in_etcd() {
-    let site = Site::start().await;
+    let site = Site::of(&SLOW_INTERVALS).await;
     let mut etcd = site.start_etcd().await;
     let transcript = &mut Transcript::of(&site);
     site.load();
     let start = || LogFollower::start(&site, &WITH_ETCD);
     let mut first = start();
     first.record(transcript, "a maestro starts", &BALANCED).await;
-    site.save_unchecked(&etcd, &MISTYPED).await;
+    site.save_unchecked(&etcd, &slow_with(&MISTYPED)).await;
     first.record(transcript, "etcd has most samplers no more", &["CONFIG_HELD_BACK"]).await;
     site.load();
     first.record(transcript, "all are loaded again", &["CONFIG_HELD_BACK resolved"]).await;
@@ -115,7 +119,7 @@ async fn configuration_in_etcd() {
 
 #[tokio::test]
 async fn several_maestros() {
-    let site = Site::start().await;
+    let site = Site::of(&SLOW_INTERVALS).await;
     let etcd = site.start_etcd().await;
     site.load();
     let mut ports = [(); 3].map(|()| FreePort::reserve());

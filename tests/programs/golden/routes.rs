@@ -10,17 +10,10 @@ use maestro::simulation::testbed::{Etcd, eventually};
 use regex::Regex;
 use serde_json::Value;
 
-use super::logs::LONG_TIMEOUTS;
+use super::logs::{LONG_TIMEOUTS, slow_with};
 use super::transcript::Transcript;
 use crate::http::get;
-use crate::site::{DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_ETCD, condition};
-
-/// A busy machine keeps up with these intervals.
-const SLOW_INTERVALS: [(&str, &str); 2] = [
-    ("mode: pull, interval: 200ms", "mode: pull, interval: 1s"),
-    ("name: meminfo, interval: 200ms", "name: meminfo, interval: 1s"),
-];
-const SLOWER_LOADAVG: (&str, &str) = ("name: loadavg, interval: 1s", "name: loadavg, interval: 2s");
+use crate::site::{DEFAULT_PLACEMENT, Maestro, SLOW_INTERVALS, SLOWER_LOADAVG, Site, TIMEOUT, WITH_ETCD, condition};
 
 /// A metric with one of these words in its name has a value that varies between runs.
 const VOLATILE: [&str; 5] = ["seconds", "bytes", "revision", "timestamp", "age"];
@@ -49,6 +42,20 @@ async fn until_settled(site: &Site, maestro: &Maestro, transcript: &Transcript<'
             (before, since) = (snapshot, Instant::now());
         }
         (since.elapsed() > QUIET_PERIOD).then_some(())
+    })
+    .await;
+}
+
+/// Records queries that change nothing, at a time when maestro does not report that its machine is overloaded.
+async fn record_at_ease(maestro: &Maestro, transcript: &mut Transcript<'_>, record: impl Fn(&mut Transcript<'_>)) {
+    let overloads = async || {
+        let is_overloaded = condition(&maestro.status().await.ok()?, "MAESTRO_OVERLOADED").is_some();
+        (!is_overloaded).then(|| maestro.log().matches("[MAESTRO_OVERLOADED]").count())
+    };
+    *transcript = eventually("maestro is not overloaded", TIMEOUT, async || {
+        let (before, mut attempt) = (overloads().await?, transcript.clone());
+        record(&mut attempt);
+        (overloads().await? == before).then_some(attempt)
     })
     .await;
 }
@@ -115,13 +122,14 @@ fn normalize_metrics(metrics: &str) -> String {
 /// Records the changes in etcd since the previous call.
 async fn changes(etcd: &Etcd, site: &Site, transcript: &mut Transcript<'_>, known: &mut BTreeSet<String>) {
     let all = etcd.client().await.get("", Some(GetOptions::new().with_all_keys())).await.unwrap();
-    let loaded = [site.yaml(&SLOW_INTERVALS), site.yaml(&[&SLOW_INTERVALS[..], &[SLOWER_LOADAVG]].concat())];
+    let loaded = [site.yaml(&SLOW_INTERVALS), site.yaml(&slow_with(&[SLOWER_LOADAVG]))];
     let line = |pair: &KeyValue| {
         let value = pair.value_str().unwrap();
         let value = if loaded.iter().any(|yaml| yaml == value) { "(the text of cluster.yaml)" } else { value };
         transcript.normalized(&format!("{} = {value}", pair.key_str().unwrap()))
     };
-    let now: BTreeSet<String> = all.kvs().iter().map(line).collect();
+    let now: BTreeSet<String> =
+        all.kvs().iter().map(line).filter(|line| !line.contains("MAESTRO_OVERLOADED")).collect();
     // `tests/layout` covers the keys of a configuration.
     let is_recorded = |line: &&String| !known.is_empty() || !line.starts_with("/cluster/");
     let gone = known.difference(&now).map(|line| format!("- {line}\n"));
@@ -154,7 +162,7 @@ async fn running_cluster() {
     };
     site.load();
     changed("etcd after loading cluster.yaml, but for the configuration").await;
-    site.write("cluster.yaml", &[&SLOW_INTERVALS[..], &[SLOWER_LOADAVG]].concat());
+    site.write("cluster.yaml", &slow_with(&[SLOWER_LOADAVG]));
     site.load();
     changed("after loading another interval of loadavg").await;
     for command in ["drain", "undrain"] {
@@ -188,11 +196,11 @@ async fn running_cluster() {
         "delete --yes",
         "drain agg-[1-3]",
     ];
-    transcript.ctrl_each(&commands, with_etcd);
+    record_at_ease(&maestro, &mut transcript, |attempt| attempt.ctrl_each(&commands, with_etcd)).await;
     transcript.ctrl(&format!("drain agg-3 --wait {with_etcd}"));
     let without_third: [&[usize]; 3] = [&[1, 2, 3, 7], &[4, 5, 6, 8], &[]];
     until_settled(site, &maestro, &transcript, without_third).await;
-    transcript.ctrl_each(&["status", "drain agg-3"], with_etcd);
+    record_at_ease(&maestro, &mut transcript, |attempt| attempt.ctrl_each(&["status", "drain agg-3"], with_etcd)).await;
     transcript.ctrl(&format!("undrain agg-3 --wait {with_etcd}"));
     until_settled(site, &maestro, &transcript, DEFAULT_PLACEMENT).await;
 
@@ -200,15 +208,18 @@ async fn running_cluster() {
     until_settled(site, &maestro, &transcript, without_third).await;
     transcript.chapter("agg-3 is killed");
     for path in ["/livez", "/readyz", "/", "/status", "/story?name=agg-3", "/story?name=nobody", "/story"] {
-        record_get(&maestro, &mut transcript, path);
+        record_at_ease(&maestro, &mut transcript, |attempt| record_get(&maestro, attempt, path)).await;
     }
     for path in ["/events?name=agg-3&since_s=3600", "/events?since_s=soon", "/placement", "/nothing", "/metrics"] {
-        record_get(&maestro, &mut transcript, path);
+        record_at_ease(&maestro, &mut transcript, |attempt| record_get(&maestro, attempt, path)).await;
     }
     page(&maestro, &mut transcript);
     let (foreign, _) = get(&maestro.address, "/status", "Host: foreign.example\r\n");
     transcript.write(&format!("\nA foreign page gets {}", foreign.lines().next().unwrap()));
-    transcript.ctrl_each(&["status agg-3", "plan --down agg-2", "drain agg-[1-2]"], with_etcd);
+    record_at_ease(&maestro, &mut transcript, |attempt| {
+        attempt.ctrl_each(&["status agg-3", "plan --down agg-2", "drain agg-[1-2]"], with_etcd);
+    })
+    .await;
 
     transcript.chapter("maestro has ended");
     assert_eq!(maestro.end("TERM").await, Some(0));

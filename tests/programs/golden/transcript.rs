@@ -32,6 +32,7 @@ const UNORDERED: [&str; 14] = [
 ];
 
 /// The normalized user-visible output of a test, for comparison with a golden file.
+#[derive(Clone)]
 pub(super) struct Transcript<'s> {
     site: &'s Site,
     rules: Vec<Rule>,
@@ -50,6 +51,8 @@ impl<'s> Transcript<'s> {
             (literal(site.path("").to_str().unwrap().trim_end_matches('/')), "<site>"),
             (literal(env!("CARGO_MANIFEST_DIR")), "<project>"),
             (literal(&site.network()), "<network>"),
+            // A busy machine can delay maestro at any time.
+            (r"\n.* \[MAESTRO_OVERLOADED(?: resolved)?\]".into(), ""),
             // The number of lost samples depends on the moment at which an aggregator is killed.
             (r"\. About \d+ samples? from \d+ samplers? (?:was|were) lost\.".into(), ""),
             (r#"\n *lost(?: in the last 24 h)?: about .*|"lost(?: in the last 24 h)?: about [^"]*","#.into(), ""),

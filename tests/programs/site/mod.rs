@@ -26,6 +26,15 @@ pub(crate) const WITHOUT_SECOND: [&[usize]; 3] = [&[1, 2, 3, 4], &[], &[5, 6, 7,
 /// An edit of `cluster.yaml`: the meminfo plugin samples every 500 ms instead of 200 ms.
 pub(crate) const SLOWER: (&str, &str) = ("name: meminfo, interval: 200ms", "name: meminfo, interval: 500ms");
 
+/// Edits of `cluster.yaml` with which a busy machine loses no sample: each is on offer for five fetches.
+pub(crate) const SLOW_INTERVALS: [(&str, &str); 3] = [
+    ("mode: pull, interval: 200ms", "mode: pull, interval: 1s"),
+    ("name: meminfo, interval: 200ms", "name: meminfo, interval: 5s"),
+    ("name: loadavg, interval: 1s", "name: loadavg, interval: 5s"),
+];
+/// An edit on top of [`SLOW_INTERVALS`].
+pub(crate) const SLOWER_LOADAVG: (&str, &str) = ("name: loadavg, interval: 5s", "name: loadavg, interval: 6s");
+
 /// A typo in `cluster.yaml` that removes seven of the eight samplers.
 pub(crate) const MISTYPED: [(&str, &str); 2] = [("sampler-[1-8]", "sampler-[1]"), ("NETWORK.[1-8]", "NETWORK.[1]")];
 
