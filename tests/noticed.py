@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """Which behaviour of maestro would the tests miss? Changes the program, one behaviour at a time, and tells who notices.
 
-    tests/noticed.py [--check] [--draw COUNT] [WORD…]
+    tests/noticed.py [--check] [WORD…]
 
-Each number of the rules is tried as 0 and ten times as large, and each function below returns what is written beside it.
-COUNT draws so many of the numbers, always the same ones; with WORDs, only changes that have one of them are tried. All
+Each function below returns what is written beside it. With WORDs, only changes that have one of them are tried. All
 this is built once, in a copy below target/noticed, where a variable of the environment chooses the change.
 --check only type-checks that copy.
 
@@ -14,7 +13,6 @@ A change that nobody notices is a rule that lacks a test, or one that nobody nee
 import argparse
 import json
 import os
-import random
 import re
 import shutil
 import signal
@@ -26,11 +24,12 @@ from threading import Timer
 
 ROOT = Path(__file__).resolve().parent.parent
 COPY = ROOT / "target/noticed/source"
-WORLDS = ["worlds", "lib"]
-RULES = ["src/controller", "src/agent"]
+# Test programs with their arguments, the largest worlds last. The totals and the golden files would notice any change,
+# whether or not it breaks a promise.
+WORLDS = ["worlds --skip totals --skip golden --skip large_ --skip heavy_samplers", "lib", "worlds large_ heavy_samplers"]
 LONGEST_SECONDS = 900
 # The release profile would optimize the whole program again for each test binary.
-PROFILE = ["--config", "profile.dev.package.maestro.opt-level=1", "--config", "profile.dev.package.maestro.debug=false"]
+PROFILE = ["--config", "profile.dev.package.maestro.opt-level=2", "--config", "profile.dev.package.maestro.debug=false"]
 
 # What is no longer so; the function, and what it returns then; who should notice.
 FUNCTIONS = [
@@ -69,18 +68,18 @@ FUNCTIONS = [
     ("secrets are hidden", "src/report/logged_event.rs", "public", "line.to_owned()", ["lib", "programs"]),
     ("a group of which nobody tells counts as such", "src/report/status/join.rs", "add_unknown_groups", "", ["lib"]),
     ("stores whose aggregator is lost are named", "src/report/status/conditions/aggregators.rs", "lost_stores", "NameSet::default()", WORLDS),
-    ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "excessive_removal", "None", ["lib", "programs"]),
-    ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "previous_configuration", "Ok(None)", ["programs"]),
+    ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "excessive_removal", "None", ["lib", "programs large_removals", "programs"]),
+    ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "previous_configuration", "Ok(None)", ["programs large_removals refused_files", "programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
      "FileClaim { path: path.to_owned(), state: UnixListener::bind(socket_name(&path.join(std::process::id().to_string())))"
-     ".map_or_else(State::Failed, State::Held) }", ["programs"]),
-    ("an instance that ends gives up its place", "src/runtime/peers.rs", "leave", "", ["programs"]),
-    ("so does a single maestro", "src/runtime/single.rs", "leave", "", ["programs"]),
+     ".map_or_else(State::Failed, State::Held) }", ["programs two_maestros", "programs"]),
+    ("an instance that ends gives up its place", "src/runtime/peers.rs", "leave", "", ["programs members", "programs"]),
+    ("so does a single maestro", "src/runtime/single.rs", "leave", "", ["programs two_maestros", "programs"]),
     ("foreign pages get no answer", "src/http/host.rs", "has", "true", ["lib", "programs"]),
-    ("a notice that hangs is ended", "src/push/notify_command.rs", "run_command", "Ok(())", ["programs"]),
-    ("systemd hears that maestro is ready", "src/push/systemd.rs", "notify", "", ["programs"]),
+    ("a notice that hangs is ended", "src/push/notify_command.rs", "run_command", "Ok(())", ["programs notifying", "programs"]),
+    ("systemd hears that maestro is ready", "src/push/systemd.rs", "notify", "", ["programs systemd", "programs"]),
     ("a full log holds nothing up", "src/cli/log.rs", "log_without_waiting", "{ log_to_stderr(LogLevel::Info); Ok(()) }",
-     ["programs"]),
+     ["programs log::", "programs"]),
     ("one save at a time", "src/config_store/etcd/lock.rs", "is_held", "Compare::version(\"-\", CompareOp::Equal, 0)",
      ["etcd"]),
     ("a half saved cluster is not read", "src/config_store/etcd/read.rs", "is_unmodified", "true", ["etcd"]),
@@ -91,39 +90,11 @@ FUNCTIONS = [
 SWITCH = """
 //! Chooses the change under which this program runs.
 use std::sync::LazyLock;
-use std::time::Duration;
 
-static CHANGE: LazyLock<(usize, bool)> = LazyLock::new(|| {
-    let change = std::env::var("MAESTRO_CHANGE").unwrap_or_default();
-    let (number, is_zero) = change.split_once(' ').unwrap_or_default();
-    (number.parse().unwrap_or(usize::MAX), is_zero == "0")
-});
+static CHANGE: LazyLock<Option<usize>> = LazyLock::new(|| std::env::var("MAESTRO_CHANGE").ok()?.parse().ok());
 
 pub fn is(number: usize) -> bool {
-    CHANGE.0 == number
-}
-
-pub trait Number: Sized {
-    fn changed(self, is_zero: bool) -> Self;
-}
-
-pub fn number<T: Number>(number: usize, value: T) -> T {
-    if is(number) { value.changed(CHANGE.1) } else { value }
-}
-
-macro_rules! numbers {
-    ($($t:ty),*) => { $(impl Number for $t {
-        fn changed(self, is_zero: bool) -> $t { if is_zero { 0 } else { self.saturating_mul(10) } }
-    })* };
-}
-numbers!(u16, u32, u64, usize, i64);
-
-impl Number for f64 {
-    fn changed(self, is_zero: bool) -> f64 { if is_zero { 0.0 } else { self * 10.0 } }
-}
-
-impl Number for Duration {
-    fn changed(self, is_zero: bool) -> Duration { if is_zero { Duration::ZERO } else { self * 10 } }
+    *CHANGE == Some(number)
 }
 """
 
@@ -145,41 +116,9 @@ def change_functions(changes):
         if not begin:
             sys.exit(f"noticed.py: {path} has no function {function}: mend the list of functions")
         number = len(changes)
-        changes.append((f"not so: {behaviour} ({path}, {function})", f"{number} -", tests))
+        changes.append((f"not so: {behaviour} ({path}, {function})", str(number), tests))
         text = f"{text[:begin.end()]} if crate::changes::is({number}) {{ return {returned}; }}{text[begin.end():]}"
         (COPY / path).write_text(text)
-
-
-def change_numbers(changes):
-    """Has each number of the rules read where it is used."""
-    files = [path for rules in RULES for path in sorted((COPY / rules).rglob("*.rs")) if "tests" not in str(path)]
-    defined = re.compile(r"^(?:pub\S* (?:in \S+ )?)?const ([A-Z_]+): (?:u16|u32|u64|usize|i64|f64|Duration) =", re.M)
-    codes = {path: path.read_text().partition("#[cfg(test)]") for path in files}
-    elsewhere = {name: path for path in files for name in defined.findall(codes[path][0])}
-    numbers = {}
-    for path, (code, rest, tests) in codes.items():
-        here = set(defined.findall(code))
-        lines = code.split("\n")
-        for at, line in enumerate(lines):
-            if re.match(r" *(//|(pub\S* (in \S+ )?)?(use|const|static) )", line):
-                continue
-            if re.match(r" *(pub\S* (in \S+ )?)?(const|static) .*=$", lines[at - 1]):
-                continue
-
-            def read(found):
-                name = found[2]
-                if name not in elsewhere or (name not in here and not re.search(rf"use .*\b{name}\b", code) and not found[1]):
-                    return found[0]
-                of = (path if name in here else elsewhere[name], name)
-                number = numbers.setdefault(of, len(changes) + len(numbers))
-                return f"crate::changes::number({number}, {found[0]})"
-
-            lines[at] = re.sub(r"(?<![\w{:])((?:\w+::)*)([A-Z][A-Z_]+)\b(?! *(?:=>|\||::|\]))", read, line)
-        path.write_text("\n".join(lines) + rest + tests)
-    for (path, name), number in numbers.items():
-        place = f"{name} ({path.relative_to(COPY)})"
-        changes.append((f"0 as {place}", f"{number} 0", WORLDS))
-        changes.append((f"ten times {place}", f"{number} 10", WORLDS))
 
 
 def build(targets):
@@ -189,7 +128,7 @@ def build(targets):
     env = {**os.environ, "CARGO_TARGET_DIR": str(COPY.parent / "build")}
     built = subprocess.run(command, cwd=COPY, env=env, stdout=subprocess.PIPE, text=True)
     # Tests of the programs start simulated daemons.
-    examples = [] if set(targets) <= set(WORLDS) else ["cargo", "build", *PROFILE, "--locked", "--examples"]
+    examples = [] if set(targets) <= {"worlds", "lib"} else ["cargo", "build", *PROFILE, "--locked", "--examples"]
     if built.returncode or (examples and subprocess.run(examples, cwd=COPY, env=env).returncode):
         sys.exit("noticed.py: the changed program cannot be built")
     messages = [json.loads(line) for line in built.stdout.splitlines() if line.startswith("{")]
@@ -199,9 +138,9 @@ def build(targets):
 
 def noticing(programs, change, tests):
     """The first test that fails under a change."""
-    for target in tests:
+    for target, *arguments in map(str.split, tests):
         # Worlds compute, and several changes are tried at once; the others wait for processes.
-        command = ["nice", programs[target], f"--test-threads={1 if target in WORLDS else 8}"]
+        command = ["nice", programs[target], *arguments, f"--test-threads={1 if target == 'worlds' else 8}"]
         env = {**os.environ, "MAESTRO_CHANGE": change, "PROPTEST_RNG_SEED": "1"}
         test = subprocess.Popen(
             command, cwd=COPY, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, start_new_session=True
@@ -228,14 +167,12 @@ def noticing(programs, change, tests):
 def main():
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     options.add_argument("--check", action="store_true")
-    options.add_argument("--draw", type=int, metavar="COUNT")
     options.add_argument("words", nargs="*", metavar="WORD")
     options = options.parse_args()
 
     changes = []
     copy()
     change_functions(changes)
-    change_numbers(changes)
     (COPY / "src/changes.rs").write_text(SWITCH)
     with (COPY / "src/lib.rs").open("a") as lib:
         lib.write("\n#[allow(missing_docs)]\npub mod changes;\n")
@@ -245,13 +182,10 @@ def main():
             sys.exit("noticed.py: the changed program cannot be built")
         print(f"{len(changes)} changes compile")
         return
-    if options.draw is not None:
-        drawn = random.Random(54).sample(changes[len(FUNCTIONS):], options.draw)
-        changes = changes[: len(FUNCTIONS)] + drawn
     if options.words:
         changes = [change for change in changes if any(word in change[0] for word in options.words)]
 
-    programs = build(sorted({target for _, _, tests in changes for target in tests}))
+    programs = build(sorted({test.split()[0] for _, _, tests in changes for test in tests}))
     for target in programs:
         if noticed := noticing(programs, "", [target]):
             sys.exit(f"noticed.py: fails without any change: {noticed}")
