@@ -29,14 +29,14 @@ target=$(uname -m)-unknown-linux-gnu
 zig=$PWD/target/zig
 need pip3 python3-pip
 [ -d "$zig" ] || pip3 install -qq --only-binary :all: --target "$zig" cargo-zigbuild==0.24.0 ziglang==0.17.0
-PYTHONPATH=$zig PATH=$zig/bin:$PATH cargo zigbuild --release --locked --bins --target "$target.$libc"
+PYTHONPATH=$zig PATH=$zig/bin:$PATH cargo zigbuild --profile dist --locked --bins --target "$target.$libc"
 
 # Stage the files in the layout in which they are installed.
 root=target/package
 rm -rf $root
 put() { install -D --mode="$1" "$2" "$root/$3"; }
 for program in maestro maestro_ctrl; do
-    put 755 "target/$target/release/$program" usr/bin/$program
+    put 755 "target/$target/dist/$program" usr/bin/$program
     $root/usr/bin/$program --manual target/manual
     put 644 target/manual/$program.bash usr/share/bash-completion/completions/$program
     put 644 target/manual/$program.fish usr/share/fish/vendor_completions.d/$program.fish

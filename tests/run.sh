@@ -1,14 +1,25 @@
 #!/usr/bin/env bash
-# Every check of the project, from a fresh clone: installs what is missing, then format, dependencies, lints, tests,
-# documentation. Exits 0 only when all of them pass.
+# Checks the project from a fresh clone, and installs what is missing. Exits 0 only when all checks pass.
+#
+#   tests/run.sh          # format, lints, and the tests that need no more than etcd, munge and small tools
+#   tests/run.sh --all    # everything that CI checks
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+case "$*" in
+    "") all=false ;;
+    --all) all=true ;;
+    *) echo "usage: $0 [--all]" >&2; exit 2 ;;
+esac
+
+log="$(mktemp)"
+result="all checks passed"
 step="preparation"
 background=""
 skipped=""
 finish() {
-    [ "$1" -eq 0 ] && echo "run.sh: all checks passed; skipped: ${skipped:-none}" && return
+    rm -f "$log"
+    [ "$1" -eq 0 ] && echo "run.sh: $result; skipped: ${skipped:-none}" && return
     echo "run.sh: FAILED at: $step" >&2
     [ -z "$background" ] || kill -- "-$background" 2>/dev/null
 }
@@ -31,9 +42,11 @@ start_in_background() {
     set +m
 }
 
-# Shows the output of that command if it fails. An argument only names the step.
+# Shows the result of those tests, and their output if they fail. An argument only names the step.
 wait_for_background() {
     wait "$background" || { cat "$log" && false; }
+    background=""
+    grep '^test result' "$log"
 }
 
 # Records a check that cannot run on this machine, and why.
@@ -41,55 +54,37 @@ skip() {
     skipped+="${skipped:+, }$1 ($2)"
 }
 
-# Prints the options that select all of Cargo's targets of one kind, except one.
+# Prints the options that select all of Cargo's targets of one kind, except those that match $2.
 targets_except() {
     cargo metadata --locked --no-deps --format-version 1 | jq -r --arg kind "$1" --arg except "$2" \
-        '.packages[].targets[] | select(.kind == [$kind] and .name != $except) | "--\($kind)=\(.name)"'
+        '.packages[].targets[] | select(.kind == [$kind] and (.name | test("^(\($except))$") | not)) | "--\($kind)=\(.name)"'
 }
 
 step="finding or installing what is needed"
 . tests/prerequisites.sh
 need_all
-# Optimizing the simulated worlds takes less time than running them unoptimized. This way, they share their dependencies
-# with all other tests. They are built while the tools are installed.
-worlds=(cargo test --locked --test worlds --config profile.dev.package.maestro.opt-level=2 --no-run)
-log="$(mktemp)"
-start_in_background "${worlds[@]}"
 need_munge
-need_mdbook
-need chromium chromium
-need promtool prometheus
 need jq jq
 need curl curl
 need openssl openssl
 need ip iproute2
+need shellcheck shellcheck
 need zsh zsh
 need fish fish
 
 check cargo fmt --all --check
 check tests/lint.sh
-if ! need_cargo_deny; then
-    skip dependencies "cargo-deny cannot be installed"
-else
-    check cargo deny --locked check bans licenses sources
-    # The database of advisories is in a repository on the internet, which not every machine reaches.
-    if timeout 60 cargo deny fetch db 2>/dev/null; then
-        check cargo deny --locked check advisories
-    else
-        skip advisories "their database cannot be reached"
-    fi
-fi
-check wait_for_background "the build of the worlds"
-program="$("${worlds[@]}" --message-format json | jq -r 'select(.target.name == "worlds") | .executable // empty')"
-# The worlds only compute: they get what everything else leaves of the processors.
-start_in_background nice -n 19 "$program"
 check cargo clippy --all-targets --locked -- -D warnings
-tests="$(targets_except test worlds)"
-# tests/long_run.sh runs the scale benchmark, which needs an optimized build.
-benchmarks="$(targets_except bench scale)"
-# The tests start the simulated daemons, which are an example.
-check cargo build --locked --examples $tests $benchmarks
-check cargo test --locked --no-fail-fast --lib --bins $tests
+# --all-targets leaves out what plain `cargo test` does.
+check cargo clippy --test worlds --locked -- -D warnings
+# This also builds the simulated daemons, which are an example.
+check cargo test --locked --no-run
+# The tests of the programs mostly wait, so the others run beside them.
+start_in_background cargo test --locked --test programs
+check cargo test --locked --no-fail-fast --lib --bins $(targets_except test 'worlds|programs')
+check cargo test --locked --doc
+check wait_for_background "the tests of the programs"
+check cargo test --locked --test programs -- --ignored completion:: lint::new_shell_script
 if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     # Every test that needs an ldmsd has "real" in its path.
     selection=(--ignored real)
@@ -114,9 +109,36 @@ if unshare --user --time true 2>/dev/null; then
 else
     skip "the lease clock" "no time namespaces"
 fi
-check examples/quickstart.sh
+if ! $all; then
+    result="the short run passed; left to --all: the simulated worlds, the web UI, Prometheus, the book, rustdoc,"
+    result+=" the dependencies, the benchmarks, the examples and the demo"
+    exit
+fi
+
+step="installing the larger tools"
+need_mdbook
+need chromium chromium
+need promtool prometheus
+if ! need_cargo_deny; then
+    skip dependencies "cargo-deny cannot be installed"
+else
+    check cargo deny --locked check bans licenses sources
+    # The database of advisories is in a repository on the internet, which not every machine reaches.
+    if timeout 60 cargo deny fetch db 2>/dev/null; then
+        check cargo deny --locked check advisories
+    else
+        skip advisories "their database cannot be reached"
+    fi
+fi
+# All ignored tests except those above, and two that are run manually.
+check cargo test --locked --no-fail-fast --lib $(targets_except test worlds) -- --ignored \
+    --skip={completion::,lint::,real,ldmsd_yaml_parser,other_users,lease_clock,record_transcripts}
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
-check cargo test --locked --doc
-check cargo test --locked $benchmarks --example '*'
-check wait_for_background "the worlds"
-grep '^test result' "$log"
+# tests/long_run.sh runs the scale benchmark, which needs an optimized build.
+check cargo test --locked $(targets_except bench scale) --example '*'
+check examples/quickstart.sh
+# Optimizing the simulated worlds takes less time than running them unoptimized. This way, they share their dependencies
+# with all other tests.
+worlds=(cargo test --locked --test worlds --config=profile.dev.package.maestro.{opt-level=2,codegen-units=1,debug=false,incremental=false})
+check "${worlds[@]}" --no-run
+check "${worlds[@]}"

@@ -1,5 +1,7 @@
 //! `tests/lint.sh` finds new scripts and fails on their defects.
 
+use std::process::Command;
+
 use maestro::simulation::testbed::Finished;
 
 use crate::sandbox::Sandbox;
@@ -23,7 +25,10 @@ fn lint(files: &[(&str, &str)]) -> Finished {
 }
 
 #[test]
+#[ignore = "needs shellcheck; `tests/run.sh` runs it"]
 fn new_shell_script_is_found_by_extension_or_shebang() {
+    // The script would install a missing shellcheck.
+    assert!(Command::new("shellcheck").arg("--version").output().is_ok(), "run `apt-get install shellcheck`");
     lint(&[("config/a b.sh", "rm $1\n")]).assert(1, &["failed: shellcheck\n"]);
     lint(&[(".ci/hook", BAD_SHELL)]).assert(1, &["failed: shellcheck\n"]);
     lint(&[("tests/helper", BAD_SHELL)]).assert(1, &["failed: shellcheck\n"]);

@@ -21,6 +21,7 @@ const DASHBOARD: &str = include_str!("../../config/grafana.json");
 const INSTALL_HINT: &str = "install it (Debian: apt-get install prometheus)";
 
 #[test]
+#[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 fn each_alert_fires_only_when_expected() {
     for arguments in [["check", "rules", "config/alerts.yaml"], ["test", "rules", "tests/fixtures/alerts.yaml"]] {
         let output = Command::new("promtool").args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output();
@@ -56,6 +57,7 @@ pub(crate) fn assert_alerts<'c>(metrics: &str, expected: impl Iterator<Item = (&
 }
 
 #[test]
+#[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 fn every_critical_condition_pages_and_every_lasting_warning_raises_a_ticket() {
     let codes = condition_codes();
     for (severity, alert) in [("critical", "page"), ("warning", "ticket")] {
@@ -73,6 +75,7 @@ fn critical_result_without_a_configuration_has_a_critical_condition() {
 }
 
 #[tokio::test]
+#[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 async fn spare_instance_is_ok_in_every_view_and_raises_no_alert() {
     let site = Site::start().await;
     let _etcd = site.start_etcd().await;
@@ -94,6 +97,7 @@ async fn spare_instance_is_ok_in_every_view_and_raises_no_alert() {
 }
 
 #[tokio::test]
+#[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 async fn losing_the_only_store_is_critical_and_pages_even_after_a_forced_drain() {
     let (site, mut maestro) = Site::with_maestro().await;
     let address = maestro.address.clone();
@@ -151,6 +155,7 @@ const ONE_SET_TWICE: [(&str, &str); 2] = [
 ];
 
 #[tokio::test]
+#[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     // Some series exist only after a daemon has rejected a command or an aggregator has failed.
     let site = Site::of(&ONE_SET_TWICE).await;

@@ -223,8 +223,8 @@ mod tests {
         assert!(text.contains("maestro_refusals_total{command=\"config\"} 0\n"), "{text}");
     }
 
-    #[test]
-    fn metrics_pass_promtool_check() {
+    /// Returns metrics of every kind, and their text.
+    fn rendered() -> (Metrics, String) {
         let metrics = Metrics::default();
         metrics.record_moves("loss", 3);
         let measuring = |measured| ClusterEvent { measured: Some(measured), ..ClusterEvent::default() };
@@ -239,6 +239,12 @@ mod tests {
                 ..Status::default()
             },
         );
+        (metrics, text)
+    }
+
+    #[test]
+    fn metrics_show_the_state_and_the_events() {
+        let (metrics, text) = rendered();
         for expected in [
             "maestro_build_info{version=\"",
             "maestro_uncollected_producers{group=\"agg-[1-3]\",reason=\"stale\"} 1.0\n",
@@ -258,6 +264,12 @@ mod tests {
             !metrics.render(&overview(), &Status::default()).contains("\nmaestro_etcd_size_bytes "),
             "it is not known any more"
         );
+    }
+
+    #[test]
+    #[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
+    fn metrics_pass_promtool_check() {
+        let (_, text) = rendered();
         let mut promtool = Command::new("promtool");
         promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut promtool = promtool.spawn().expect("install promtool (Debian: apt-get install prometheus)");

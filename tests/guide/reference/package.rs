@@ -32,7 +32,12 @@ fn files_with(extension: &str, directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "needs mdBook; `tests/run.sh --all` runs it"]
 fn book_has_every_page_a_search_index_and_the_targets_of_all_links_and_runbooks() {
+    // The script would install a missing mdBook.
+    let is_installed =
+        Command::new("mdbook").arg("--version").output().is_ok() || root().join("target/mdbook/bin/mdbook").exists();
+    assert!(is_installed, "run config/book.sh, which installs mdBook");
     let directory = tempfile::tempdir().unwrap();
     let book = directory.path().canonicalize().unwrap();
     assert!(Command::new(root().join("config/book.sh")).arg(&book).status().unwrap().success());

@@ -34,7 +34,7 @@ impl Browser {
         let requests = pipe.open_sender(directory.path().join("orders")).unwrap();
         let responses = BufReader::new(pipe.open_receiver(directory.path().join("answers")).unwrap());
         let process =
-            Process::start(&mut chromium(directory.path(), width, height), "tests/prerequisites.sh installs it");
+            Process::start(&mut chromium(directory.path(), width, height), "`tests/run.sh --all` installs it");
         let mut browser =
             Browser { requests, responses, last_id: 0, session: None, _process: process, _directory: directory };
         let page = browser.request("Target.createTarget", json!({ "url": url })).await;

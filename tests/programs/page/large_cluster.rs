@@ -59,6 +59,7 @@ async fn sort(page: &mut Browser, column: &str, direction: &str) -> Vec<String> 
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn conditions_with_one_code_fold_into_a_line_that_expands() {
     with_large_cluster(async |page| {
         assert_eq!(page.count(DRAINS).await, 1);
@@ -77,6 +78,7 @@ async fn conditions_with_one_code_fold_into_a_line_that_expands() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn legend_counts_the_squares_and_a_square_selects_one_node() {
     with_large_cluster(async |page| {
         for (tone, count) in [("well", 4_896), ("alarm", 3), ("warning", 1), ("drained", 100), ("unknown", 0)] {
@@ -94,6 +96,7 @@ async fn legend_counts_the_squares_and_a_square_selects_one_node() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn node_table_sorts_by_column_and_reaches_the_last_row() {
     with_large_cluster(async |page| {
         open_table(page).await;
@@ -115,6 +118,7 @@ async fn node_table_sorts_by_column_and_reaches_the_last_row() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn node_table_filters_by_state_and_by_name() {
     with_large_cluster(async |page| {
         open_table(page).await;
@@ -136,6 +140,7 @@ async fn node_table_filters_by_state_and_by_name() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn node_table_fits_a_phone_without_breaking_names() {
     with_large_cluster(async |page| {
         page.resize(390, 844).await;

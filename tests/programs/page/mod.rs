@@ -46,6 +46,7 @@ fn overview_of(status: Status) -> Overview {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn open_page_shows_failures_and_maestro_actions() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
@@ -95,6 +96,7 @@ async fn open_page_shows_failures_and_maestro_actions() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn cluster_without_a_store_is_red() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 1);
@@ -109,6 +111,7 @@ async fn cluster_without_a_store_is_red() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn drain_is_shown_from_its_first_hand_over_to_its_end() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
@@ -122,6 +125,7 @@ async fn drain_is_shown_from_its_first_hand_over_to_its_end() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn paused_aggregator_is_marked_on_its_tile() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
@@ -131,6 +135,7 @@ async fn paused_aggregator_is_marked_on_its_tile() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn text_from_daemons_is_never_interpreted_as_html() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
@@ -141,6 +146,7 @@ async fn text_from_daemons_is_never_interpreted_as_html() {
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn three_thousand_nodes_fit_the_width_and_two_screen_heights() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(3000, 64);

@@ -5,6 +5,7 @@ use super::browser::Browser;
 use crate::site::Site;
 
 #[tokio::test]
+#[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn page_shows_killed_aggregator_until_failback_and_finds_samplers() {
     let (site, maestro) = Site::with_maestro().await;
     let mut page = Browser::open(&format!("http://{}/", maestro.address), WALL.0, WALL.1).await;

@@ -36,6 +36,7 @@ fn words(severity: Severity) -> (&'static str, &'static str, Option<&'static str
 }
 
 #[tokio::test]
+#[ignore = "needs Chromium and Prometheus; `tests/run.sh --all` runs it"]
 async fn all_views_agree_on_severities_and_names() {
     let (site, mut maestro) = Site::with_maestro().await;
     let address = maestro.address.clone();
