@@ -95,5 +95,5 @@ async fn nothing_is_sent_to_daemon_without_munged() {
     assert!(matches!(&error, MungeError::Service(text) if text.contains("nobody-listens-here")), "{error:?}");
     let (mut stream, _) = listener.accept().await.unwrap();
     let read = stream.read(&mut [0; 16]).await.map_err(|error| error.kind());
-    assert_eq!(read, Err(std::io::ErrorKind::ConnectionReset), "the client sent data before its reset");
+    assert_eq!(read, Ok(0), "the client has sent data, or has reset the connection");
 }
