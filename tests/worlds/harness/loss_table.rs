@@ -59,17 +59,20 @@ impl Event {
 
 /// The figures of "Rarer losses".
 #[derive(Debug, Clone, Copy)]
-pub(super) enum RareLoss {
+pub(crate) enum RareLoss {
     DisturbedHandover,
     JointHang,
     SlowHandover,
     SlowReconnection,
     SlowFailover,
+    SoleRestart,
+    ReturnAfterPartition,
+    AdvertisersTakenOver,
 }
 
 impl RareLoss {
     /// Returns the time whose samples may be lost. The manual counts them at an interval of 1 s.
-    pub(super) fn us(self) -> u64 {
+    pub(crate) fn us(self) -> u64 {
         const SLOW: &str = "| A handover from an aggregator that takes";
         let (row, before_figure) = match self {
             RareLoss::DisturbedHandover => ("| A handover coincides", "–"),
@@ -77,6 +80,9 @@ impl RareLoss {
             RareLoss::SlowHandover => (SLOW, "–"),
             RareLoss::SlowReconnection => (SLOW, "or up to about "),
             RareLoss::SlowFailover => (SLOW, "takes up to about "),
+            RareLoss::SoleRestart => ("| The only aggregator in a group is restarted", "–"),
+            RareLoss::ReturnAfterPartition => ("| An aggregator that was only cut off", "| "),
+            RareLoss::AdvertisersTakenOver => ("| maestro takes over advertising samplers", "–"),
         };
         let rest = RULES_PAGE.lines().find_map(|line| line.strip_prefix(row)?.split_once(before_figure));
         let figure = rest.and_then(|(_, rest)| rest.split([' ', ',']).next()?.parse::<u64>().ok());

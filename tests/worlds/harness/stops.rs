@@ -166,6 +166,7 @@ impl World {
             || needs_renewal
             || self.has_other_attributes(aggregator, name, group)
             || self.may_look_up_twice(aggregator, source)
+            || self.has_unexplained_rival(aggregator, name)
     }
 
     /// Returns whether an aggregator has looked up a producer's sets, and its next tick is late enough to fetch them.
@@ -224,6 +225,15 @@ impl World {
         let Some((_, group)) = self.group_of(aggregator) else { return false };
         let own = self.sets_on(aggregator);
         group.aggregators.iter().any(|other| other != aggregator && !self.sets_on(other).is_disjoint(&own))
+    }
+
+    /// Returns whether a new instance finds that another producer holds the name of one of this producer's sets.
+    /// ldmsd does not show whether the two lookups have raced, so the instance must assume that.
+    fn has_unexplained_rival(&mut self, aggregator: &Name, producer: &Name) -> bool {
+        let held = self.sets_on(aggregator);
+        let sets = self.producers_on(aggregator).remove(producer).map(|found| found.sets).unwrap_or_default();
+        self.now_us() < self.history.maestro_started_us + DEAD_CONNECTIONS_END_US
+            && sets.iter().any(|set| !set.state.is_ready() && held.contains(&set.instance))
     }
 
     /// Returns whether samples of `producer` have recently reached `aggregator`.

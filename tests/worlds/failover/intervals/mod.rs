@@ -6,6 +6,7 @@ mod leftovers;
 mod losses;
 mod messages;
 pub(crate) mod random;
+mod rarer_losses;
 mod recovery;
 mod slow_aggregators;
 mod takeovers;
