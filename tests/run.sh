@@ -139,6 +139,7 @@ check cargo test --locked $(targets_except bench scale) --example '*'
 check examples/quickstart.sh
 # Optimizing the simulated worlds takes less time than running them unoptimized. This way, they share their dependencies
 # with all other tests.
-worlds=(cargo test --locked --test worlds --config=profile.dev.package.maestro.{opt-level=2,codegen-units=1,debug=false,incremental=false})
+worlds=(cargo test --locked --test worlds
+    --config=profile.dev.package.maestro.{opt-level=2,codegen-units=16,debug=false,incremental=false})
 check "${worlds[@]}" --no-run
 check "${worlds[@]}"
