@@ -22,7 +22,7 @@ pub(crate) struct Inbox {
     pub(super) work: Work,
 }
 
-/// What is waiting to be sent on one connection.
+/// The requests that wait to be sent on one connection.
 #[derive(Debug, Default)]
 pub(super) struct Work {
     /// The controller gives no further order on a connection until this one is done.

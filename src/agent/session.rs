@@ -69,7 +69,7 @@ pub struct Session {
     schedule: PollSchedule,
     /// The parts of the daemon that may have changed, and must be queried again.
     stale: Scope,
-    /// What the controller has asked for, and has not been sent yet.
+    /// The requests of the controller that have not been sent yet.
     waiting: Work,
     /// When the waiting order arrived.
     ordered_at: MonoTime,
