@@ -8,6 +8,7 @@
 
 mod balancing;
 mod busy;
+mod bystanders;
 mod configuration;
 mod drains_and_pauses;
 mod dry_run;

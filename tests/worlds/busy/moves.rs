@@ -28,5 +28,5 @@ fn draw(seed: u64) -> Timeline {
 #[test]
 pub(crate) fn random_moves_in_a_busy_cluster_keep_the_loss_table() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
-    run_random_worlds(24, draw, judge_timeline);
+    run_random_worlds(24, |seed| draw(seed).among_bystanders(), judge_timeline);
 }

@@ -332,6 +332,7 @@ pub(crate) fn random_worlds_with_unresponsive_hosts_converge_with_bounded_loss()
             Draft::new(seed, VERSIONS[seed as usize % 3], clusters[seed as usize / 3 % clusters.len()].clone());
         draft.timeline.standby = seed % 5 == 3;
         draft.timeline.three_instances = seed % 4 == 3;
+        draft.draw_intervals();
         draft.begin_after(30);
         draft.draw_silences();
         draft.finish()

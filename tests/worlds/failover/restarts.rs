@@ -96,7 +96,7 @@ fn draw(seed: u64) -> Timeline {
 #[test]
 pub(crate) fn random_worlds_with_restarting_levels_converge() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
-    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline);
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed).among_bystanders(), judge_timeline);
 }
 
 #[test]

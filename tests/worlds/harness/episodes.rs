@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use maestro::util::Name;
 
+use super::bystanders::is_bystander;
 use super::excuses::{Repair, RouteFaults, overlap};
 use super::history::{FaultCategory, FaultPeriod};
 use super::judgement::{Class, Rule};
@@ -73,7 +74,8 @@ impl World {
 
     /// Returns whether a time falls into an episode of several events anywhere in the cluster, or into its aftermath.
     fn has_several_events(&self, at_us: u64) -> bool {
-        let Some(route) = self.history.routes.iter().max_by_key(|route| route.step_us) else { return false };
+        let routes = self.history.routes.iter().filter(|route| !is_bystander(&route.set));
+        let Some(route) = routes.max_by_key(|route| route.step_us) else { return false };
         let mut causes = self.all_causes(route);
         causes.retain(|cause| cause.during_us.start <= at_us);
         let Some(episode) = merged(causes).pop() else { return false };

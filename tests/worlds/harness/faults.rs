@@ -5,6 +5,7 @@ use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::util::{Interval, Name};
 use serde::{Deserialize, Serialize};
 
+use super::bystanders::is_bystander;
 use super::world::{SECOND_US, World};
 use crate::harness::instances::faults::PeerFault;
 
@@ -164,7 +165,9 @@ impl World {
 
     pub(crate) fn sample_every(&mut self, seconds: i64) {
         let mut cluster = (*self.cluster).clone();
-        for plugin in cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some()) {
+        for plugin in
+            cluster.plugins.values_mut().filter(|plugin| plugin.interval.is_some() && !is_bystander(&plugin.instance))
+        {
             plugin.interval = Some(Interval::from_us(seconds * SECOND_US as i64));
         }
         self.configure(cluster);

@@ -6,11 +6,12 @@
 
 use maestro::ha::Role;
 use maestro::ldmsd::{Numbering, Verb};
-use maestro::report::Condition;
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
+use maestro::report::{Condition, Severity};
 use maestro::util::Name;
 
+use super::bystanders::is_own_condition;
 use super::judgement::{Judgement, Rule};
 use super::totals::Measure;
 use super::world::{SECOND_US, World};
@@ -84,7 +85,7 @@ impl World {
             let rejected = condition.details.get::<CommandRejected>().map(|rejected| &rejected.command);
             rejected.is_some_and(|command| command.contains("message_tag=") || command.starts_with("msg_"))
         };
-        let conditions = self.joined_status().assessment.matters;
+        let conditions = self.conditions_beside_bystanders();
         let is_expected_on_4_4 =
             self.numbering() == Numbering::V44 && !conditions.is_empty() && conditions.iter().all(is_expected);
         let is_complete = self.samples_missing(self.now_us() - CALM_US).is_empty();
@@ -215,10 +216,28 @@ impl World {
         Status { maestros: vec![me], ..self.status() }.join(others, &self.cluster)
     }
 
-    /// Returns the verdict and the summary of [`World::joined_status`].
+    /// Returns the conditions of [`World::joined_status`], without those that concern only broken bystanders.
+    pub(crate) fn conditions_beside_bystanders(&mut self) -> Vec<Condition> {
+        self.joined_status().assessment.matters.into_iter().filter(|condition| !is_own_condition(condition)).collect()
+    }
+
+    /// Returns the verdict and the summary of [`World::joined_status`], as they would be without broken bystanders.
     pub(crate) fn verdict(&mut self) -> (Verdict, String) {
         let status = self.joined_status();
-        (status.verdict(0), status.assessment.sentence)
+        let (own, mut others): (Vec<_>, Vec<_>) =
+            status.assessment.matters.iter().partition(|each| is_own_condition(each));
+        if own.is_empty() {
+            return (status.verdict(0), status.assessment.sentence);
+        }
+        others.retain(|condition| !condition.is_harmless);
+        let verdict = if others.iter().any(|condition| condition.tone == Severity::Alarm) {
+            Verdict::Critical
+        } else if others.is_empty() {
+            Verdict::Ok
+        } else {
+            Verdict::Warning
+        };
+        (verdict, others.iter().map(|condition| condition.what.as_str()).collect::<Vec<_>>().join("; "))
     }
 
     /// Returns the commands that were sent to daemons since `begin_us`, excluding queries.

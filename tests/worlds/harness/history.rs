@@ -10,6 +10,7 @@ use maestro::simulation::Sample;
 use maestro::simulation::daemon::StoredRow;
 use maestro::util::Name;
 
+use super::bystanders::is_own_command;
 use super::invariants::unexpected_finding;
 use super::judgement::{Failure, Rule};
 use super::ldmsd_defects::LdmsdDefect;
@@ -27,7 +28,7 @@ pub(super) fn is_traced() -> bool {
 #[derive(Debug)]
 pub(crate) struct History {
     trace: bool,
-    /// The commands that reached a daemon, excluding queries.
+    /// The commands that reached a daemon, excluding queries and those for broken bystanders.
     pub(crate) commands: Vec<Sent>,
     /// The events that were reported, including the start of each condition.
     pub(crate) events: Vec<(u64, ClusterEvent)>,
@@ -176,7 +177,9 @@ impl History {
         if let Some(text) = self.repetitions.sent(at_us, daemon, command) {
             self.fail(Rule::RepeatedCommand, format!("at {:.3} s: {text}", World::seconds_at(at_us)));
         }
-        self.commands.push(Sent { at_us, instance, daemon: daemon.clone(), command: command.clone(), refused });
+        if !is_own_command(daemon, command) {
+            self.commands.push(Sent { at_us, instance, daemon: daemon.clone(), command: command.clone(), refused });
+        }
     }
 
     pub(crate) fn collected(&mut self, samples: impl Iterator<Item = Sample>) {

@@ -12,6 +12,7 @@ use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
 
 use super::agents::PROBE_DEADLINE_US;
+use super::bystanders::{is_broken, is_bystander, is_own_condition, is_slow_updater};
 use super::history::FaultCategory;
 use super::judgement::Rule;
 use super::recovery::takes_producer;
@@ -108,7 +109,7 @@ impl World {
             .filter(|(key, owner)| before.get(key) == Some(lost) && owner != lost)
             .map(|((group, producer), owner)| (group, producer, owner))
             .collect();
-        if !taken.is_empty() {
+        if !taken.is_empty() && !is_broken(lost) {
             let at_us = self.now_us() + TAKEOVER_US + ARRIVAL_US;
             self.at(at_us, SimEvent::TakeoverDue { taken });
         }
@@ -260,7 +261,7 @@ impl World {
     /// Checks that a new condition is justified: it reports neither a loss while all samples arrive nor an operator
     /// error.
     pub(crate) fn check_condition(&mut self, condition: &Condition) {
-        if self.history.expected_findings.contains(&condition.code) {
+        if self.history.expected_findings.contains(&condition.code) || is_own_condition(condition) {
             return;
         }
         if condition.lost.is_some() && !STORAGE_LOSSES.contains(&condition.code) && self.is_arriving(condition) {
@@ -293,6 +294,8 @@ impl World {
             routes = self.history.routes.iter().collect();
         }
         let since_us = self.now_us() - LOST_LATELY_US;
+        // That a slow set has no sample yet shows no loss.
+        routes.retain(|route| !is_bystander(&route.set) || self.arrivals(route).next().is_some());
         routes.into_iter().all(|route| {
             // Right after a change, no sample is overdue yet, but none has arrived either.
             let is_new = route.since_us.min(self.history.configured_us) >= since_us;
@@ -337,12 +340,14 @@ impl World {
         let is_there = |daemon: &&Name| is_alone && self.cluster.daemons.contains_key(*daemon);
         let down = self.history.down.iter().filter(is_there);
         let mut faults: Vec<String> = down.map(|daemon| format!("{daemon} is up, and nobody was told")).collect();
-        for group in self.topology.groups.clone().values() {
+        for (_, group) in self.topology.groups.clone().iter().filter(|(name, _)| !is_broken(name)) {
             self.check_placement(group, &mut faults);
         }
         let site = self.site();
-        for daemon in site.cluster.daemons.keys().filter(|daemon| self.is_up(daemon)).collect::<Vec<_>>() {
-            let wrong = self.faults_of(&site, daemon).into_iter();
+        for daemon in
+            site.cluster.daemons.keys().filter(|daemon| self.is_up(daemon) && !is_broken(daemon)).collect::<Vec<_>>()
+        {
+            let wrong = self.faults_of(&site, daemon).into_iter().filter(|(object, _)| !is_broken(object));
             faults.extend(wrong.map(|(object, what)| format!("{daemon}: {object} {what}")));
         }
         faults
@@ -358,7 +363,8 @@ impl World {
             self.check_standbys(group, faults);
         }
         let mut loads = Vec::new();
-        let fetches_all = group.updaters.iter().all(|updater| updater.sets.is_empty());
+        let fetches_all =
+            group.updaters.iter().all(|updater| updater.sets.is_empty()) || group.updaters.iter().any(is_slow_updater);
         let has_all = group.aggregators.len() <= HAS_ALL_UP_TO;
         for aggregator in &group.aggregators {
             let producers = self.producers_on(aggregator);
@@ -370,7 +376,7 @@ impl World {
                 if found.state.is_started() != at_home {
                     let state = found.state;
                     faults.push(format!("{producer} on {aggregator} is {state:?}, at home {at_home}"));
-                } else if at_home && fetches_all && !found.is_ready() {
+                } else if at_home && fetches_all && !is_broken(producer) && !found.is_ready() {
                     faults.push(format!("{producer} on {aggregator} is not ready: {found:?}"));
                 }
             }
@@ -389,9 +395,12 @@ impl World {
         }
     }
 
+    /// Returns the longest interval, without those of the bystanders.
     pub(crate) fn slowest_us(&self) -> u64 {
-        let updaters = self.topology.groups.values().flat_map(|group| &group.updaters);
-        let plugins = self.cluster.plugins.values().filter_map(|plugin| plugin.interval.as_ref());
+        let groups = self.topology.groups.iter().filter(|(name, _)| !is_broken(name));
+        let updaters = groups.flat_map(|(_, group)| &group.updaters).filter(|updater| !is_slow_updater(updater));
+        let plugins = self.cluster.plugins.values().filter(|plugin| !is_bystander(&plugin.instance));
+        let plugins = plugins.filter_map(|plugin| plugin.interval.as_ref());
         let intervals = updaters.map(|updater| &updater.interval).chain(plugins);
         intervals.filter_map(|interval| interval.us()).filter_map(|us| u64::try_from(us).ok()).max().unwrap_or_default()
     }

@@ -3,6 +3,7 @@
 pub(crate) mod actual_state;
 pub(crate) mod agents;
 pub(crate) mod balance_of_sets;
+pub(crate) mod bystanders;
 pub(crate) mod clusters;
 pub(crate) mod costs;
 pub(crate) mod digest;

@@ -1,6 +1,7 @@
 //! Holds the lost and doubled samples of each episode against the manual: the table in failover.md for one event on
 //! prompt daemons, and "Rarer losses" in failover_rules.md for the cases that it lists. Other episodes have no limit here.
 
+use super::bystanders::is_bystander;
 use super::episodes::Cause;
 use super::excuses::{Repair, RouteFaults};
 use super::history::{FaultCategory, FaultPeriod};
@@ -35,7 +36,8 @@ impl World {
     }
 
     pub(super) fn count_loss_limits(&self) -> LimitCount {
-        let routes: Vec<_> = self.history.routes.iter().map(|route| (route, self.episodes(route))).collect();
+        let routes = self.history.routes.iter().filter(|route| !is_bystander(&route.set));
+        let routes: Vec<_> = routes.map(|route| (route, self.episodes(route))).collect();
         let mut count = LimitCount::default();
         for failure in self.history.fault_periods.iter().filter(|fault| fault.category.is_failure()) {
             let affected = routes.iter().filter(|(route, _)| {

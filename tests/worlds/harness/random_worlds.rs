@@ -49,13 +49,15 @@ impl Draft {
     /// Draws one of the usual clusters, with its settings and slow daemons.
     pub(crate) fn usual(seed: u64) -> Draft {
         let layout = match seed / 3 % 16 {
-            0..5 => Layout::Fixture("basic-current".into()),
+            0..4 => Layout::Fixture("basic-current".into()),
+            4 => Layout::Generated(24, 24, 2),
             5..9 => Layout::Fixture("three-levels-current".into()),
             9..14 => Layout::Fixture("two-groups-current".into()),
             14 => Layout::Generated(12, 4, 2),
             _ => Layout::Generated(24, 5, 2),
         };
         let mut draft = Draft::new(seed, VERSIONS[seed as usize % 3], layout);
+        draft.draw_intervals();
         // Batched work must give the same result for any batch size.
         draft.timeline.max_daemons_per_step = (seed / 2 % 2 == 1).then_some(3);
         draft.timeline.max_handovers = (seed / 4 % 2 == 1).then_some(2);
@@ -73,9 +75,15 @@ impl Draft {
         let layout = if (seed / 2).is_multiple_of(3) { Layout::Fixture("sets-current".into()) } else { Layout::Uneven };
         // On 4.4 a plugin has one instance, and these clusters need several.
         let mut draft = Draft::new(seed, VERSIONS[seed as usize % 2], layout);
+        draft.draw_intervals();
         draft.timeline.by_sets = true;
         draft.timeline.standby = seed % 5 == 3;
         draft
+    }
+
+    /// Stretches the intervals of half of the clusters from 1 s to those that sites use.
+    pub(crate) fn draw_intervals(&mut self) {
+        self.timeline.stretch = self.dice.pick(&[None, None, None, None, Some(10), Some(10), Some(20), Some(60)]);
     }
 
     pub(crate) fn daemons(&self) -> Vec<Name> {
@@ -90,9 +98,10 @@ impl Draft {
         self.cluster.samplers.values().flat_map(|group| group.daemons.clone()).collect()
     }
 
-    /// Lets the period of the faults begin after `seconds`.
+    /// Lets the period of the faults begin with maestro, or `seconds` after the first samples.
     pub(crate) fn begin_after(&mut self, seconds: u64) {
-        self.first_us = seconds * SECOND_US;
+        let start_s = self.timeline.stretch.filter(|_| seconds > 0).map_or(0, |factor| 2 * factor.unsigned_abs());
+        self.first_us = (start_s + seconds) * SECOND_US;
         self.timeline.healed = Time { us: self.first_us + FAULTS_US + 5 * SECOND_US };
     }
 
@@ -118,7 +127,7 @@ impl Draft {
         let (aggregators, samplers) = (self.aggregators(), self.samplers());
         for _ in 0..self.dice.roll(1..9) {
             let (at_us, until_us) = self.period_us(40 * SECOND_US);
-            let dice = &mut self.dice;
+            let (dice, stretch) = (&mut self.dice, self.timeline.stretch.unwrap_or(1));
             let from = if dice.one_in(3) { &samplers } else { &aggregators };
             let daemon = dice.pick(from);
             let lasting = |kind: FaultKind| Incident::lasting(at_us, until_us, kind, vec![daemon]);
@@ -130,7 +139,7 @@ impl Draft {
                 8 => Incident::once(at_us, Fault::BrokenBatch(dice.roll(0..1_000)), vec![dice.pick(&aggregators)]),
                 9 => Incident::once(at_us, Fault::Meddling(dice.roll(0..1_000)), vec![dice.pick(&aggregators)]),
                 10 => Incident::once(at_us, Fault::Toggled, vec![dice.pick(&samplers)]),
-                11 => Incident::once(at_us, Fault::SampleEvery(dice.pick(&[1, 2])), Vec::new()),
+                11 => Incident::once(at_us, Fault::SampleEvery(dice.pick(&[1, 2]) * stretch), Vec::new()),
                 _ if self.timeline.three_instances => continue,
                 _ => Incident::lasting(at_us, until_us, Fault::MaestroDown, Vec::new()),
             });
@@ -211,6 +220,6 @@ impl Draft {
             }
         }
         self.timeline.faults.sort_by_key(|incident| incident.at);
-        self.timeline
+        self.timeline.among_bystanders()
     }
 }

@@ -13,6 +13,7 @@ use maestro::simulation::PosixRegex;
 use maestro::simulation::daemon::MetricSet;
 use maestro::util::Name;
 
+use super::bystanders::is_bystander;
 use super::faults::FaultKind;
 use super::judgement::Rule;
 use super::routes::takes_all_of;
@@ -75,6 +76,11 @@ impl World {
             let own = self.network.daemon(host).into_iter().flat_map(|daemon| daemon.directory_sets(self.now_us()));
             sets.extend(own.map(|set| (set.instance.clone(), (sampler.clone(), set))));
         }
+        // The period is too short for a slow plugin, whose routes judge its samples.
+        collected.retain(|(_, set)| !is_bystander(set));
+        stored.retain(|(_, set)| !is_bystander(set));
+        doubled.retain(|set| !is_bystander(set));
+        sets.retain(|set, _| !is_bystander(set));
         Flow { collected, stored, doubled, sets }
     }
 
@@ -115,7 +121,7 @@ impl World {
     pub(crate) fn check_advertised_producers(&mut self) {
         let cluster = Arc::clone(&self.resolved);
         for group in cluster.groups.values() {
-            if self.settings.standby || self.is_balanced_by_sets(group) {
+            if self.settings.standby || self.is_balanced_by_sets(group) || is_bystander(&group.aggregators[0]) {
                 continue;
             }
             for aggregator in &group.aggregators {
@@ -139,7 +145,7 @@ impl World {
     pub(crate) fn fail_over_in_each_group(&mut self) {
         for (name, group) in &Arc::clone(&self.topology).groups {
             let is_managed = |aggregator: &&Name| self.is_healthy(aggregator) && self.agent_of(aggregator).is_some();
-            if group.aggregators.iter().filter(is_managed).count() > 1 {
+            if group.aggregators.iter().filter(is_managed).count() > 1 && !is_bystander(name) {
                 let busiest = self.busiest(name);
                 self.fail_over(&busiest, FaultKind::Dead);
             }
@@ -225,7 +231,7 @@ impl World {
 
     /// Returns the codes of the conditions by which the status says that samples are lost.
     fn reported_losses(&mut self) -> BTreeSet<String> {
-        let conditions = self.joined_status().assessment.matters.into_iter();
+        let conditions = self.conditions_beside_bystanders().into_iter();
         conditions.filter(|condition| condition.lost.is_some()).map(|condition| condition.code.to_string()).collect()
     }
 

@@ -7,6 +7,7 @@ use maestro::ldmsd::Numbering;
 use maestro::simulation::PosixRegex;
 use maestro::util::{Interval, Name};
 
+use super::bystanders::{SLOW_PLUGIN, is_broken, is_slow_updater};
 use super::world::{MS_US, SECOND_US, World};
 
 /// The longest transit time of a sample, in addition to the updater intervals.
@@ -108,12 +109,16 @@ impl World {
         if plugin.plugin == "slurm_sampler" {
             return None;
         }
+        if is_broken(sampler) || is_broken(&plugin.plugin) {
+            return None;
+        }
         let levels = levels_above(&self.topology, sampler);
         let groups = || levels.iter().flatten();
         let daemons: Vec<&Name> = groups().flat_map(|group| &group.aggregators).chain([sampler]).collect();
         let producers = groups().flat_map(|group| group.producers.values());
         let producers: Vec<_> = producers.filter(|producer| daemons.contains(&&producer.daemon)).collect();
-        let fetched_us = groups().flat_map(|group| &group.updaters).filter_map(|updater| updater.interval.us()).max();
+        let updaters = || groups().flat_map(|group| updaters_for(group, &plugin.plugin));
+        let fetched_us = updaters().filter_map(|updater| updater.interval.us()).max();
         let of_daemons: Vec<_> = daemons.iter().map(|daemon| self.cluster.daemons.get(*daemon)).collect();
         let of_groups: Vec<_> =
             groups().map(|group| (&group.updaters, &group.listeners, &group.subscriptions)).collect();
@@ -123,8 +128,7 @@ impl World {
         let steps_behind = offsets_us[1..].windows(2).filter(|pair| pair[1] <= pair[0]).count() as u64;
         let last_offset_us = *offsets_us.last()?;
         let is_polling = |updater: &Updater| matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto);
-        let mut updaters = groups().flat_map(|group| &group.updaters);
-        let is_uniform = updaters.all(|updater| is_polling(updater) && updater.interval.us() == Some(sampled_us));
+        let is_uniform = updaters().all(|updater| is_polling(updater) && updater.interval.us() == Some(sampled_us));
         let is_in_step = offsets_us.windows(2).all(|pair| pair[1] >= pair[0] + AFTER_UPSTREAM_US)
             && (step_us < 2 * SECOND_US || last_offset_us + BEFORE_NEXT_SAMPLE_US <= step_us)
             && levels.last()?.iter().all(|group| group.subscriptions.is_empty());
@@ -176,6 +180,12 @@ fn levels_above<'c>(cluster: &'c Cluster, sampler: &Name) -> Vec<Vec<&'c Aggrega
     }
 }
 
+/// Returns the updaters of a group that concern a plugin or its metric set.
+pub(super) fn updaters_for<'g>(group: &'g AggregatorGroup, name: &str) -> impl Iterator<Item = &'g Updater> + use<'g> {
+    let has_slow_updater = name.ends_with(SLOW_PLUGIN) && group.updaters.iter().any(is_slow_updater);
+    group.updaters.iter().filter(move |updater| is_slow_updater(updater) == has_slow_updater)
+}
+
 /// Returns the offset of the samples, and then the latest offset of each level.
 fn offsets_us(plugin: &Plugin, levels: &[Vec<&AggregatorGroup>]) -> Vec<u64> {
     let us = |offset: &Option<Interval>| offset.as_ref().and_then(Interval::us).map_or(0, |us| us.max(0) as u64);
@@ -184,7 +194,9 @@ fn offsets_us(plugin: &Plugin, levels: &[Vec<&AggregatorGroup>]) -> Vec<u64> {
         let hinted_us = offsets_us[offsets_us.len() - 1] + AFTER_HINT_US;
         let own_us =
             |updater: &Updater| if updater.mode == UpdaterMode::Auto { hinted_us } else { us(&updater.offset) };
-        offsets_us.push(level.iter().flat_map(|group| &group.updaters).map(own_us).max().unwrap_or_default());
+        offsets_us.push(
+            level.iter().flat_map(|group| updaters_for(group, &plugin.plugin)).map(own_us).max().unwrap_or_default(),
+        );
     }
     offsets_us
 }

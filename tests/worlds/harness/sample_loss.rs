@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use maestro::ldmsd::{Attribute, Verb};
 use maestro::util::Name;
 
+use super::bystanders::is_broken;
 use super::episodes::aftermath_us;
 use super::excuses::{RouteFaults, overlap};
 use super::history::Sent;
 use super::judgement::Rule;
-use super::routes::Route;
+use super::routes::{Route, updaters_for};
 use super::world::World;
 
 /// Consecutive samples of one set that did not reach the top level.
@@ -137,18 +138,24 @@ impl World {
     pub(crate) fn lost_on(&self, aggregators: &[Name], since_us: u64) -> BTreeMap<&str, u64> {
         let hosts: BTreeSet<&str> = aggregators.iter().map(|aggregator| self.host(aggregator)).collect();
         let groups = self.topology.groups.values().filter(|group| group.aggregators.contains(&aggregators[0]));
-        let fetched_us = groups.flat_map(|group| &group.updaters).filter_map(|updater| updater.interval.us()).max();
+
         let mut arrived: BTreeMap<&str, BTreeSet<u64>> = BTreeMap::new();
         for ((host, set), times) in &self.history.series {
-            if hosts.contains(&**host) {
+            if hosts.contains(&**host) && !is_broken(set) {
                 let since_us = since_us.max(self.rescheduled_us(set));
                 arrived.entry(set).or_default().extend(times.iter().filter(|time_us| **time_us >= since_us));
             }
         }
         let lost = arrived.into_iter().map(|(set, times)| {
             let plugin = set.split('/').nth(1).unwrap_or_default();
-            let plugin = self.cluster.plugins.values().find(|candidate| self.set_suffix(candidate) == plugin);
+            let plugin = self
+                .cluster
+                .plugins
+                .values()
+                .find(|candidate| self.set_suffix(candidate) == plugin && !is_broken(&candidate.instance));
             let sampled_us = plugin.and_then(|plugin| plugin.interval.as_ref()).and_then(|interval| interval.us());
+            let updaters = groups.clone().flat_map(|group| updaters_for(group, set));
+            let fetched_us = updaters.filter_map(|updater| updater.interval.us()).max();
             let step_us = u64::try_from(sampled_us.max(fetched_us).unwrap()).unwrap();
             let (first_us, last_us) = (times.first().copied(), times.last().copied());
             let holes = holes(&times, step_us, 0, first_us.unwrap_or_default(), last_us.unwrap_or_default());

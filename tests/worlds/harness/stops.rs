@@ -10,6 +10,7 @@ use maestro::ldmsd::observation::{ObservedProducer, ProducerState};
 use maestro::util::Name;
 
 use super::agents::PROBE_DEADLINE_US;
+use super::bystanders::is_broken;
 use super::history::FaultCategory;
 use super::judgement::Rule;
 use super::ldmsd_defects::LdmsdDefect;
@@ -36,7 +37,7 @@ impl World {
                 _ => None,
             })
             .collect();
-        if stops.is_empty() {
+        if stops.is_empty() || is_broken(aggregator) {
             return;
         }
         let Some((_, group)) = self.group_of(aggregator) else { return };

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use maestro::config::model::Cluster;
 use maestro::controller::{Rebalance, Settings};
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::util::Name;
+use maestro::util::{Interval, Name};
 use serde::{Deserialize, Serialize};
 
+use super::bystanders::{self, Bystander, with_bystanders};
 use super::clusters::Layout;
 use super::costs::Costs;
 use super::faults::{Fault, FaultKind};
@@ -55,6 +57,11 @@ pub(crate) enum VersionText {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Timeline {
     pub(crate) cluster: Layout,
+    /// Multiplies all intervals and offsets of `cluster`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) stretch: Option<i64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) bystanders: Vec<Bystander>,
     #[serde(with = "VersionText")]
     pub(crate) version: LdmsVersion,
     pub(crate) variant: Variant,
@@ -119,6 +126,8 @@ impl Timeline {
     pub(crate) fn new(seed: u64, version: LdmsVersion, cluster: Layout) -> Timeline {
         Timeline {
             cluster,
+            stretch: None,
+            bystanders: Vec::new(),
             version,
             variant: Variant::choose(seed),
             latencies: seed,
@@ -135,10 +144,30 @@ impl Timeline {
         }
     }
 
+    /// Adds the bystanders of the timeline's seed, if it has any.
+    pub(crate) fn among_bystanders(self) -> Timeline {
+        Timeline { bystanders: bystanders::draw(self.latencies, &self.stretched_cluster()), ..self }
+    }
+
+    fn stretched_cluster(&self) -> Cluster {
+        let mut cluster = self.cluster.cluster();
+        let Some(factor) = self.stretch else { return cluster };
+        let of_plugins =
+            cluster.plugins.values_mut().flat_map(|plugin| [plugin.interval.as_mut(), plugin.offset.as_mut()]);
+        let updaters = cluster.groups.values_mut().flat_map(|group| &mut group.updaters);
+        let of_updaters = updaters.flat_map(|updater| [Some(&mut updater.interval), updater.offset.as_mut()]);
+        for time in of_plugins.chain(of_updaters).flatten() {
+            *time = Interval::from_us(time.us().unwrap() * factor);
+        }
+        cluster
+    }
+
     /// Creates the world, and starts maestro.
     pub(crate) fn start(&self) -> World {
         let variant = Variant::forced().unwrap_or(self.variant);
-        let mut world = World::in_variant(self.latencies, self.version, variant, self.cluster.cluster());
+        let cluster = with_bystanders(self.stretched_cluster(), &self.bystanders);
+        let mut world = World::in_variant(self.latencies, self.version, variant, cluster);
+        world.begin_bystanders(&self.bystanders);
         let usual = world.settings.clone();
         world.settings = Settings {
             standby: self.standby,
@@ -211,6 +240,7 @@ impl Scenario for Timeline {
     fn smaller(&self) -> Vec<Timeline> {
         let mut smaller = without_each(self, |timeline| &mut timeline.faults);
         smaller.extend(without_each(self, |timeline| &mut timeline.afterwards));
+        smaller.extend(without_each(self, |timeline| &mut timeline.bystanders));
         for index in (0..self.faults.len()).filter(|index| self.faults[*index].on.len() > 1) {
             smaller.extend(without_each(self, |timeline| &mut timeline.faults[index].on));
         }

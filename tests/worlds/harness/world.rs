@@ -31,6 +31,7 @@ use rand::{RngExt, SeedableRng};
 
 pub(crate) use self::interruptions::Interruption;
 use super::agents::{Agent, HostService};
+use super::bystanders::Bystander;
 use super::costs::Costs;
 use super::digest::Digest;
 use super::history::History;
@@ -156,6 +157,8 @@ pub(crate) enum SimEvent {
         hung: Name,
         hung_us: u64,
     },
+    /// The fault of a second tree begins.
+    Bystander(Bystander),
     /// A report reaches a controller that is behind.
     LateReport(Event),
     /// A request from an instance reaches etcd.
@@ -463,6 +466,7 @@ impl World {
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
             SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
             SimEvent::LateReport(event) => self.deliver_event(event),
+            SimEvent::Bystander(bystander) => self.break_second_tree(bystander),
             SimEvent::Call(call) => self.take_call(call),
             SimEvent::Message(message) => self.take_message(message),
             SimEvent::Arrival(exchange) => self.arrive(exchange),

@@ -8,6 +8,7 @@ use maestro::report::status::{DaemonState, Uncollected, UncollectedReason};
 use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
+use crate::harness::bystanders::is_bystander;
 use crate::harness::clusters::{Layout, fixture, generated, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::judgement::{Judgement, Rule};
@@ -230,14 +231,15 @@ struct Mismatch {
 fn compare(world: &World, mismatches: &mut BTreeMap<Name, Mismatch>) -> Option<(Rule, String)> {
     let (group, status) = (world.topology.groups.values().next()?, world.status());
     let missing = &status.groups.first()?.uncollected;
-    for (producer, configured) in group.producers.iter() {
+    for (producer, configured) in group.producers.iter().filter(|(name, _)| !is_bystander(name)) {
         let is_fresh = |set: &String| {
             let series = group.aggregators.iter().map(|aggregator| (world.host(aggregator).to_owned(), set.clone()));
             series
                 .filter_map(|key| world.history.series.get(&key)?.last())
                 .any(|last_us| world.now_us() < last_us + FRESH_US)
         };
-        let mut routes = world.history.routes.iter().filter(|route| route.sampler == configured.daemon);
+        let mut routes =
+            world.history.routes.iter().filter(|route| route.sampler == configured.daemon && !is_bystander(&route.set));
         let is_arriving = routes.all(|route| is_fresh(&route.set));
         // A sampler that has never advertised itself is listed under its own name.
         let daemon_of =
@@ -292,7 +294,7 @@ pub(crate) fn judge_status(timeline: &Timeline) -> Judgement {
 #[test]
 pub(crate) fn uncollected_producers_are_reported_and_no_others() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
-    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_status);
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed).among_bystanders(), judge_status);
 }
 
 /// Returns a running world with two advertising nodes and two listening aggregators. `listener` and `advertise` are

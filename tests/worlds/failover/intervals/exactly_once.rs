@@ -96,7 +96,7 @@ pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
 #[test]
 pub(crate) fn drains_failures_and_returns_cost_what_the_manual_promises() {
     use_variants(&[Variant::Aliased, Variant::Sets, Variant::Peers, Variant::Advertise]);
-    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_lone_events);
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed).among_bystanders(), judge_lone_events);
 }
 
 /// Returns a world in which the sets of `aggregator` have moved, and are waiting for the next tick of the stores.

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use maestro::util::Name;
 
+use crate::harness::bystanders::is_bystander;
 use crate::harness::shape::{Shape, names};
 use crate::harness::world::{SECOND_US, World};
 
@@ -26,7 +27,8 @@ impl Shape {
         is_wanted: impl Fn(usize) -> bool,
     ) -> BTreeMap<Name, Vec<u64>> {
         let samples_of = |node: &Name| {
-            let route = world.history.routes.iter().rfind(|route| route.sampler == *node).unwrap();
+            let route =
+                world.history.routes.iter().rfind(|route| route.sampler == *node && !is_bystander(&route.set)).unwrap();
             let mut rows: BTreeMap<u64, usize> = BTreeMap::new();
             for time_us in world.arrivals(route) {
                 *rows.entry(time_us / self.interval_us).or_default() += 1;

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use maestro::util::Name;
 
+use crate::harness::bystanders::is_bystander;
 use crate::harness::clusters::Layout;
 use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::judgement::{Judgement, Rule};
@@ -16,7 +17,7 @@ use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 14;
-const INTERVALS_MS: [u64; 8] = [250, 1_000, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000];
+const INTERVALS_MS: [u64; 8] = [250, 1_000, 10_000, 2_000, 5_000, 10_000, 20_000, 60_000];
 
 /// A fault or an operator's command that affects one daemon for a while.
 #[derive(Debug, Clone)]
@@ -98,7 +99,10 @@ fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<
     let tolerance = shape.nodes * episodes.iter().filter(|episode| episode.is_failure()).count();
     // Beside a loss that is reported as unknown, the others are a lower bound.
     let is_partial = world.history.events.iter().any(|(_, event)| event.is_loss_unknown);
-    let error = if is_partial { (reported as usize).saturating_sub(lost) } else { lost.abs_diff(reported as usize) };
+    // A slow plugin has at most one sample in these outages.
+    let slow_sets = world.history.routes.iter().filter(|route| is_bystander(&route.set)).count();
+    let excess = (reported as usize).saturating_sub(lost + slow_sets);
+    let error = if is_partial { excess } else { excess.max(lost.saturating_sub(reported as usize)) };
     // The losses of handovers at short intervals are not reported.
     let is_wrong = shape.interval_us >= SECOND_US && error > tolerance;
     is_wrong.then(|| format!("{lost} samples were lost, and {reported} reported"))
@@ -125,5 +129,6 @@ pub(crate) fn judge_two_faults(timeline: &Timeline) -> Judgement {
 #[test]
 pub(crate) fn two_faults_cost_no_more_than_the_manual_promises() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
-    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_two_faults).assert_mostly_limited();
+    run_random_worlds(DEFAULT_SEED_COUNT, |seed| draw(seed).among_bystanders(), judge_two_faults)
+        .assert_mostly_limited();
 }

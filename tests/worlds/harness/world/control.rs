@@ -15,6 +15,7 @@ use super::super::agents::Agent;
 use super::super::history::FaultCategory;
 use super::super::judgement::Rule;
 use super::{MS_US, SimEvent, World};
+use crate::harness::bystanders::{is_broken, is_own_event};
 
 impl World {
     /// Starts or restarts maestro, which reads the existing checkpoint.
@@ -190,6 +191,9 @@ impl World {
 
     fn record_event(&mut self, event: ClusterEvent) {
         self.history.log(self.network.now_us, || format!("{}: {}", event.code, event.line()));
+        if is_own_event(&event) && event.gap.iter().flat_map(|gap| &gap.samplers).all(|sampler| is_broken(sampler)) {
+            return;
+        }
         self.check_event(&event);
         if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
             self.history.repetitions.reset(self.network.now_us);

@@ -6,16 +6,16 @@ use maestro::ldmsd::{Command, Verb};
 use maestro::simulation::daemon::Conditions;
 use maestro::util::Name;
 
-use super::super::agents::Agent;
 use super::super::history::FaultCategory;
 use super::super::ldmsd_defects::{CRASH_ON_WAKING, LdmsdDefect};
 use super::World;
+use crate::harness::bystanders::is_broken;
 
 impl World {
     /// Returns whether all agents of all instances are connected.
     pub(crate) fn all_connected(&self) -> bool {
-        let others = self.other_instances.values().flat_map(|instance| instance.agents.values());
-        others.chain(self.agents.values()).all(Agent::is_up)
+        let others = self.other_instances.values().flat_map(|instance| &instance.agents);
+        others.chain(&self.agents).all(|(daemon, agent)| agent.is_up() || is_broken(daemon))
     }
 
     pub(crate) fn is_up(&self, daemon: &Name) -> bool {
@@ -277,7 +277,7 @@ impl World {
 
     /// Clears all faults of the configured daemons.
     pub(crate) fn end_faults(&mut self) {
-        let daemons: Vec<Name> = self.cluster.daemons.keys().cloned().collect();
+        let daemons: Vec<Name> = self.cluster.daemons.keys().filter(|name| !is_broken(name)).cloned().collect();
         self.breaking.clear();
         self.network.deaf.clear();
         self.network.cached_hosts.clear();

@@ -15,7 +15,8 @@ impl World {
     pub(crate) fn update_topology(&mut self) {
         let relations = Relations::of(&self.cluster);
         let mut topology = (*self.cluster).clone();
-        for (name, daemon) in &self.cluster.daemons {
+        // A node that is off never advertises itself.
+        for (name, daemon) in self.cluster.daemons.iter().filter(|(name, _)| !name.ends_with("-off")) {
             let host_name = self.network.host_names.get(&daemon.host).unwrap_or(&daemon.host);
             for group in relations.advertises_to(name) {
                 // Every simulated daemon advertises port 1.

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use self::changes::{CHANGES, Change};
 use self::remedies::Remedy;
 use self::site::{Job, Site, WRITTEN_INTERVAL_S, YAML, draw_jobs, with_interval};
+use crate::harness::bystanders::{self, Bystander, with_bystanders};
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::replay::{Scenario, without_each};
 use crate::harness::scenarios::name;
@@ -36,6 +37,8 @@ pub(crate) struct ChangedSite {
     latencies: u64,
     three_instances: bool,
     background: Option<Background>,
+    #[serde(default)]
+    bystanders: Vec<Bystander>,
     change: Change,
     /// The change comes before maestro starts.
     from_start: bool,
@@ -72,6 +75,7 @@ impl Scenario for ChangedSite {
         if self.three_instances {
             smaller.push(ChangedSite { three_instances: false, ..self.clone() });
         }
+        smaller.extend(without_each(self, |site| &mut site.bystanders));
         smaller.extend(without_each(self, |site| &mut site.jobs));
         smaller
     }
@@ -80,12 +84,16 @@ impl Scenario for ChangedSite {
 fn draw(seed: u64) -> ChangedSite {
     let (change, mut dice) = (CHANGES[seed as usize % CHANGES.len()], Dice::new(seed));
     let interval_s = dice.pick(&[2, 2, 10, 60]);
+    let mut bystanders = bystanders::draw(seed, &with_interval(YAML, interval_s));
+    // These worlds judge the status of each node, which a rejected plugin rightly changes.
+    bystanders.retain(|bystander| *bystander != Bystander::RejectedPlugin);
     ChangedSite {
         version: [LdmsVersion::V45, LdmsVersion::Main, LdmsVersion::V44][seed as usize % 3],
         variant: Variant::choose(seed),
         latencies: seed,
         three_instances: seed % 5 == 4,
         background: dice.pick(&[None, Some(Background::NodesAreOff), Some(Background::AggregatorIsDrained)]),
+        bystanders,
         change,
         from_start: matches!(change, Change::Edit(..)) && dice.one_in(3),
         interval_s,
@@ -104,9 +112,11 @@ pub(crate) fn status_agrees_with_the_stored_rows() {
 /// Creates the site, and runs it until the change is due.
 fn start(scenario: &ChangedSite) -> Site {
     let variant = Variant::forced().unwrap_or(scenario.variant);
-    let cluster = with_interval(YAML, scenario.interval_s);
+    let cluster = with_bystanders(with_interval(YAML, scenario.interval_s), &scenario.bystanders);
     let world = World::in_variant(scenario.latencies, scenario.version, variant, cluster);
     let mut site = Site::of(world, scenario.interval_s, scenario.jobs.clone());
+    site.bystanders.clone_from(&scenario.bystanders);
+    site.world.begin_bystanders(&scenario.bystanders);
     site.world.write_decompositions(&DECOMPOSITIONS);
     if scenario.from_start {
         site.apply(scenario.change);

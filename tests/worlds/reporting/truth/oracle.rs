@@ -60,7 +60,7 @@ impl Site {
                 wrong.push(Failure { rule, text });
             }
         }
-        match (status.verdict(0) == Verdict::Ok, is_complete) {
+        match (self.world.verdict().0 == Verdict::Ok, is_complete) {
             (true, false) => vec![Failure {
                 rule: Rule::MissedAlarm,
                 text: format!("the status is OK while rows are missing: {told:?} {wrong:?}"),
@@ -75,7 +75,7 @@ impl Site {
 
     /// Returns the code and the severity of each condition that decides the result.
     pub(super) fn deciding_conditions(&mut self) -> BTreeSet<(String, Severity)> {
-        let all = self.world.joined_status().assessment.matters.into_iter();
+        let all = self.world.conditions_beside_bystanders().into_iter();
         all.filter(|condition| !condition.is_harmless)
             .map(|condition| (condition.code.to_string(), condition.tone))
             .collect()

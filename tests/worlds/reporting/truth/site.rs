@@ -9,6 +9,7 @@ use maestro::simulation::daemon::JobEvent;
 use maestro::util::Name;
 use serde::{Deserialize, Serialize};
 
+use crate::harness::bystanders::{Bystander, with_bystanders};
 use crate::harness::clusters::read;
 use crate::harness::invariants::MISTAKES;
 use crate::harness::scenarios::name;
@@ -85,6 +86,7 @@ pub(super) struct Site {
     pub(super) interval_s: u64,
     /// The current configuration, with the written interval.
     pub(super) yaml: String,
+    pub(super) bystanders: Vec<Bystander>,
     jobs: Vec<Job>,
     /// The times of the samples that the nodes have taken, by metric set.
     pub(super) taken: BTreeMap<String, BTreeSet<u64>>,
@@ -110,11 +112,11 @@ impl Site {
         world.history.expected_findings = MISTAKES.into_iter().chain([DecompositionChanged::CODE]).collect();
         world.skip_convergence_check();
         let (yaml, taken, tasks) = (YAML.to_owned(), BTreeMap::new(), BTreeMap::new());
-        Site { world, interval_s, yaml, jobs, taken, is_scheduling: true, tasks, seconds: 0 }
+        Site { world, interval_s, yaml, bystanders: Vec::new(), jobs, taken, is_scheduling: true, tasks, seconds: 0 }
     }
 
     pub(super) fn configure(&mut self, yaml: String) {
-        self.world.configure(with_interval(&yaml, self.interval_s));
+        self.world.configure(with_bystanders(with_interval(&yaml, self.interval_s), &self.bystanders));
         self.yaml = yaml;
     }
 
