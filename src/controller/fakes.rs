@@ -11,7 +11,6 @@ use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::daemon::{AgentSession, ReconcileContext, ReconcileOutcome, Reconciler};
 use crate::controller::facts::update_schedule::UpdateSchedule;
 use crate::controller::facts::view::Flow;
-use crate::controller::failure_detector::FailureDetector;
 use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::planning::plan_context;
@@ -175,7 +174,6 @@ pub(super) fn with_context<T>(
     test: impl FnOnce(PlanContext<'_>) -> T,
 ) -> T {
     let inputs = PlanInputs {
-        failure_detector: &FailureDetector::default(),
         replaced: &BTreeSet::new(),
         checkpoint: &Checkpoint::default(),
         disconnections: &BTreeMap::new(),

@@ -24,7 +24,8 @@ pub use self::entries::{CheckpointEntries, CheckpointWrite, DaemonEntry, HomeAss
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon};
 use crate::controller::cluster::daemons::Daemons;
 use crate::controller::daemon::{Activity, Reconciler};
-use crate::controller::facts::view::{Health, Outage};
+use crate::controller::facts::contact::Health;
+use crate::controller::facts::view::Outage;
 use crate::desired::{DaemonRecord, IndexedCluster, Inventory};
 use crate::util::{MonoTime, Name, Shared, WallTime};
 
@@ -109,7 +110,7 @@ impl Checkpoint {
     /// Records that a daemon is down, or that it is up again. Writes nothing if that is recorded already.
     pub(super) fn record_outage(&mut self, daemons: &Daemons, name: &Name) {
         let Some(view) = daemons.get(name).map(Reconciler::view) else { return };
-        if view.health != Health::Unknown && view.outage != self.outages.get(name).copied() {
+        if view.contact.health() != Health::Unknown && view.outage != self.outages.get(name).copied() {
             self.set_outage(name, view.outage);
             self.write_daemon(name);
         }

@@ -122,7 +122,7 @@ impl Daemons {
     ) -> Option<SourceView> {
         let mut view = DaemonView::remote(source);
         if let Some(previous) = self.remote.get(name) {
-            view.since = if previous.health == view.health { previous.since } else { Some(now) };
+            view.since = if previous.contact.health() == view.contact.health() { previous.since } else { Some(now) };
         }
         self.remote.insert(name.clone(), view).map(|previous| previous.source)
     }

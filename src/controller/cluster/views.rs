@@ -2,8 +2,9 @@
 
 use crate::config::model::Producer;
 use crate::controller::daemon::Boosts;
+use crate::controller::facts::contact::Contact;
 use crate::controller::facts::sampler_report::SamplerReport;
-use crate::controller::facts::view::{DaemonView, Health, ProducerView};
+use crate::controller::facts::view::{DaemonView, ProducerView};
 use crate::ldmsd::Observation;
 use crate::placement::Load;
 use crate::util::Name;
@@ -33,14 +34,14 @@ pub(in crate::controller) trait DaemonViews {
     /// Returns the temporary updaters of an aggregator of this maestro instance, if it is up.
     fn boosts(&self, aggregator: &Name) -> Option<&Boosts>;
 
-    /// Returns the health of a daemon. A daemon without a view counts as down, so that nothing waits for it.
-    fn health(&self, daemon: &Name) -> Health {
-        self.of(daemon).map_or(Health::Down, |view| view.health)
+    /// Returns whether a daemon responds. One without a view counts as gone, so that nothing waits for it.
+    fn contact(&self, daemon: &Name) -> &Contact {
+        self.of(daemon).map_or(&Contact::Gone, |view| &view.contact)
     }
 
     /// Returns the view of a daemon, if the daemon is up.
     fn up(&self, daemon: &Name) -> Option<&DaemonView> {
-        self.of(daemon).filter(|view| view.health == Health::Up)
+        self.of(daemon).filter(|view| view.contact.is_up())
     }
 
     fn is_up(&self, daemon: &Name) -> bool {
@@ -49,7 +50,7 @@ pub(in crate::controller) trait DaemonViews {
 
     /// Returns whether a daemon is up or has no view, as for a daemon that no maestro instance manages.
     fn may_be_up(&self, daemon: &Name) -> bool {
-        self.of(daemon).is_none_or(|view| view.health == Health::Up)
+        self.of(daemon).is_none_or(|view| view.contact.is_up())
     }
 
     /// Returns the load of the metric sets of a producer, which may be one share of a split sampler; `None` if it is

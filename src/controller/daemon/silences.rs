@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::Reconciler;
 use super::returns::Returns;
 use crate::agent::MAX_PATIENCE;
+use crate::controller::facts::contact::{Contact, Suspect};
 use crate::controller::facts::responsiveness::Responsiveness;
 use crate::controller::facts::update_schedule::slowest_interval;
 use crate::desired::IndexedCluster;
@@ -29,7 +30,9 @@ fn harmless_silence(site: &IndexedCluster, aggregator: &Name) -> Duration {
 impl Reconciler {
     /// Records that an aggregator has responded to the first probe of a connection.
     pub(in crate::controller) fn on_first_response(&mut self, now: MonoTime) {
-        self.view.responsiveness.on_first_response(now);
+        if let Some(silence) = self.silence_mut() {
+            silence.answered_at.get_or_insert(now);
+        }
         self.view.is_being_queried = true;
     }
 
@@ -39,16 +42,21 @@ impl Reconciler {
     }
 
     /// Records the start of a silence. A silence that has already begun keeps its times.
-    pub(in crate::controller) fn on_silent(&mut self, since: MonoTime, excused_until: MonoTime) {
-        let responsiveness = &mut self.view.responsiveness;
-        if responsiveness.silent_since.is_none() {
-            (responsiveness.silent_since, responsiveness.excused_until) = (Some(since), excused_until);
+    pub(in crate::controller) fn on_silent(&mut self, silence: Suspect) {
+        if matches!(self.view.contact, Contact::Responding) {
+            self.view.contact = Contact::Silent(Box::new(silence));
         }
+    }
+
+    pub(in crate::controller) fn silence_mut(&mut self) -> Option<&mut Suspect> {
+        self.view.contact.silence_mut()
     }
 
     /// Records that an attempt to connect has not reached the process.
     pub(in crate::controller) fn on_unreachable(&mut self) {
-        self.view.responsiveness.on_unreachable();
+        if let Some(silence) = self.silence_mut() {
+            silence.was_unreachable = true;
+        }
     }
 
     /// Records that the daemon has completed a query or an order.
@@ -58,8 +66,9 @@ impl Reconciler {
 
     /// Records a response of the same process.
     pub(in crate::controller) fn on_responding(&mut self, site: &IndexedCluster, now: MonoTime) {
-        if self.view.responsiveness.silent_since.is_some() {
+        if let Some(silence) = self.view.contact.take_silence() {
             self.view.responsiveness.on_response(
+                &silence,
                 harmless_silence(site, self.name()),
                 silence_limit(site, self.name()),
                 now,
@@ -70,6 +79,7 @@ impl Reconciler {
 
     /// Forgets the boosts and the silences of a process that has ended.
     pub(super) fn forget_process(&mut self) {
+        self.view.contact.take_silence();
         self.view.responsiveness = Responsiveness::default();
         self.boosts.clear();
         self.returns = Returns::default();

@@ -93,7 +93,7 @@ pub(in crate::controller) fn flows(
         let mut flow = next_flow(previous.flow, &progress, &watched, fetch_interval, last_survey, now);
         let source = group.producers.get(&producer).and_then(|producer| state.daemons.up(&producer.daemon));
         let is_fetching = flow.pending_since.is_some_and(|since| now.mono < since + tick_time);
-        if is_fetching || source.is_some_and(|source| source.responsiveness.is_excused(now.mono)) {
+        if is_fetching || source.is_some_and(|source| source.contact.is_excused(now.mono)) {
             flow.stuck_polls = 0;
         }
         flows.push((producer, flow));

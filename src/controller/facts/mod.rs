@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`settings`] | Holds the options of the controller |
 //! | [`view`] | The part of a daemon's state on which decisions about others depend |
+//! | [`contact`] | Answers whether a daemon responds |
 //! | [`sampler_report`] | The metric sets and the plugins of a sampler |
 //! | [`copies`], [`store_progress`], [`sender_progress`] | Track the metric sets that an aggregator holds and stores |
 //! | [`drains`] | Holds the drains and pauses |
@@ -13,6 +14,7 @@
 //! | [`finding`] | A lasting problem that one place has found |
 
 pub(super) mod boost_request;
+pub(super) mod contact;
 pub(super) mod copies;
 pub(super) mod drains;
 pub(super) mod finding;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::contact::Contact;
 use super::responsiveness::Responsiveness;
 use crate::ldmsd::Observation;
 use crate::placement::{Load, Weight};
@@ -20,22 +21,13 @@ pub(in crate::controller) const MAX_SETS_FOR_STORE_QUERY: usize = 3_000;
 /// A fetch is stuck when this number of consecutive polls have seen it in progress.
 const PRODUCER_STUCK_AFTER_POLLS: u32 = 2;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::controller) enum Health {
-    /// The daemon has neither responded nor refused the connection yet.
-    #[default]
-    Unknown,
-    Up,
-    Down,
-}
-
 #[derive(Debug, Default)]
 pub(in crate::controller) struct DaemonView {
-    pub(in crate::controller) health: Health,
-    /// When `health` last changed; `None` for a daemon that has been up since maestro first connected.
+    pub(in crate::controller) contact: Contact,
+    /// When the daemon last went down or came up; `None` for a daemon that has been up since maestro first connected.
     pub(in crate::controller) since: Option<MonoTime>,
     /// Since when the daemon has been down, for operators. Unlike `since`, it outlasts this process, and no decision
-    /// depends on it. While `health` is unknown, it is the outage from the checkpoint.
+    /// depends on it. While `contact` is unknown, it is the outage from the checkpoint.
     pub(in crate::controller) outage: Option<Outage>,
     /// The time up to which the stores had served all ticks for this aggregator's sets, at its latest failure; `None` if
     /// that is in doubt ([`crate::controller::first_fetch::served_ticks`]).
@@ -57,12 +49,12 @@ pub(in crate::controller) struct DaemonView {
 impl DaemonView {
     /// Returns the view of a daemon of another maestro instance.
     pub(in crate::controller) fn remote(source: SourceView) -> DaemonView {
-        let health = if source.down.is_some() { Health::Down } else { Health::Up };
-        DaemonView { health, source, ..DaemonView::default() }
+        let contact = source.down.as_ref().map_or(Contact::Responding, |reason| Contact::lost(reason, None));
+        DaemonView { contact, source, ..DaemonView::default() }
     }
 
     pub(in crate::controller) fn is_silent(&self) -> bool {
-        self.responsiveness.silent_since.is_some()
+        self.contact.silence().is_some()
     }
 
     /// Counts the metric sets that the started producers offer.

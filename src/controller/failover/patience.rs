@@ -71,7 +71,7 @@ impl<'a> SilentAggregator<'a> {
     /// time, so they count only once the excuse has ended.
     pub(in crate::controller) fn may_have_lost_samples(&self) -> bool {
         let first_loss = self.state.schedule.first_loss(self.group, self.served_until(TICK_MARGIN));
-        first_loss.map_or(!self.view.responsiveness.is_excused(self.now.mono), |time| time <= self.now.wall)
+        first_loss.map_or(!self.view.contact.is_excused(self.now.mono), |time| time <= self.now.wall)
     }
 
     fn free_wait_end(&self) -> Option<WallTime> {

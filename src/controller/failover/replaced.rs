@@ -7,10 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::controller::facts::view::Health;
+use crate::controller::facts::contact::Contact;
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
-use crate::report::DownReason;
 use crate::util::Name;
 
 #[derive(Debug, Default)]
@@ -48,13 +47,14 @@ impl ReplacedAggregators {
 
     fn is_replaced(&self, state: &ClusterState, planner: &GroupPlanner, aggregator: &Name) -> bool {
         let Some(daemon) = state.daemons.get(aggregator) else { return false };
-        let view = daemon.view();
-        match view.health {
+        match daemon.view().contact {
             // After a hang, the aggregator keeps collecting its previous producers until maestro stops them.
-            Health::Up => self.names.contains(aggregator) && planner.has_leftovers(aggregator),
+            Contact::Responding | Contact::Silent(_) => {
+                self.names.contains(aggregator) && planner.has_leftovers(aggregator)
+            }
             // A crash closes the downstream connection too, so no stale copies remain.
-            Health::Down if !view.source.down.as_ref().is_some_and(DownReason::may_be_alive) => false,
-            Health::Down | Health::Unknown => !planner.has_work(aggregator),
+            Contact::Gone => false,
+            Contact::Hung(_) | Contact::Unknown => !planner.has_work(aggregator),
         }
     }
 }

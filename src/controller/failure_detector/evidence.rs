@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::controller::cluster::downstream::collectors;
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::contact::ProofOfLife;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_sampling_interval};
 use crate::controller::facts::view::CollectionState;
 use crate::desired::IndexedCluster;
@@ -11,15 +12,6 @@ use crate::util::{MonoTime, Name};
 
 /// The longest time from when a sample is due until the routine probe, which runs every second, sees it downstream.
 const MAX_SAMPLE_DETECTION_DELAY: Duration = Duration::from_secs(2);
-
-/// The newest sample that the downstream aggregator has fetched from an unresponsive aggregator. With long intervals,
-/// it may be older than the unanswered request.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct ProofOfLife {
-    pub(super) fetched_after: MonoTime,
-    /// When the aggregator counts as failed, unless another sample arrives.
-    pub(super) expires_at: MonoTime,
-}
 
 /// The state of an unresponsive aggregator, as its downstream aggregators see it.
 pub(super) enum Evidence {

@@ -13,8 +13,9 @@ use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{BoostSources, Boosts};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
+use crate::controller::facts::contact::Health;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, fetch_interval};
-use crate::controller::facts::view::{CollectionState, Health, ProducerView};
+use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::MovePhase;
 use crate::controller::state::{ClusterState, Connection};
 use crate::report::Moving;
@@ -83,8 +84,8 @@ pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name)
 pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Name, now: Now) -> Vec<BoostRequest> {
     let is_late = || {
         let view = state.daemons.of(aggregator)?;
-        let silent_since = match view.health {
-            Health::Up => view.responsiveness.silent_since?,
+        let silent_since = match view.contact.health() {
+            Health::Up => view.contact.silence()?.since,
             Health::Unknown => state.planner_of(aggregator)?.known_since(),
             // Its return has boosts of its own.
             Health::Down => return None,
@@ -219,7 +220,7 @@ fn for_downstream(
 /// its sets, and would run until it times out. The daemon's return has boosts of its own.
 fn has_nothing_to_move(state: &ClusterState, group: &AggregatorGroup, aggregator: &Name, producer: &Name) -> bool {
     let Some(source) = group.producers.get(producer).map(|producer| &producer.daemon) else { return false };
-    let is_down = match state.daemons.health(source) {
+    let is_down = match state.daemons.contact(source).health() {
         Health::Down => true,
         Health::Up => false,
         // Only the aggregator knows a daemon that maestro does not manage.

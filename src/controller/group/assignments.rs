@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::advertised::Roster;
 use super::state::{GroupState, HandoverKey};
 use super::{retirement, standbys};
-use crate::controller::facts::view::{CollectionState, Health, ProducerView};
+use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
 use crate::util::{MonoTime, Name};
@@ -184,5 +184,5 @@ fn is_blocked_by_whole_producer(state: &GroupState, context: PlanContext<'_>, pr
 /// made, and only if the source's services are enabled by then ([`crate::ldmsd::operations::subscriptions`]). The
 /// source is therefore configured first, unless it is down.
 fn are_services_ready(context: PlanContext<'_>, producer: &Name) -> bool {
-    context.source(producer).is_none_or(|view| view.source.is_configured || view.health == Health::Down)
+    context.source(producer).is_none_or(|view| view.source.is_configured || view.contact.is_down())
 }

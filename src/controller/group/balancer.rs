@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::state::GroupState;
 use super::{GroupPlanner, reach};
 use crate::config::model::Producer;
-use crate::controller::facts::view::Health;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::placement::{Load, PlacementInput, Role, Tolerance, Unit, Weight};
 use crate::util::sorted_lookup::SortedLookup;
@@ -107,7 +106,7 @@ pub(super) fn load_of<'a>(context: PlanContext<'_>, producers: impl IntoIterator
 /// of every sampler, except samplers that are down or have no view.
 pub(super) fn are_weights_known(context: PlanContext<'_>) -> bool {
     let mut samplers = context.group.producers.values().filter_map(|producer| context.views.of(&producer.daemon));
-    !context.is_weighed || samplers.all(|view| view.source.sets.is_some() || view.health == Health::Down)
+    !context.is_weighed || samplers.all(|view| view.source.sets.is_some() || view.contact.is_down())
 }
 
 /// Returns the producers that need an owner, in order: all except bridges and split producers, whose parts

@@ -11,7 +11,7 @@ use super::advertised::absent_daemons;
 use super::identification::endpoint_aliases;
 use crate::config::model::{Coverage, Daemon, Producer, ProducerKind, UpdaterMode};
 use crate::controller::facts::update_schedule::fetch_interval;
-use crate::controller::facts::view::{CollectionState, DaemonView, Health, ProducerView};
+use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
 use crate::report::catalog::collection::CollectionObstacle;
@@ -96,7 +96,7 @@ impl<'a> Diagnosis<'a> {
             return None;
         }
         let aggregators = &context.group.aggregators;
-        if aggregators.iter().all(|aggregator| context.views.health(aggregator) == Health::Down) {
+        if aggregators.iter().all(|aggregator| context.views.contact(aggregator).is_down()) {
             let last_failure = aggregators.iter().filter_map(|aggregator| context.views.of(aggregator)?.since).max();
             let since = last_failure.unwrap_or(self.group_since());
             return Some(Problem { why: UncollectedReason::NoAggregator, aggregator: None, since });
@@ -105,7 +105,7 @@ impl<'a> Diagnosis<'a> {
             let since = self.planner.takeovers.failed_at(name).unwrap_or(self.expected_since(context.daemon_of(name)));
             return Some(Problem { why: UncollectedReason::NotPlanned, aggregator: None, since });
         };
-        if let Some(since) = self.context.failure_detector.timed_out_without_proof_since(owner) {
+        if let Some(since) = self.context.views.contact(owner).in_doubt_since() {
             return Some(Problem { why: UncollectedReason::AggregatorSilent, aggregator: Some(owner), since });
         }
         self.problem_on_owner(name, owner)
@@ -441,9 +441,7 @@ pub(super) fn startup_timeout(context: PlanContext<'_>) -> Duration {
 
 /// Returns the producers that deliver new samples to an aggregator which is known to be working.
 fn collected_producers<'a>(context: PlanContext<'a>) -> HashSet<&'a Name> {
-    let working = context
-        .up()
-        .filter(|(aggregator, _)| context.failure_detector.timed_out_without_proof_since(aggregator).is_none());
+    let working = context.up().filter(|(aggregator, _)| context.views.contact(aggregator).in_doubt_since().is_none());
     let delivers = |view: &ProducerView| {
         matches!(view.state(), CollectionState::Fresh | CollectionState::Stuck { is_confirmed: false })
     };

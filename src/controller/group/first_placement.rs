@@ -6,8 +6,9 @@ use super::{GroupPlanner, adoption, balancer};
 use crate::agent::MAX_PATIENCE;
 use crate::config::model::Producer;
 use crate::controller::cluster::downstream::collectors;
+use crate::controller::facts::contact::Health;
 use crate::controller::facts::update_schedule::TICK_MARGIN;
-use crate::controller::facts::view::{CollectionState, Health};
+use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::report::DownReason;
 use crate::util::{MonoTime, Name};
@@ -32,7 +33,8 @@ impl GroupPlanner {
         if self.is_placed() || self.settle_deadline(context).is_some() || context.up().next().is_none() {
             return Vec::new();
         }
-        let unknown = context.group.aggregators.iter().filter(|name| context.views.health(name) == Health::Unknown);
+        let unknown =
+            context.group.aggregators.iter().filter(|name| context.views.contact(name).health() == Health::Unknown);
         unknown.filter(|name| context.checkpoint.record_of(name).is_some()).cloned().collect()
     }
 
@@ -81,14 +83,14 @@ impl GroupPlanner {
 
     /// Returns until when the first placement waits for one aggregator; `None` if its state is known.
     fn awaited_until(&self, context: PlanContext<'_>, aggregator: &Name) -> Option<MonoTime> {
-        let view = context.views.of(aggregator).filter(|view| view.health != Health::Up)?;
+        let view = context.views.of(aggregator).filter(|view| !view.contact.is_up())?;
         if view.is_being_queried {
             // The timeouts of its agent end the query.
             return Some(context.now.mono + context.settings.agents.probe_interval);
         }
         // An outage of the whole group may have ended since maestro last tried this member.
-        let is_outdated = |reason: &DownReason| reason.may_be_alive() && view.since < self.first_up_at(context);
-        if !view.source.down.as_ref().is_none_or(is_outdated) {
+        let is_outdated = view.contact.is_hung() && view.since < self.first_up_at(context);
+        if view.contact.is_down() && !is_outdated {
             return None;
         }
         let extension =
@@ -123,7 +125,7 @@ impl GroupPlanner {
         let is_unconfigured = |producer: &&Producer| {
             let Some(view) = context.views.of(&producer.daemon) else { return false };
             let is_managed_here = context.views.observed(&producer.daemon).is_some();
-            is_managed_here && view.health != Health::Down && !view.source.is_configured
+            is_managed_here && !view.contact.is_down() && !view.source.is_configured
         };
         let tolerated = MIN_TOLERATED_UNCONFIGURED.max(context.group.producers.len() / TOLERATED_UNCONFIGURED_ONE_IN);
         // Samplers are configured in order, so a search from the end finishes sooner.

@@ -261,7 +261,7 @@ fn next_step(
     updaters: &[Option<Coverage>],
 ) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
-    let is_unreachable = context.failure_detector.has_timed_out(&key.from);
+    let is_unreachable = context.views.contact(&key.from).has_timed_out();
     let Phase::Overlapping { asked_downstream_at } = handover.phase else {
         return if is_unreachable { Step::Withdraw } else { Step::Wait(Wait::open_ended(Hold::Stop)) };
     };

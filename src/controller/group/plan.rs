@@ -11,10 +11,8 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::settings::Settings;
 use crate::controller::facts::update_schedule::{ExactTiming, UpdateSchedule};
-use crate::controller::facts::view::{CollectionState, DaemonView, Health};
-use crate::controller::failure_detector::FailureDetector;
+use crate::controller::facts::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
-use crate::report::DownReason;
 use crate::report::{ClusterEvent, Moving};
 use crate::util::time::earlier;
 use crate::util::{MonoTime, Name, NameSet, Now};
@@ -30,7 +28,6 @@ pub(in crate::controller) struct PlanContext<'a> {
     pub(in crate::controller) views: &'a dyn DaemonViews,
     pub(in crate::controller) drains: &'a Drains,
     pub(in crate::controller) settings: &'a Settings,
-    pub(in crate::controller) failure_detector: &'a FailureDetector,
     /// The unresponsive aggregators, of any group, whose producers have been taken over.
     pub(in crate::controller) replaced: &'a BTreeSet<Name>,
     /// Lists the shares (parts) of the producers that a previous run has split.
@@ -84,10 +81,9 @@ impl<'a> PlanContext<'a> {
 
     /// Returns whether a producer is stopped on an aggregator that may be working, in a group that maestro cannot reach.
     fn is_left_stopped(self, aggregator: &Name, producer: &Name) -> bool {
-        let reason = self.views.of(aggregator).and_then(|view| view.source.down.as_ref());
         let found = || self.views.observed(aggregator)?.producers.get(producer);
         let mut members = self.site.group_of(aggregator).into_iter().flat_map(|group| &group.aggregators);
-        reason.is_some_and(DownReason::may_be_alive)
+        self.views.contact(aggregator).is_hung()
             && found().is_some_and(|found| !found.state.is_started())
             && !members.any(|member| self.views.is_up(member))
     }
@@ -172,7 +168,7 @@ impl<'a> PlanContext<'a> {
 
     /// Returns whether the daemon behind a producer is known to be down.
     pub(in crate::controller) fn is_down(self, producer: &Name) -> bool {
-        self.source(producer).is_some_and(|view| view.health == Health::Down)
+        self.source(producer).is_some_and(|view| view.contact.is_down())
     }
 
     /// Returns whether the daemon behind a producer authenticates with munge.

@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::controller::facts::view::{Health, ProducerView};
+use crate::controller::facts::contact::Health;
+use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
@@ -49,7 +50,7 @@ impl Presences {
     pub(super) fn refresh(&mut self, context: PlanContext<'_>) {
         let member = |name: &Name| Member {
             name: name.clone(),
-            health: context.views.health(name),
+            health: context.views.contact(name).health(),
             since: context.views.of(name).and_then(|view| view.since),
         };
         let members: Vec<Member> = context.group.aggregators.iter().map(member).collect();

@@ -7,8 +7,9 @@ use super::diagnosis::Diagnosis;
 use super::state::Moves;
 use super::{GroupPlanner, balancer, uncollected};
 use crate::config::model::Exemption;
+use crate::controller::facts::contact::{Health, Suspect};
 use crate::controller::facts::drains::DrainCause;
-use crate::controller::facts::view::{CollectionState, DaemonView, Health, reports_rows_by_set};
+use crate::controller::facts::view::{CollectionState, DaemonView, reports_rows_by_set};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::PluginProperty;
 use crate::placement::Candidate;
@@ -72,7 +73,7 @@ impl GroupPlanner {
         let paused = context.paused_among(context.up().map(|(name, _)| name));
         let obstacle = CollectionObstacle::OnlyPausedAggregators { paused: paused.clone() };
         let views = context.group.aggregators.iter().filter_map(|name| context.views.of(name));
-        let last_failure = views.filter(|view| view.health == Health::Down).filter_map(|view| view.since).max();
+        let last_failure = views.filter(|view| view.contact.is_down()).filter_map(|view| view.since).max();
         let last_failure_ms = last_failure.map_or(0, |since| context.now.wall_at(since).as_millis());
         for entry in
             uncollected.iter_mut().filter(|entry| entry.why == UncollectedReason::NotPlanned && !paused.is_empty())
@@ -85,7 +86,8 @@ impl GroupPlanner {
 
     /// Marks the producers as unknown, rather than lost, if the first plan has long been waiting for an aggregator.
     fn explain_wait(&self, context: PlanContext<'_>, uncollected: &mut [Uncollected]) {
-        let is_unknown = |name: &Name| context.views.health(name) == Health::Unknown && !context.drains.is_paused(name);
+        let is_unknown =
+            |name: &Name| context.views.contact(name).health() == Health::Unknown && !context.drains.is_paused(name);
         let is_late = !self.is_placed() && context.now.mono >= self.known_since + GRACE_PERIOD;
         if !is_late || !context.group.aggregators.iter().any(is_unknown) {
             return;
@@ -100,7 +102,7 @@ impl GroupPlanner {
     fn aggregator_status(&self, context: PlanContext<'_>, name: &Name) -> Aggregator {
         let view = context.views.of(name);
         // The view of an unresponsive aggregator says that it is up until other aggregators take over from it.
-        let (state, since_ms) = match context.failure_detector.reported_outage(name) {
+        let (state, since_ms) = match context.views.contact(name).silence().and_then(Suspect::reported_outage) {
             Some((reason, since)) => (DaemonState::Down { reason }, Some(context.now.wall_at(since).as_millis())),
             None => (self.daemon_state(context, name), view.and_then(|view| health_since_ms(view, context.now))),
         };
@@ -122,7 +124,7 @@ impl GroupPlanner {
 
     fn daemon_state(&self, context: PlanContext<'_>, aggregator: &Name) -> DaemonState {
         let remaining_delay = self.eligibility.remaining_delay(aggregator, context.now.mono);
-        match context.views.of(aggregator).map(|view| (view.health, &view.source.down)) {
+        match context.views.of(aggregator).map(|view| (view.contact.health(), &view.source.down)) {
             Some((Health::Up, _)) if !remaining_delay.is_zero() && !context.drains.is_paused(aggregator) => {
                 DaemonState::Returning { in_s: micros(remaining_delay).div_ceil(1_000_000) }
             }
@@ -190,7 +192,7 @@ impl GroupPlanner {
 /// Returns when a daemon went down or came back up; `None` if that is unknown.
 fn health_since_ms(view: &DaemonView, now: Now) -> Option<u64> {
     match view.outage {
-        Some(outage) if view.health == Health::Down => (!outage.is_older).then_some(outage.since_ms),
+        Some(outage) if view.contact.is_down() => (!outage.is_older).then_some(outage.since_ms),
         _ => view.since.map(|since| now.wall_at(since).as_millis()),
     }
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::controller::checkpoint::Checkpoint;
-use crate::controller::failure_detector::FailureDetector;
 use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{Disconnection, PlanContext};
 use crate::controller::planning::set_weights::is_balanced_by_sets;
@@ -17,7 +16,6 @@ const MAX_HANDOVER_BLOCK: Duration = Duration::from_secs(60);
 /// What planners read from other components. The fields are described at [`PlanContext`].
 #[derive(Clone, Copy)]
 pub(in crate::controller) struct PlanInputs<'a> {
-    pub(in crate::controller) failure_detector: &'a FailureDetector,
     pub(in crate::controller) replaced: &'a BTreeSet<Name>,
     pub(in crate::controller) checkpoint: &'a Checkpoint,
     pub(in crate::controller) disconnections: &'a BTreeMap<Name, Disconnection>,
@@ -40,7 +38,6 @@ pub(in crate::controller) fn for_group<'a>(
         views: &state.daemons,
         drains: &state.drains,
         settings: &state.settings,
-        failure_detector: inputs.failure_detector,
         replaced: inputs.replaced,
         checkpoint: inputs.checkpoint,
         disconnections: inputs.disconnections,

@@ -19,7 +19,7 @@ use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, collectors, hops_from};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{GatedChanges, ObserveOutcome, Reason, Span, Wait};
-use crate::controller::facts::view::{CollectionState, Health, ProducerView};
+use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{Deletion, Disconnection};
 use crate::controller::state::ClusterState;
@@ -360,7 +360,7 @@ fn sets_of_down_producers(state: &ClusterState, aggregator: &Name) -> usize {
     let Some(group) = state.site.group_of(aggregator) else { return 0 };
     let Some(view) = state.daemons.of(aggregator) else { return 0 };
     let is_down = |name: &Name| {
-        group.producers.get(name).is_some_and(|producer| state.daemons.health(&producer.daemon) == Health::Down)
+        group.producers.get(name).is_some_and(|producer| state.daemons.contact(&producer.daemon).is_down())
     };
     view.producers.iter().filter(|(name, _)| is_down(name)).map(|(_, producer)| producer.ready).sum()
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::controller::configuration::Configuration;
 use crate::controller::configuration::exemptions::{drained_samplers, paused_daemons};
-use crate::controller::facts::view::{Health, Outage};
+use crate::controller::facts::contact::Health;
+use crate::controller::facts::view::Outage;
 use crate::controller::planning::plan_context;
 use crate::controller::planning::plan_context::PlanInputs;
 use crate::controller::state::ClusterState;
@@ -79,7 +80,7 @@ fn samplers(state: &ClusterState) -> Samplers {
     let mut down: BTreeMap<DownKey, Down> = BTreeMap::new();
     for (name, daemon) in state.daemons.iter().filter(|(name, _)| !state.is_aggregator(name)) {
         let view = daemon.view();
-        let list = match (view.health, &view.source.down, view.outage) {
+        let list = match (view.contact.health(), &view.source.down, view.outage) {
             (Health::Up, _, _) => &mut samplers.up,
             (Health::Down, Some(reason), Some(Outage { since_ms, is_older })) => {
                 let key = DownKey { reason: reason.into(), is_since_unknown: is_older, period: since_ms / TOGETHER_MS };

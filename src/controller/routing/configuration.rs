@@ -144,7 +144,7 @@ impl Controller {
         let Controller {
             state,
             scheduler,
-            failure_detector,
+            failure_detector: _,
             replaced,
             crash_loops,
             store_failover,
@@ -167,7 +167,7 @@ impl Controller {
             boosted_for_exit: _,
         } = self;
         scheduler.retain(state);
-        failure_detector.retain(&state.daemons);
+
         replaced.retain(state);
         crash_loops.retain(state);
         store_failover.retain(state);
@@ -195,7 +195,6 @@ impl Controller {
 
     /// Starts a new reconciler and agent for a daemon that is new, or whose address or authentication has changed.
     fn connect(&mut self, name: &Name, target: Shared<Target>) {
-        self.failure_detector.forget(name);
         let mut reconciler = Reconciler::new(target.clone());
         if let Some(predecessor) = self.state.daemons.get(name) {
             let is_same_daemon = reconciler.inherit_from(predecessor);

@@ -25,10 +25,10 @@ use crate::agent::{FailureKind, LATE_REPLY_AGE, Message, Silence};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::HealthChange;
 use crate::controller::data_health::sample_flow;
-use crate::controller::facts::view::Health;
+use crate::controller::facts::contact::{AgentError, Health, Suspect};
 use crate::controller::failover::last_delivery::LastDelivery;
 use crate::controller::failover::patience::SilentAggregator;
-use crate::controller::failure_detector::{AgentError, Failure};
+use crate::controller::failure_detector::{self, Failure};
 use crate::controller::first_fetch::{boosting, served_ticks};
 use crate::controller::planning::plan_context;
 use crate::controller::reporting::conditions::Location;
@@ -41,27 +41,32 @@ use crate::util::{MonoTime, Name, Now};
 impl Controller {
     /// Handles a change in how a connected aggregator responds: a reply is late, has timed out, or has finally arrived.
     pub(super) fn on_responsiveness_changed(&mut self, daemon: &Name, silence: Silence, now: Now) {
-        if silence == Silence::Recovered && self.failure_detector.has_timed_out(daemon) {
-            self.plan_group_soon(daemon, "is responding again", now);
-        }
-        let may_have_lost = silence == Silence::Recovered && self.may_have_lost_unseen(daemon, now);
-        if silence == Silence::Recovered {
-            self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
-            if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
-                reconciler.on_responding(&self.state.site, now.mono);
+        match silence {
+            Silence::Late => self.record_silence(daemon, now),
+            Silence::Overdue(reason) => {
+                self.record_silence(daemon, now);
+                let error = AgentError { reason, kind: FailureKind::Other, is_connected: true };
+                failure_detector::on_timeout(&self.state.site, &mut self.state.daemons, daemon, error, now.mono);
             }
-        } else {
-            self.record_silence(daemon, now);
+            Silence::Recovered => {
+                if self.state.daemons.contact(daemon).has_timed_out() {
+                    self.plan_group_soon(daemon, "is responding again", now);
+                }
+                let event = self.end_of_silence(daemon, now);
+                self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
+                if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
+                    reconciler.on_responding(&self.state.site, now.mono);
+                }
+                self.emit(event);
+            }
         }
-        let event = self.failure_detector.on_silence(&self.state.site, &self.state.daemons, daemon, silence, now.mono);
-        self.report_response(daemon, event, may_have_lost);
     }
 
     fn record_silence(&mut self, daemon: &Name, now: Now) {
         let since = now.mono - LATE_REPLY_AGE;
         let excused_until = SilentAggregator::new(&self.state, daemon, since, now).map(|each| each.excused_until());
-        if let Some((reconciler, excused_until)) = self.state.daemons.get_mut(daemon).zip(excused_until) {
-            reconciler.on_silent(since, excused_until);
+        if let Some(excused_until) = excused_until {
+            self.failure_detector.on_silent(&mut self.state.daemons, daemon, Suspect::new(since, excused_until));
         }
     }
 
@@ -73,11 +78,16 @@ impl Controller {
         }
     }
 
-    /// Returns whether a silence has lasted long enough to cost a sample, and nothing shows that the daemon has worked.
-    pub(super) fn may_have_lost_unseen(&self, daemon: &Name, now: Now) -> bool {
-        let since = self.failure_detector.overdue_without_proof_since(daemon);
-        let silent = since.and_then(|since| SilentAggregator::new(&self.state, daemon, since, now));
-        silent.is_some_and(|silent| silent.may_have_lost_samples())
+    /// Returns the event for a silence that ends now, if its start was reported or it may have cost samples.
+    pub(super) fn end_of_silence(&self, daemon: &Name, now: Now) -> Option<ClusterEvent> {
+        let contact = self.state.daemons.contact(daemon);
+        let silence = contact.silence().filter(|_| contact.has_timed_out())?;
+        let may_have_lost = silence.proof.is_none()
+            && SilentAggregator::new(&self.state, daemon, silence.since, now)
+                .is_some_and(|silent| silent.may_have_lost_samples());
+        let group = silence.warned_group().or(self.state.site.relations.group_of(daemon).filter(|_| may_have_lost))?;
+        let event = ClusterEvent::from(AggregatorResponding { group: group.clone(), aggregator: daemon.clone() });
+        Some(event.with_possible_loss_in_silence(may_have_lost))
     }
 
     /// Handles the loss of a connection, or a failed attempt to connect.
@@ -95,7 +105,7 @@ impl Controller {
         }
         let error = AgentError { reason, kind, is_connected: false };
         let failure =
-            self.failure_detector.on_disconnected(&self.state.site, &self.state.daemons, daemon, error, now.mono);
+            failure_detector::on_disconnected(&self.state.site, &mut self.state.daemons, daemon, error, now.mono);
         if let Some(failure) = failure {
             self.mark_down(failure, now);
         }
@@ -104,7 +114,7 @@ impl Controller {
     /// Returns whether a failed attempt says nothing about a daemon that this instance has never reached: the fault is
     /// on maestro's own host, or an aggregator may only be busy.
     fn dismiss_first_attempt(&mut self, daemon: &Name, reason: &DownReason, kind: FailureKind, now: Now) -> bool {
-        if self.state.daemons.health(daemon) != Health::Unknown {
+        if self.state.daemons.contact(daemon).health() != Health::Unknown {
             return false;
         }
         let local = self.health_events.local_failure(reason, kind, now.mono);
@@ -123,23 +133,10 @@ impl Controller {
         true
     }
 
-    pub(super) fn clear_suspicion(&mut self, daemon: &Name, may_have_lost: bool) {
-        let event = self.failure_detector.on_response(daemon);
-        self.report_response(daemon, event, may_have_lost);
-    }
-
-    /// Reports the end of a silence, if its start was reported or it may have cost samples.
-    fn report_response(&mut self, daemon: &Name, event: Option<ClusterEvent>, may_have_lost: bool) {
-        let group = self.state.site.relations.group_of(daemon).filter(|_| may_have_lost);
-        let unannounced = group.map(|group| AggregatorResponding { group: group.clone(), aggregator: daemon.clone() });
-        let event = event.or(unannounced.map(ClusterEvent::from));
-        self.emit(event.map(|event| event.with_possible_loss_in_silence(may_have_lost)));
-    }
-
     /// Marks the aggregators that have failed as down. Asks the downstream aggregators whether samples still arrive
     /// from those that are unresponsive or have just failed.
     pub(in crate::controller) fn poll_failure_detector(&mut self, now: Now) {
-        let verdicts = self.failure_detector.poll(&self.state.site, &self.state.daemons, now.mono);
+        let verdicts = self.failure_detector.poll(&self.state.site, &mut self.state.daemons, now.mono);
         for failure in verdicts.failures {
             self.mark_down(failure, now);
         }

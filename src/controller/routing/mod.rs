@@ -34,7 +34,6 @@ use crate::util::Name;
 macro_rules! plan_inputs {
     ($controller:expr) => {
         $crate::controller::planning::plan_context::PlanInputs {
-            failure_detector: &$controller.failure_detector,
             replaced: $controller.replaced.names(),
             checkpoint: &$controller.checkpoint,
             disconnections: $controller.deletion_guard.disconnections(),

@@ -3,9 +3,11 @@
 use super::plan_inputs;
 use crate::agent::FailureKind;
 use crate::controller::Controller;
+use crate::controller::cluster::views::DaemonViews;
 use crate::controller::configuration::effective;
+use crate::controller::facts::contact::AgentError;
 use crate::controller::facts::view::Reception;
-use crate::controller::failure_detector::{AgentError, Failure};
+use crate::controller::failure_detector::Failure;
 use crate::controller::first_fetch::{boosting, served_ticks};
 use crate::controller::group::plan::{Deletion, MovePhase, PlanOutcome};
 use crate::controller::planning::plan_context;
@@ -119,7 +121,7 @@ impl Controller {
         let partly_connected =
             self.state.planners.get(group).map(|planner| planner.partly_connected(context)).unwrap_or_default();
         let reception_of = |name: &Name| {
-            let has_timed_out = self.failure_detector.has_timed_out(name);
+            let has_timed_out = self.state.daemons.contact(name).has_timed_out();
             (name.clone(), advertisements::reception_of(&self.state, name, &partly_connected, has_timed_out, now))
         };
         let receptions: Vec<(Name, Reception)> = self.state.members(group).iter().map(reception_of).collect();

@@ -4,9 +4,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::agent::{Observed, Report};
+use crate::controller::cluster::views::DaemonViews;
 use crate::controller::configuration::exemptions;
 use crate::controller::daemon::AgentSession;
-use crate::controller::facts::view::Health;
+use crate::controller::facts::contact::Health;
 use crate::controller::repairs::subscriptions;
 use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
@@ -53,7 +54,8 @@ impl Controller {
     fn on_up(&mut self, daemon: &Name, session: AgentSession, addresses: Vec<IpAddr>, observed: Observed, now: Now) {
         self.health_events.on_up(&addresses);
         self.conditions.on_daemon_up(daemon);
-        let may_have_lost = self.may_have_lost_unseen(daemon, now);
+        let end_of_silence = self.end_of_silence(daemon, now);
+        let was_silent = self.state.daemons.contact(daemon).has_timed_out();
         let Some(reconciler) = self.state.daemons.get(daemon) else { return };
         let has_restarted = reconciler.has_restarted(session.pid, observed.cfg_cntr);
         let crash_loop = self.crash_loops.on_up(&self.state, daemon, has_restarted, now.mono);
@@ -66,8 +68,8 @@ impl Controller {
             self.emit([warning]);
             return;
         }
-        let was_down = reconciler.view().health == Health::Down;
-        if reconciler.view().health == Health::Unknown && self.checkpoint.record_of(daemon).is_some() {
+        let was_down = reconciler.view().contact.is_down();
+        if reconciler.view().contact.health() == Health::Unknown && self.checkpoint.record_of(daemon).is_some() {
             self.arrival_monitor.on_adopted();
         }
         let down_since = if was_down { reconciler.view().since.map(|since| now.wall_at(since)) } else { None };
@@ -85,8 +87,7 @@ impl Controller {
         if let Some(drain) = exemptions::ended_drain(&self.state, daemon, has_restarted, down_since) {
             self.actions.push(Action::EndDrain { daemon: daemon.clone(), drain });
         }
-        let was_silent = self.failure_detector.has_timed_out(daemon);
-        self.clear_suspicion(daemon, may_have_lost);
+        self.emit(end_of_silence);
         if had_outage || was_silent {
             self.probe_for_dead_connections(daemon, now);
         }

@@ -8,7 +8,7 @@ use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, until_best_handover};
-use crate::controller::facts::view::{CollectionState, DaemonView, Health, ProducerView};
+use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::facts::workload::tick_work;
 use crate::controller::group::balancer::load_of;
 use crate::controller::group::holds::Wait;
@@ -186,9 +186,9 @@ impl PendingHandover<'_> {
     fn may_have_raced_unseen(&self) -> bool {
         let context = self.context;
         let was_silent = |member: &Name| {
-            let since = context.views.of(member).and_then(|view| view.responsiveness.silent_since);
+            let since = context.views.contact(member).silence().map(|silence| silence.since);
             since.is_some_and(|since| since < self.previous.readiness_since)
-                && (!context.views.is_up(member) || context.failure_detector.has_timed_out(member))
+                && (!context.views.is_up(member) || context.views.contact(member).has_timed_out())
         };
         let groups = context.site.groups_downstream_of(&context.group.aggregators).into_iter();
         groups
@@ -303,7 +303,7 @@ impl PendingHandover<'_> {
             ));
         };
         let is_awaited = |link: &Link<'_>| {
-            link.view.seen_at < Some(asked_at) && !self.context.failure_detector.has_timed_out(link.aggregator)
+            link.view.seen_at < Some(asked_at) && !self.context.views.contact(link.aggregator).has_timed_out()
         };
         links.iter().any(is_awaited).then(|| Step::wait(Hold::Report, now + REPORT_LEAD))
     }
@@ -346,8 +346,8 @@ fn has_distant_boost(context: PlanContext<'_>, daemon: &Name) -> bool {
 /// Returns whether no aggregator of some group downstream responds, so that none can report a new connection.
 fn is_downstream_group_silent(context: PlanContext<'_>) -> bool {
     let is_silent = |member: &Name| {
-        context.failure_detector.has_timed_out(member)
-            || context.views.of(member).is_some_and(|view| view.health == Health::Down)
+        context.views.contact(member).has_timed_out()
+            || context.views.of(member).is_some_and(|view| view.contact.is_down())
     };
     let mut groups = context.group.aggregators.iter().flat_map(|member| context.site.relations.groups_above(member));
     groups.any(|group| {

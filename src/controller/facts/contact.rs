@@ -1,0 +1,192 @@
+//! Answers whether a daemon responds. [`crate::controller::failure_detector`] decides when a silence is a failure.
+
+use std::time::Duration;
+
+use crate::agent::FailureKind;
+use crate::report::DownReason;
+use crate::util::{MonoTime, Name};
+
+#[derive(Debug, Default)]
+pub(in crate::controller) enum Contact {
+    /// The daemon has neither responded nor refused the connection yet.
+    #[default]
+    Unknown,
+    Responding,
+    /// The reply of an aggregator is late. It may be busy or cut off from maestro, and keeps its producers.
+    Silent(Box<Suspect>),
+    /// The daemon is down, but may still hold its connections. Has the silence in which an aggregator failed.
+    Hung(Option<Box<Suspect>>),
+    /// The daemon has closed or refused the connection.
+    Gone,
+}
+
+/// The summary of a [`Contact`] whose changes are failures and returns.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::controller) enum Health {
+    #[default]
+    Unknown,
+    Up,
+    Down,
+}
+
+impl Contact {
+    /// Returns the contact of a daemon that is down.
+    pub(in crate::controller) fn lost(reason: &DownReason, silence: Option<Box<Suspect>>) -> Contact {
+        if reason.may_be_alive() { Contact::Hung(silence) } else { Contact::Gone }
+    }
+
+    pub(in crate::controller) fn health(&self) -> Health {
+        match self {
+            Contact::Unknown => Health::Unknown,
+            Contact::Responding | Contact::Silent(_) => Health::Up,
+            Contact::Hung(_) | Contact::Gone => Health::Down,
+        }
+    }
+
+    /// Returns whether the daemon keeps its work. It need not respond.
+    pub(in crate::controller) fn is_up(&self) -> bool {
+        self.health() == Health::Up
+    }
+
+    pub(in crate::controller) fn is_down(&self) -> bool {
+        self.health() == Health::Down
+    }
+
+    /// Returns whether the daemon is down, and its peers may not know that.
+    pub(in crate::controller) fn is_hung(&self) -> bool {
+        matches!(self, Contact::Hung(_))
+    }
+
+    /// Returns the current silence of an aggregator, which outlasts its failure.
+    pub(in crate::controller) fn silence(&self) -> Option<&Suspect> {
+        match self {
+            Contact::Silent(suspect) | Contact::Hung(Some(suspect)) => Some(suspect),
+            _ => None,
+        }
+    }
+
+    pub(in crate::controller) fn silence_mut(&mut self) -> Option<&mut Suspect> {
+        match self {
+            Contact::Silent(suspect) | Contact::Hung(Some(suspect)) => Some(suspect),
+            _ => None,
+        }
+    }
+
+    /// Ends the current silence, and returns it.
+    pub(in crate::controller) fn take_silence(&mut self) -> Option<Box<Suspect>> {
+        let (contact, silence) = match std::mem::take(self) {
+            Contact::Silent(suspect) => (Contact::Responding, Some(suspect)),
+            Contact::Hung(silence) => (Contact::Hung(None), silence),
+            other => (other, None),
+        };
+        *self = contact;
+        silence
+    }
+
+    /// Returns whether the daemon is silent, and may only be busy.
+    pub(in crate::controller) fn is_excused(&self, now: MonoTime) -> bool {
+        self.silence().is_some_and(|suspect| now < suspect.excused_until)
+    }
+
+    /// Returns whether a request has timed out, although the daemon is up.
+    pub(in crate::controller) fn has_timed_out(&self) -> bool {
+        self.silence().is_some_and(|suspect| matches!(suspect.phase, Phase::Excused { .. } | Phase::TimedOut { .. }))
+    }
+
+    /// Returns since when a daemon that is up has been silent, if neither an excuse nor a sample suggests that it works.
+    pub(in crate::controller) fn in_doubt_since(&self) -> Option<MonoTime> {
+        match self.silence()? {
+            Suspect { phase: Phase::TimedOut { .. }, proof: None, since, .. } => Some(*since),
+            _ => None,
+        }
+    }
+}
+
+/// One silence of an aggregator.
+#[derive(Debug)]
+pub(in crate::controller) struct Suspect {
+    /// When the unanswered request was sent.
+    pub(in crate::controller) since: MonoTime,
+    /// Until when the silence is no sign of a failure ([`crate::controller::failover::patience`]).
+    pub(in crate::controller) excused_until: MonoTime,
+    pub(in crate::controller) phase: Phase,
+    pub(in crate::controller) partners: Partners,
+    pub(in crate::controller) proof: Option<ProofOfLife>,
+    pub(in crate::controller) last_probe_at: MonoTime,
+    /// When the silence was first broken on a new connection. The full query that follows can take much longer.
+    pub(in crate::controller) answered_at: Option<MonoTime>,
+    /// The host has not accepted a connection, which it does however busy the process is.
+    pub(in crate::controller) was_unreachable: bool,
+}
+
+impl Suspect {
+    pub(in crate::controller) fn new(since: MonoTime, excused_until: MonoTime) -> Suspect {
+        Suspect {
+            since,
+            excused_until,
+            phase: Phase::Late,
+            partners: Partners::Available,
+            proof: None,
+            last_probe_at: MonoTime::ORIGIN,
+            answered_at: None,
+            was_unreachable: false,
+        }
+    }
+
+    pub(in crate::controller) fn duration(&self, now: MonoTime) -> Duration {
+        self.answered_at.unwrap_or(now) - self.since
+    }
+}
+
+/// Whether another member of a suspect's group could take over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum Partners {
+    /// One responds, or the group has no other member. A sole aggregator cannot lose producers by a wrong verdict.
+    Available,
+    /// None responds, but one is only busy.
+    Busy,
+    Unresponsive,
+    /// All have closed their connections, which shows no fault of the network.
+    Exited,
+}
+
+#[derive(Debug)]
+pub(in crate::controller) enum Phase {
+    /// A reply has been outstanding for [`crate::agent::LATE_REPLY_AGE`], but the agent has not timed out.
+    Late,
+    /// The agent has timed out, but the suspect may only be busy.
+    Excused {
+        error: AgentError,
+        timed_out_at: MonoTime,
+    },
+    /// The agent has timed out. Without further evidence, the suspect has failed at `deadline`.
+    TimedOut {
+        error: AgentError,
+        deadline: MonoTime,
+        /// The aggregator's group, once a warning has been reported.
+        warned_group: Option<Name>,
+    },
+    Failed {
+        at: MonoTime,
+    },
+    /// The agent has reported again since the failure, so the downstream aggregator needs no more probes.
+    Closed,
+}
+
+/// An agent's report that a request has timed out, or that it has no connection.
+#[derive(Debug, Clone)]
+pub(in crate::controller) struct AgentError {
+    pub(in crate::controller) reason: DownReason,
+    pub(in crate::controller) kind: FailureKind,
+    /// Whether the agent keeps waiting on its connection.
+    pub(in crate::controller) is_connected: bool,
+}
+
+/// The newest sample that the downstream aggregator has fetched from an unresponsive aggregator. With long intervals,
+/// it may be older than the unanswered request.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::controller) struct ProofOfLife {
+    pub(in crate::controller) fetched_after: MonoTime,
+    /// When the aggregator counts as failed, unless another sample arrives.
+    pub(in crate::controller) expires_at: MonoTime,
+}
