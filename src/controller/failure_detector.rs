@@ -31,7 +31,6 @@ use crate::agent::FailureKind;
 use crate::controller::cluster::daemons::Daemons;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::contact::{AgentError, Contact, Partners, Phase, ProofOfLife, Suspect};
-use crate::controller::facts::update_schedule::longest_arrival_interval;
 use crate::desired::IndexedCluster;
 use crate::report::ClusterEvent;
 use crate::report::DownCause;
@@ -118,7 +117,7 @@ impl FailureDetector {
                     // The downstream aggregator may have failed since.
                     suspect.proof = old_sample;
                 }
-                if suspect.judge(site, evidence, now) {
+                if suspect.judge(evidence, now) {
                     verdicts.failures.push(suspect.fail(aggregator, now));
                 }
             }
@@ -260,14 +259,14 @@ impl Suspect {
 
     /// Applies the table in the module documentation, and records a proof of life. Returns whether the suspect has
     /// failed.
-    fn judge(&mut self, site: &IndexedCluster, evidence: Option<Evidence>, now: MonoTime) -> bool {
+    fn judge(&mut self, evidence: Option<Evidence>, now: MonoTime) -> bool {
         match evidence {
             Some(Evidence::Disconnected) => return true,
             Some(Evidence::Stuck) if self.excused_until <= now => return true,
-            Some(Evidence::Alive { fetched_after })
+            Some(Evidence::Alive { fetched_after, next_within })
                 if self.proof.is_none_or(|proof| proof.fetched_after < fetched_after) =>
             {
-                let expires_at = fetched_after + longest_arrival_interval(site) + PARTITION_GRACE;
+                let expires_at = fetched_after + next_within + PARTITION_GRACE;
                 self.proof = Some(ProofOfLife { fetched_after, expires_at });
             }
             Some(Evidence::Alive { .. } | Evidence::Stuck) | None => {}
@@ -346,13 +345,14 @@ fn is_busy(views: &dyn DaemonViews, aggregator: &Name, now: MonoTime) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::controller::facts::contact::SilenceLimits;
     use crate::controller::facts::view::Flow;
     use crate::controller::fakes::{at, collecting, name, set_flow};
     use crate::controller::state::ClusterState;
 
     fn fall_silent(detector: &mut FailureDetector, state: &mut ClusterState, aggregator: &str, second: u64) {
         let since = at(second - 1).mono;
-        detector.on_silent(&mut state.daemons, &name(aggregator), Suspect::new(since, since));
+        detector.on_silent(&mut state.daemons, &name(aggregator), Suspect::new(since, since, SilenceLimits::default()));
     }
 
     fn time_out(detector: &mut FailureDetector, state: &mut ClusterState, aggregator: &str, second: u64) {
@@ -419,7 +419,7 @@ mod tests {
         time_out(&mut detector, &mut state, "a-2", 10);
         assert!(failures(&mut detector, &mut state, 100).is_empty());
 
-        state.daemons.get_mut(&name("a-1")).unwrap().on_responding(&state.site, at(100).mono);
+        state.daemons.get_mut(&name("a-1")).unwrap().on_responding(at(100).mono);
         assert!(failures(&mut detector, &mut state, 101).is_empty());
         assert!(failures(&mut detector, &mut state, 107).is_empty());
         assert_eq!(failures(&mut detector, &mut state, 108), [name("a-2")]);

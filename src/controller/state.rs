@@ -10,11 +10,12 @@ use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors, hop
 use crate::controller::cluster::set_counts::SetCounts;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{Reconciler, Rescheduled};
+use crate::controller::facts::copies::SetCopy;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::sampler_report::SetReport;
 use crate::controller::facts::settings::Settings;
-use crate::controller::facts::update_schedule::UpdateSchedule;
-use crate::controller::facts::view::CollectionState;
+use crate::controller::facts::update_schedule::{Due, UpdateSchedule};
+use crate::controller::facts::view::{CollectionState, SetTiming};
 use crate::controller::group::GroupPlanner;
 use crate::controller::instances::report_table::PUBLISH_INTERVAL;
 use crate::controller::sampling::PluginStats;
@@ -252,10 +253,60 @@ impl ClusterState {
         agents.sampler_resync_interval.max(agents.resync_interval_for(most_sets)) + PUBLISH_INTERVAL
     }
 
+    /// Returns when a group fetches its copy of a metric set.
+    pub(super) fn due(&self, group: &Name, set: &str, copy: &SetCopy) -> Option<Due> {
+        let sampled = self.way_to(group, set, copy).last().and_then(|(group, copy)| self.sampled_for(group, set, copy));
+        self.schedule.intervals(group).due(Some(&copy.producer), copy.identity(set), sampled)
+    }
+
+    /// Returns how often the samples of a set reach a group's copy; `None` if that is unknown. A set that has never been
+    /// sampled is a fault of its plugin, and has no timing.
+    pub(super) fn timing(&self, group: &Name, set: &str, copy: &SetCopy) -> Option<SetTiming> {
+        let (first, original) = self.way_to(group, set, copy).last().filter(|(_, copy)| copy.sampled_at.is_some())?;
+        let sampled = self.sampled_for(first, set, original)?;
+        self.way_to(group, set, copy).try_fold(
+            SetTiming { interval: sampled, at_most: sampled },
+            |timing, (group, copy)| {
+                let due = self.schedule.intervals(group).due(Some(&copy.producer), copy.identity(set), Some(sampled));
+                let fetched = due.map_or(Some(Duration::ZERO), Due::fetch_interval)?;
+                Some(SetTiming { interval: timing.interval.max(fetched), at_most: timing.at_most + fetched })
+            },
+        )
+    }
+
+    /// Returns a group's copy of a set, and then each known copy upstream of it, with their groups.
+    fn way_to<'a>(
+        &'a self,
+        group: &'a Name,
+        set: &'a str,
+        copy: &'a SetCopy,
+    ) -> impl Iterator<Item = (&'a Name, &'a SetCopy)> {
+        let relations = &self.site.relations;
+        std::iter::successors(Some((group, copy)), move |(group, copy)| {
+            let source = self
+                .site
+                .aggregators_below(group)
+                .and_then(|_| self.site.cluster.daemon_behind(group, &copy.producer))?;
+            let upstream = relations
+                .group_of(source)
+                .filter(|upstream| relations.level_of(upstream) < relations.level_of(group))?;
+            Some((upstream, self.daemons.get(source)?.copies().newest(set)?))
+        })
+    }
+
+    /// Returns the sampling interval of a set that a group collects from its sampler.
+    fn sampled_for(&self, group: &Name, set: &str, copy: &SetCopy) -> Option<Duration> {
+        self.sampling_interval(
+            self.site.cluster.daemon_behind(group, &copy.producer).unwrap_or(&copy.producer),
+            set,
+            &copy.schema,
+        )
+    }
+
     /// Returns the sampling interval of a metric set, or `None` if it is unknown or the plugin is event-driven.
     ///
     /// For a sampler without a report, only the configuration is known. The interval is then that of the plugin that
-    /// is named like the schema, or otherwise that of the slowest plugin.
+    /// has the schema, or otherwise that of the slowest plugin.
     pub(super) fn sampling_interval(&self, sampler: &Name, set: &str, schema: &str) -> Option<Duration> {
         if let Some(report) = self.daemons.report(sampler) {
             return report.describe(set, schema)?.interval;
@@ -269,7 +320,10 @@ impl ClusterState {
             .filter_map(|key| {
                 let plugin =
                     cluster.plugins.get(key).filter(|plugin| plugin.library().expectation() != Expectation::OnEvent)?;
-                Some((plugin.plugin == schema, plugin.interval.as_ref()?.duration()?))
+                Some((
+                    plugin.plugin == schema || plugin.schema() == Some(schema),
+                    plugin.interval.as_ref()?.duration()?,
+                ))
             })
             .max()?;
         Some(interval)

@@ -163,6 +163,11 @@ impl IndexedCluster {
         has_plugins || (relations.group_of(daemon).is_none() && !cluster.is_managed(daemon))
     }
 
+    /// Returns the interval of a daemon's fastest plugin.
+    pub(crate) fn first_sample_after(&self, daemon: &Name) -> Option<Duration> {
+        self.relations.plugins_of(&self.cluster, daemon).filter_map(|plugin| plugin.interval.as_ref()?.duration()).min()
+    }
+
     /// Returns whether all plugins of a sampler wait for a job, a mount or a message, so that it may have no set.
     pub(crate) fn may_be_idle(&self, daemon: &Name) -> bool {
         let mut plugins = self.relations.plugins_of(&self.cluster, daemon).filter(|plugin| !plugin.stores()).peekable();

@@ -29,6 +29,11 @@ impl Coverage {
         self.sets.has(&set.instance, &set.schema)
     }
 
+    /// Returns whether the updater may fetch a set of this schema, whatever its name.
+    pub(crate) fn may_fetch_schema(&self, schema: &str) -> bool {
+        !self.sets.instances.is_empty() || self.may_fetch("", schema)
+    }
+
     /// Returns whether the updater may fetch a set. An unknown (empty) schema matches any schema expression.
     pub(crate) fn may_fetch(&self, instance: &str, schema: &str) -> bool {
         self.sets.has(instance, schema) || (schema.is_empty() && !self.sets.schemas.is_empty())

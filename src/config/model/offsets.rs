@@ -243,12 +243,17 @@ impl OffsetPass {
     }
 }
 
-/// Returns the only schedule on which an updater `fetches`, if it follows the schedules of all `upstream` levels closely
+/// Returns the schedule that has all `fetches` of an updater, if it follows the schedules of all `upstream` levels closely
 /// enough. Schedules with another interval do not matter, as for [`collision_delay_us`].
 fn ticks_if_in_step(updater: &Updater, fetches: &BTreeSet<Ticks>, upstream: &BTreeSet<Ticks>) -> Option<Ticks> {
-    let ticks = *fetches.first().filter(|ticks| IN_STEP_INTERVALS.contains(&ticks.interval()))?;
+    let ticks = *fetches
+        .iter()
+        .min_by_key(|ticks| ticks.interval_us)
+        .filter(|ticks| IN_STEP_INTERVALS.contains(&ticks.interval()))?;
     let is_periodic = matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto)
-        && fetches.len() == 1
+        && fetches
+            .iter()
+            .all(|other| other.interval_us.is_multiple_of(ticks.interval_us) && after_us(ticks, *other) == 0)
         && updater.interval.duration() == Some(ticks.interval());
     let delays_us = MIN_DELAY_US..=ticks.interval_us.checked_sub(FIRST_FETCH_WINDOW_US)?;
     let mut sources = upstream.iter().filter(|source| source.interval_us == ticks.interval_us);

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{AggregatorGroup, Cluster, Coverage, Plugin, PolicyFilter, Relations};
+use crate::ldmsd::observation::ObservedProducerSet;
 use crate::util::HasVariable;
 use crate::util::{Name, NameSet};
 
@@ -14,6 +15,12 @@ use crate::util::{Name, NameSet};
 pub(crate) struct SetIdentity<'a> {
     pub name: &'a str,
     pub schema: &'a str,
+}
+
+impl<'a> From<&'a ObservedProducerSet> for SetIdentity<'a> {
+    fn from(set: &'a ObservedProducerSet) -> SetIdentity<'a> {
+        SetIdentity { name: &set.instance, schema: &set.schema }
+    }
 }
 
 /// The compiled updaters and storage policies of a cluster that is [resolved](Cluster::resolved_for_daemons).

@@ -1,31 +1,10 @@
 //! Records the silences of an aggregator in its view, and keeps its boosts through them.
 
-use std::time::Duration;
-
 use super::Reconciler;
 use super::returns::Returns;
-use crate::agent::MAX_PATIENCE;
 use crate::controller::facts::contact::{Contact, Suspect};
 use crate::controller::facts::responsiveness::Responsiveness;
-use crate::controller::facts::update_schedule::slowest_interval;
-use crate::desired::IndexedCluster;
-use crate::util::{MonoTime, Name};
-
-/// The least [`silence_limit`] on the last level, where nothing shows whether a silent aggregator fetches.
-const MIN_LAST_LEVEL_LIMIT: Duration = Duration::from_secs(15);
-
-/// Returns the longest silence that counts as the work of an aggregator. One that stands still for more than an interval
-/// loses samples, so it is replaced if its group has another member.
-pub(in crate::controller) fn silence_limit(site: &IndexedCluster, aggregator: &Name) -> Duration {
-    let harmless = harmless_silence(site, aggregator);
-    if site.relations.collected_by(aggregator).is_empty() { harmless.max(MIN_LAST_LEVEL_LIMIT) } else { harmless }
-}
-
-/// Returns the longest silence in which a failover would save no sample.
-fn harmless_silence(site: &IndexedCluster, aggregator: &Name) -> Duration {
-    let interval = site.group_of(aggregator).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters));
-    if site.is_sole_aggregator(aggregator) { interval.max(MAX_PATIENCE) } else { interval }
-}
+use crate::util::MonoTime;
 
 impl Reconciler {
     /// Records that an aggregator has responded to the first probe of a connection.
@@ -65,14 +44,9 @@ impl Reconciler {
     }
 
     /// Records a response of the same process.
-    pub(in crate::controller) fn on_responding(&mut self, site: &IndexedCluster, now: MonoTime) {
+    pub(in crate::controller) fn on_responding(&mut self, now: MonoTime) {
         if let Some(silence) = self.view.contact.take_silence() {
-            self.view.responsiveness.on_response(
-                &silence,
-                harmless_silence(site, self.name()),
-                silence_limit(site, self.name()),
-                now,
-            );
+            self.view.responsiveness.on_response(&silence, now);
             self.boosts.resume(now);
         }
     }

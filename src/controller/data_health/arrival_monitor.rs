@@ -80,8 +80,7 @@ pub(in crate::controller) struct ArrivalMonitor {
     has_adopted: bool,
     /// A problem that is first seen by this time may have begun before this instance watched the daemons.
     unseen_until: MonoTime,
-    /// The sets that the last survey found missing for a cause that a second survey has to confirm, each with its
-    /// [`Missing::since`].
+    /// The sets that the last survey found missing for a cause that a second survey has to confirm.
     suspects: Suspects,
     policy_facts: PolicyFacts,
     file_columns: FileColumns,
@@ -96,7 +95,15 @@ pub(in crate::controller) struct ArrivalMonitor {
     producer_limits: BTreeMap<Name, u32>,
 }
 
-type Suspects = BTreeMap<(Cause, Arc<str>), MonoTime>;
+type Suspects = BTreeMap<(Cause, Arc<str>), Suspicion>;
+
+#[derive(Debug, Clone, Copy)]
+struct Suspicion {
+    /// As in [`Missing::since`].
+    since: MonoTime,
+    /// When a survey first showed the cause.
+    raised_at: MonoTime,
+}
 
 /// What [`ArrivalMonitor::poll`] has started or finished.
 #[derive(Debug)]
@@ -316,7 +323,7 @@ impl ArrivalMonitor {
         let mut alerts = Vec::new();
         for (group, planner, mut missing) in missing_by_group {
             missing.extend(undelivered.extract_if(.., |(collecting, _)| *collecting == group).map(|(_, set)| set));
-            missing.retain_mut(|set| self.confirm(set, &previous_suspects));
+            missing.retain_mut(|set| self.confirm(set, &previous_suspects, now.mono));
             stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
 
             let copies = surveyed_copies(state, group);
@@ -357,18 +364,21 @@ impl ArrivalMonitor {
     /// Returns whether a set is certainly missing, and records it as a suspect for the next survey if necessary.
     ///
     /// Most causes also occur briefly while a producer moves between aggregators, so two consecutive surveys must
-    /// agree.
-    fn confirm(&mut self, missing: &mut Missing, previous_suspects: &Suspects) -> bool {
+    /// agree. A set is stale only if it has had a fetch meanwhile.
+    fn confirm(&mut self, missing: &mut Missing, previous_suspects: &Suspects, now: MonoTime) -> bool {
         if missing.cause == Cause::SameName {
             return true;
         }
         let suspect = (missing.cause.clone(), Arc::clone(&missing.set));
-        let first_since = previous_suspects.get(&suspect).copied();
-        if matches!(missing.cause, Cause::NotStored { .. }) {
-            missing.since = first_since.unwrap_or(missing.since);
+        let previous = previous_suspects.get(&suspect).copied();
+        let Suspicion { since, raised_at } = previous.unwrap_or(Suspicion { since: missing.since, raised_at: now });
+        self.suspects.insert(suspect, Suspicion { since, raised_at });
+        match missing.cause {
+            Cause::NotStored { .. } => missing.since = since,
+            Cause::NotFresh { .. } if missing.due.and_then(|due| due.within) > Some(now - raised_at) => return false,
+            _ => {}
         }
-        self.suspects.insert(suspect, missing.since);
-        first_since.is_some()
+        previous.is_some()
     }
 
     /// Replaces the producer limits. Returns the groups in which a limit has changed.

@@ -56,7 +56,7 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
         };
         let Some(sampler) = check.sampler_of(newest.copy) else { continue };
         if check.is_behind_upstream(newest.copy) {
-            missing.extend(check.diagnose_stale(newest, sampler));
+            missing.extend(check.diagnose_stale(newest));
             continue;
         }
         let previous_sampled_at = if newest.copy.is_known { newest.copy.previous_sampled_at } else { None };
@@ -179,10 +179,11 @@ impl SetCheck<'_> {
         self.upstream.is_some_and(|upstream| copy.sampled_at < upstream.previous_sampled_at)
     }
 
-    /// Reports a set that is behind the upstream group, once its next sample is overdue.
-    fn diagnose_stale(&self, newest: &LocatedCopy<'_>, sampler: &Name) -> Option<Missing> {
-        let fetch_interval = self.level.fetch_interval_of(Some(sampler), self.set, &newest.copy.schema)?;
-        if !is_late(newest.unchanged_for(), fetch_interval) {
+    /// Reports a set that is behind the upstream group, if it will be overdue after one more fetch. Only that fetch
+    /// can confirm it, because the upstream sample may have only just arrived.
+    fn diagnose_stale(&self, newest: &LocatedCopy<'_>) -> Option<Missing> {
+        let fetch_interval = self.level.due_within(self.set, newest.copy)?;
+        if !is_late(newest.unchanged_for() + fetch_interval, fetch_interval) {
             return None;
         }
         self.missing(Cause::NotFresh { aggregator: newest.aggregator.clone() }, newest.copy)
@@ -214,10 +215,7 @@ impl SetCheck<'_> {
 
     /// Returns the time that the set may take to become ready.
     fn ready_timeout(&self) -> Duration {
-        let fetch_interval = self
-            .copies
-            .first()
-            .and_then(|first| self.level.fetch_interval_of(self.sampler_of(first.copy), self.set, &first.copy.schema));
+        let fetch_interval = self.copies.first().and_then(|first| self.level.due_within(self.set, first.copy));
         fetch_interval.map_or(DEFAULT_READY_TIMEOUT, |interval| 2 * interval + SET_LOOKUP_TIMEOUT)
     }
 

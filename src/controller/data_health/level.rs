@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use super::Cause;
 use super::acceptance::{Demand, Shape};
-use crate::config::model::{AggregatorGroup, Cluster, Routes, SetCoverage, Ticks, UpdaterMode};
+use crate::config::model::{AggregatorGroup, Cluster, Routes, SetCoverage, Ticks};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::controller::facts::update_schedule::Due;
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::report::catalog::storage::MetricDifference;
 use crate::util::Name;
@@ -28,8 +29,8 @@ pub(crate) struct Level<'a> {
     pub upstream_aggregators: &'a BTreeSet<Name>,
     /// The sets that have reached the upstream aggregators, by name.
     pub upstream_sets: &'a BTreeMap<Arc<str>, Arrived>,
-    /// The longest time between two fetches of a set; `None` if that depends on the set's values.
-    pub fetch_interval: Option<Duration>,
+    /// Takes a set name and a copy, and returns when the group fetches it.
+    pub due: &'a dyn Fn(&str, &SetCopy) -> Option<Due>,
     /// Takes a sampler, a set name and a schema, and returns the set's sampling interval if it is known.
     pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
     /// Takes any group and a schema, and returns whether the group pulls a set of that schema.
@@ -51,21 +52,15 @@ pub(crate) struct Level<'a> {
 }
 
 impl Level<'_> {
-    /// Returns the longest time between two fetches of a set. An updater in `auto` mode uses the sampling interval.
-    pub(super) fn fetch_interval_of(&self, sampler: Option<&Name>, set: &str, schema: &str) -> Option<Duration> {
-        let fetch_interval = self.fetch_interval?;
-        let has_auto_updater = self.group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
-        if !has_auto_updater {
-            return Some(fetch_interval);
-        }
-        let sampling_interval = sampler.and_then(|sampler| (self.sampling_interval)(sampler, set, schema));
-        Some(fetch_interval.max(sampling_interval.unwrap_or_default()))
+    /// Returns the longest wait for the lookup or the fetch of a set; `None` if that depends on the set's values.
+    pub(super) fn due_within(&self, set: &str, copy: &SetCopy) -> Option<Duration> {
+        (self.due)(set, copy).map_or(Some(Duration::ZERO), |due| due.within)
     }
 
     /// Describes a missing metric set, using the schema and the times of one of its copies.
     pub(super) fn missing(&self, cause: Cause, set: &Arc<str>, copy: &SetCopy, sampler: Name) -> Missing {
         let interval = (self.sampling_interval)(&sampler, set, &copy.schema);
-        Missing::of(cause, set, copy, sampler, interval)
+        Missing { due: (self.due)(set, copy), ..Missing::of(cause, set, copy, sampler, interval) }
     }
 }
 
@@ -95,6 +90,8 @@ pub(crate) struct Missing {
     pub rejection: Option<Name>,
     /// The set's sampling schedule, if it is known.
     pub sampled: Option<Ticks>,
+    /// When the group fetches the set; `None` if it has no copy.
+    pub due: Option<Due>,
     /// When the last sample that has arrived, or was stored, was first seen.
     pub since: MonoTime,
     /// The memory that a copy of the set needs; 0 unless a lack of memory is the cause and the size is known.
@@ -119,6 +116,7 @@ impl Missing {
             difference: None,
             rejection: None,
             sampled: interval.filter(|interval| !interval.is_zero()).map(|interval| copy.ticks(interval)),
+            due: None,
             since: copy.since,
             size_bytes: 0,
         }

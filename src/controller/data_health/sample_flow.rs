@@ -9,11 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::config::model::{AggregatorGroup, UpdaterMode};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::copies::{ProducerProgress, SetCopy, is_late};
-use crate::controller::facts::update_schedule::{fetch_interval, interval_of};
-use crate::controller::facts::view::Flow;
+use crate::controller::facts::update_schedule::Due;
+use crate::controller::facts::view::{Flow, SetTiming};
 use crate::controller::facts::workload::tick_work;
 use crate::controller::state::{ClusterState, Connection};
 use crate::util::time::fraction;
@@ -36,22 +35,15 @@ const MAX_SCANNED_PER_PROBE: usize = 100_000;
 /// The maximum number of schemas from which [`evidence_sets`] chooses sets.
 const MAX_EVIDENCE_SCHEMAS: usize = 32;
 
-/// How often a metric set is sampled, and how often it reaches a given group.
-#[derive(Debug, Clone, Copy)]
-struct SetTiming {
-    sampling_interval: Duration,
-    /// The longest time between two arrivals: the sampling interval plus the fetch interval of each level on the way.
-    arrival_interval: Duration,
-}
-
 /// A metric set that represents its producer in probes.
 #[derive(Debug)]
 struct WatchedSet<'a> {
     copy: &'a SetCopy,
-    /// The longest time between two arrivals; `None` if it is unknown, or if the producer has no newer sample itself.
-    arrival_interval: Option<Duration>,
-    /// How long after a sample no fetch of the set is expected. Zero unless the updaters have different intervals.
-    idle_time: Duration,
+    timing: Option<SetTiming>,
+    /// The time between two fetches; `None` if the set is pushed only when it changes.
+    fetch_interval: Option<Duration>,
+    /// Whether the producer may have a newer sample.
+    may_be_behind: bool,
 }
 
 /// Returns the new [`Flow`] of each producer that an aggregator's response covers.
@@ -64,9 +56,7 @@ pub(in crate::controller) fn flows(
     let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
     let Some(group_name) = state.site.relations.group_of(aggregator) else { return Vec::new() };
     let Some(group) = state.group(group_name) else { return Vec::new() };
-    let slowest = fetch_interval(group);
-    let fastest = shortest_fetch_interval(group);
-    let has_mixed_intervals = slowest.is_some_and(|slowest| slowest > fastest);
+    let fastest = state.schedule.intervals(group_name).first_loss_after();
     let last_survey = daemon.copies().polled_at;
     // A fetch also stays in progress while the aggregator works through a large tick.
     let tick_time = tick_work(daemon.view().offered_sets()).min(fraction(fastest, 2));
@@ -74,23 +64,13 @@ pub(in crate::controller) fn flows(
     let mut flows = Vec::with_capacity(response.len());
     for (producer, progress) in response {
         let Some(previous) = daemon.view().producers.get(&producer) else { continue };
-        let mut watched = Vec::new();
-        for (set, copy) in daemon.copies().watched(&producer) {
-            let timing = timing(state, group_name, set, copy);
-            let arrival_interval = match timing {
-                Some(timing) if source_may_have_newer(state, group_name, set, copy) => Some(timing.arrival_interval),
-                _ => None,
-            };
-            let idle_time = if has_mixed_intervals {
-                timing.map(|timing| timing.sampling_interval.max(fastest)).or(slowest).unwrap_or_default()
-            } else {
-                Duration::ZERO
-            };
-            watched.push(WatchedSet { copy, arrival_interval, idle_time });
-        }
-        let idle_times = watched.iter().map(|set| set.idle_time).filter(|time| !time.is_zero());
-        let fetch_interval = slowest.map(|slowest| idle_times.fold(slowest, Duration::min));
-        let mut flow = next_flow(previous.flow, &progress, &watched, fetch_interval, last_survey, now);
+        let watched = daemon.copies().watched(&producer).map(|(set, copy)| WatchedSet {
+            copy,
+            timing: state.timing(group_name, set, copy),
+            fetch_interval: fetch_interval(state, group_name, set, copy),
+            may_be_behind: source_may_have_newer(state, group_name, set, copy),
+        });
+        let mut flow = next_flow(previous.flow, &progress, &Vec::from_iter(watched), last_survey, now);
         let source = group.producers.get(&producer).and_then(|producer| state.daemons.up(&producer.daemon));
         let is_fetching = flow.pending_since.is_some_and(|since| now.mono < since + tick_time);
         if is_fetching || source.is_some_and(|source| source.contact.is_excused(now.mono)) {
@@ -138,9 +118,11 @@ pub(in crate::controller) fn evidence_sets(
     let Connection { aggregator, producer } = connection;
     let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
     let mut sets = daemon.watched_sets(producer);
-    let Some(interval) = state.site.group_of(aggregator).and_then(fetch_interval) else { return sets };
-    let has_fetched = |copy: &SetCopy| copy.seen_at >= since + interval && copy.pending_polls == 0;
-    if !daemon.copies().watched(producer).all(|(_, copy)| has_fetched(copy)) {
+    let Some(group) = state.site.relations.group_of(aggregator) else { return sets };
+    let watched = || daemon.copies().watched(producer);
+    let intervals = watched().filter_map(|(set, copy)| fetch_interval(state, group, set, copy));
+    let Some(interval) = intervals.min() else { return sets };
+    if !watched().all(|(_, copy)| copy.seen_at >= since + interval && copy.pending_polls == 0) {
         return sets;
     }
     let mut by_schema: BTreeMap<&str, [&str; 2]> = BTreeMap::new();
@@ -154,13 +136,9 @@ pub(in crate::controller) fn evidence_sets(
     sets
 }
 
-/// Returns the interval of a group's fastest updater. An `auto` updater follows the sampler and counts as zero.
-fn shortest_fetch_interval(group: &AggregatorGroup) -> Duration {
-    let intervals = group.updaters.iter().map(|updater| match updater.mode {
-        UpdaterMode::Auto => Duration::ZERO,
-        _ => interval_of(updater).unwrap_or_default(),
-    });
-    intervals.min().unwrap_or_default()
+/// Returns the time between two fetches of a set; `None` if it is pushed only when it changes.
+fn fetch_interval(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Option<Duration> {
+    state.due(group, set, copy).map_or(Some(Duration::ZERO), Due::fetch_interval)
 }
 
 /// Returns the daemon from which an aggregator of `group` fetches `copy`.
@@ -178,45 +156,25 @@ fn source_may_have_newer(state: &ClusterState, group: &Name, set: &str, copy: &S
     }
 }
 
-/// Returns the timing of a set at `group` by following the set upstream to its sampler, or `None` if it is unknown.
-fn timing(state: &ClusterState, group: &Name, set: &str, copy: &SetCopy) -> Option<SetTiming> {
-    let relations = &state.site.relations;
-    let source = source_daemon(state, group, copy);
-    let at_source = if let Some(source_group) = relations.group_of(source)
-        && relations.level_of(source_group) < relations.level_of(group)
-    {
-        timing(state, source_group, set, state.daemons.get(source)?.copies().newest(set)?)?
-    } else if copy.sampled_at.is_none() {
-        // A set that has never been sampled is a fault of the plugin, not of the flow.
-        return None;
-    } else {
-        let sampling_interval = state.sampling_interval(source, set, &copy.schema)?;
-        SetTiming { sampling_interval, arrival_interval: sampling_interval }
-    };
-    let fetch_interval = fetch_interval(state.group(group)?)?;
-    Some(SetTiming { arrival_interval: at_source.arrival_interval + fetch_interval, ..at_source })
-}
-
 /// Returns the [`Flow`] of one producer after one more response from its aggregator.
 ///
-/// At least one `watched` set is fetched in each `fetch_interval`, which is `None` if sets are pushed only when they
-/// change. `last_survey` is when the aggregator last listed all its sets.
+/// The fastest `watched` set decides. `last_survey` is when the aggregator last listed all its sets.
 fn next_flow(
     previous: Flow,
     progress: &ProducerProgress,
     watched: &[WatchedSet<'_>],
-    fetch_interval: Option<Duration>,
     last_survey: Option<MonoTime>,
     now: Now,
 ) -> Flow {
     let since = progress.since.max(previous.since);
     let unchanged_for = now.mono - since;
     let fetched_after = progress.fetched_after.max(previous.fetched_after);
-    let arrival_interval = watched.iter().filter_map(|set| set.arrival_interval).max();
-
-    let is_fetch_expected =
-        |set: &&WatchedSet<'_>| set.copy.pending_polls > 0 || now.mono >= set.copy.since + set.idle_time;
-    let pending_polls = watched.iter().filter(is_fetch_expected).map(|set| set.copy.pending_polls).min().unwrap_or(0);
+    let timing = watched.iter().filter_map(|set| set.timing).min();
+    let arrival_interval =
+        watched.iter().filter(|set| set.may_be_behind).filter_map(|set| Some(set.timing?.at_most)).min();
+    let fetch_interval = watched.iter().filter_map(|set| set.fetch_interval).min();
+    let fastest = watched.iter().filter(|set| set.fetch_interval == fetch_interval);
+    let pending_polls = fastest.map(|set| set.copy.pending_polls).min().unwrap_or(0);
     let stuck_polls = match fetch_interval {
         Some(interval) if unchanged_for >= interval + FETCH_MARGIN => pending_polls,
         Some(_) => pending_polls.saturating_sub(IGNORED_PENDING_POLLS),
@@ -236,7 +194,16 @@ fn next_flow(
         age.max(unchanged_for)
     });
     let pending_since = (pending_polls > 0).then(|| previous.pending_since.unwrap_or(now.mono));
-    Flow { fetched_after, since, age, is_late, is_suspect: is_late || pending_polls > 0, pending_since, stuck_polls }
+    Flow {
+        fetched_after,
+        since,
+        age,
+        timing,
+        is_late,
+        is_suspect: is_late || pending_polls > 0,
+        pending_since,
+        stuck_polls,
+    }
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::{SetCopies, SetCopy};
 use crate::controller::facts::sender_progress::SenderProgress;
 use crate::controller::facts::store_progress::StoreProgress;
+use crate::controller::facts::update_schedule::Due;
 use crate::ldmsd::PluginProperty;
 use crate::util::Name;
 
@@ -179,7 +180,11 @@ impl PolicyCheck<'_> {
         // The copy keeps advancing, and its newest sample is among those that were not stored.
         let progress = self.copies.store_progress.get(&self.policy.name).and_then(|by_set| by_set.get(set));
         let unstored = progress.map_or(0, StoreProgress::unstored_samples).max(1);
-        let step = missing.sampled.map(|ticks| ticks.interval()).max(self.level.fetch_interval).unwrap_or_default();
+        let step = missing
+            .sampled
+            .map(|ticks| ticks.interval())
+            .max(missing.due.and_then(Due::fetch_interval))
+            .unwrap_or_default();
         Some(Missing { policy: Some(self.policy.name.clone()), since: missing.since - unstored * step, ..missing })
     }
 }

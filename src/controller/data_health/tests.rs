@@ -7,9 +7,10 @@ use serde::Deserialize;
 
 use super::*;
 use crate::agent::Collected;
-use crate::config::model::{Cluster, MatchField, Relations, Routes, SetMatch};
+use crate::config::model::{Cluster, MatchField, Relations, Routes, SetMatch, Ticks};
 use crate::config::parse;
 use crate::controller::facts::copies::SetCopies;
+use crate::controller::facts::update_schedule::Due;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SetMemory, SetState, StoredSet};
 use crate::report::catalog::metric_sets::{AffectedSets, SetMemoryFull, SetNameConflict, SetsNotPulled};
@@ -105,7 +106,7 @@ impl Fixture {
                 collects: &|_, _| true,
                 upstream_aggregators: &upstream_aggregators,
                 upstream_sets: &upstream_sets,
-                fetch_interval: Some(SECOND),
+                due: &|_, _| Some(Due { ticks: Ticks { offset_us: 0, interval_us: 1_000_000 }, within: Some(SECOND) }),
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
                 shape: &|sampler, set, _| Some(Shape { digest: metrics_digest(sampler, set)?, ..Shape::default() }),

@@ -109,6 +109,7 @@ pub(in crate::controller) struct Suspect {
     pub(in crate::controller) since: MonoTime,
     /// Until when the silence is no sign of a failure ([`crate::controller::failover::patience`]).
     pub(in crate::controller) excused_until: MonoTime,
+    pub(in crate::controller) limits: SilenceLimits,
     pub(in crate::controller) phase: Phase,
     pub(in crate::controller) partners: Partners,
     pub(in crate::controller) proof: Option<ProofOfLife>,
@@ -119,11 +120,20 @@ pub(in crate::controller) struct Suspect {
     pub(in crate::controller) was_unreachable: bool,
 }
 
+#[derive(Debug, Clone, Copy, Default)]
+pub(in crate::controller) struct SilenceLimits {
+    /// The longest silence that a failover would not cure.
+    pub(in crate::controller) harmless: Duration,
+    /// The longest silence that counts as the work of the aggregator.
+    pub(in crate::controller) limit: Duration,
+}
+
 impl Suspect {
-    pub(in crate::controller) fn new(since: MonoTime, excused_until: MonoTime) -> Suspect {
+    pub(in crate::controller) fn new(since: MonoTime, excused_until: MonoTime, limits: SilenceLimits) -> Suspect {
         Suspect {
             since,
             excused_until,
+            limits,
             phase: Phase::Late,
             partners: Partners::Available,
             proof: None,

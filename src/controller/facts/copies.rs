@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::sender_progress::SenderProgress;
 use super::store_progress::StoreProgress;
 use crate::agent::Collected;
-use crate::config::model::{PolicyFilter, Ticks};
+use crate::config::model::{PolicyFilter, SetIdentity, Ticks};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::status::{CollectedSet, PolicyStats, SenderStats, SetMemory, SetState, StoredSet};
 use crate::ldmsd::timing::FETCH_TIME;
@@ -43,6 +43,8 @@ pub(crate) struct SetCopy {
     pub previous_sampled_at: Option<WallTime>,
     /// Since when polls have shown the same readiness and the same sample.
     pub since: MonoTime,
+    /// The value of `since` before the latest change.
+    pub previous_since: MonoTime,
     /// When a poll first showed this copy.
     pub first_seen_at: MonoTime,
     /// The time of the last poll that included this copy.
@@ -74,6 +76,7 @@ impl SetCopy {
             sampled_at: WallTime::from_timestamp(polled.sampled_us()),
             previous_sampled_at: None,
             since: now,
+            previous_since: now,
             first_seen_at: now,
             seen_at: now,
             asked_at,
@@ -94,6 +97,7 @@ impl SetCopy {
         copy.fetched_after = if has_newer_sample { Some(previous.asked_at) } else { previous.fetched_after };
 
         let is_unchanged = previous.is_ready == copy.is_ready && previous.sampled_at == copy.sampled_at;
+        copy.previous_since = if is_unchanged { previous.previous_since } else { previous.since };
         if is_unchanged {
             copy.since = previous.since;
             if is_fetching {
@@ -103,6 +107,10 @@ impl SetCopy {
             }
         }
         copy
+    }
+
+    pub(crate) fn identity<'a>(&'a self, name: &'a str) -> SetIdentity<'a> {
+        SetIdentity { name, schema: &self.schema }
     }
 
     /// Returns the set's sampling schedule, given its sampling interval, which must not be zero.
@@ -118,6 +126,8 @@ pub(crate) struct ProducerProgress {
     pub since: MonoTime,
     /// The aggregator has fetched a new sample after this time; `None` if no fetch has been observed.
     pub fetched_after: Option<MonoTime>,
+    /// Some set has received two samples since this time.
+    two_samples_since: MonoTime,
     /// The first and the last of the producer's sets that have been unchanged exactly since `since`.
     freshest_sets: Vec<Arc<str>>,
 }
@@ -136,6 +146,7 @@ impl ProducerProgress {
             Ordering::Less => {}
         }
         self.fetched_after = self.fetched_after.max(copy.fetched_after);
+        self.two_samples_since = self.two_samples_since.max(copy.previous_since);
     }
 
     /// Returns `Greater` if `copy` is better evidence of recent progress than the sets that have been added.
@@ -194,9 +205,12 @@ impl SetCopies {
         }
         for (producer, progress) in &mut progress_by_producer {
             let freshest_sets = std::mem::take(&mut progress.freshest_sets);
-            // The watched sets stay the same as long as they receive new samples, which only a full poll can disprove.
+            // The watched sets stay the same until a full poll shows a faster one. Any slow set is the freshest at times.
             let keeps_watched_sets = if is_full_poll {
-                self.watched(producer).any(|(_, copy)| copy.since == progress.since)
+                self.watched(producer).any(|(_, copy)| {
+                    copy.since == progress.since
+                        || (copy.fetched_after.is_some() && copy.since >= progress.two_samples_since)
+                })
             } else {
                 self.watched(producer).next().is_some()
             };

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::contact::Suspect;
+use super::contact::{SilenceLimits, Suspect};
 use crate::util::MonoTime;
 
 /// A silence is remembered for this long, or for [`MIN_REMEMBERED_LIMITS`] times its limit if that is longer.
@@ -35,15 +35,10 @@ struct PastSilence {
 }
 
 impl Responsiveness {
-    /// Records the end of a silence. An outage is not remembered: a silence of more than `limit`, or one
-    /// of the whole host. A failover would have saved no sample in a silence of up to `harmless`.
-    pub(in crate::controller) fn on_response(
-        &mut self,
-        silence: &Suspect,
-        harmless: Duration,
-        limit: Duration,
-        now: MonoTime,
-    ) {
+    /// Records the end of a silence. An outage is not remembered: a silence beyond its limit, or one
+    /// of the whole host.
+    pub(in crate::controller) fn on_response(&mut self, silence: &Suspect, now: MonoTime) {
+        let SilenceLimits { harmless, limit } = silence.limits;
         let has_recurred = self.recovered_at.replace(now).is_some_and(|time| now < time + MEMORY);
         let duration = silence.duration(now);
         if duration <= limit && !silence.was_unreachable {
@@ -77,12 +72,8 @@ mod tests {
     fn longest_silence_counts_until_it_expires_and_an_outage_never_does() {
         let mut daemon = Responsiveness::default();
         for (since, until) in [(0, 9), (100, 104), (200, 221)] {
-            daemon.on_response(
-                &Suspect::new(at(since), at(since)),
-                Duration::from_secs(20),
-                Duration::from_secs(20),
-                at(until),
-            );
+            let limits = SilenceLimits { harmless: Duration::from_secs(20), limit: Duration::from_secs(20) };
+            daemon.on_response(&Suspect::new(at(since), at(since), limits), at(until));
         }
         let longest = [221, 608, 609, 704].map(|now| daemon.longest_recent_silence(at(now)).as_secs());
         assert_eq!(longest, [9, 9, 4, 0]);

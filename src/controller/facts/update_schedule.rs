@@ -2,13 +2,16 @@
 //! replaced.
 
 mod exact;
+mod intervals;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(in crate::controller) use self::exact::ExactTiming;
+pub(crate) use self::intervals::Due;
+pub(in crate::controller) use self::intervals::Intervals;
 use super::workload::{move_work, tick_work};
-use crate::config::model::{AggregatorGroup, Fetch, Relations, Ticks, Updater, UpdaterMode};
+use crate::config::model::{Fetch, Relations, SetIdentity, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME, TICK_TIME};
 use crate::util::time::fraction;
@@ -43,6 +46,9 @@ pub(in crate::controller) const MAX_FAST_INTERVAL: Duration = SETTLING_TIME.satu
 pub(in crate::controller) struct UpdateSchedule {
     /// The ticks of all updaters that fetch a group's sets: its own, and those of every downstream level.
     groups: BTreeMap<Name, BTreeSet<Ticks>>,
+    intervals: BTreeMap<Name, Intervals>,
+    /// The groups that the sets of each group reach, on any level.
+    downstream: BTreeMap<Name, Vec<Name>>,
     exact: BTreeMap<Name, ExactTiming>,
     /// The fetches of each group that receives no samples at other times.
     fetches: BTreeMap<Name, Vec<Fetch>>,
@@ -65,7 +71,10 @@ impl UpdateSchedule {
                 [ticks_of(updater), in_step.get(&updater.name).or(pushes.get(&updater.name)).copied()]
             });
             schedule.groups.insert(name.clone(), ticks.flatten().collect());
-            schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &downstream, &in_step));
+            let intervals = Intervals::of(group, &fetches);
+            schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &intervals, &downstream, &in_step));
+            schedule.intervals.insert(name.clone(), intervals);
+            schedule.downstream.insert(name.clone(), downstream.into_iter().cloned().collect());
             let own: Option<Vec<_>> =
                 group.updaters.iter().map(|updater| fetches.get(&updater.name).cloned()).collect();
             if let Some(own) = own {
@@ -73,6 +82,15 @@ impl UpdateSchedule {
             }
         }
         schedule
+    }
+
+    pub(in crate::controller) fn intervals(&self, group: &Name) -> &Intervals {
+        self.intervals.get(group).unwrap_or(const { &Intervals::NONE })
+    }
+
+    /// Returns the intervals of a group, and those of each group downstream.
+    fn onwards_from<'a>(&'a self, group: &'a Name) -> impl Iterator<Item = &'a Intervals> {
+        self.downstream.get(group).into_iter().flatten().chain([group]).map(|group| self.intervals(group))
     }
 
     pub(in crate::controller) fn exact(&self, group: &Name) -> &ExactTiming {
@@ -115,14 +133,25 @@ impl UpdateSchedule {
         self.groups.get(group).is_some_and(|all| all.contains(&ticks))
     }
 
-    /// Returns the longest interval of the updaters that fetch a group's sets, on any level.
-    pub(in crate::controller) fn longest_interval(&self, group: &Name) -> Duration {
-        self.groups.get(group).into_iter().flatten().map(|ticks| ticks.interval()).max().unwrap_or_default()
+    /// Returns the time in which each updater has ticked that fetches a group's sets, on any level.
+    pub(in crate::controller) fn all_ticked_after(&self, group: &Name) -> Duration {
+        self.onwards_from(group).map(Intervals::all_arrived_after).max().unwrap_or_default()
     }
 
-    /// Returns how long a move in a group may take: `at_least`, or [`INTERVALS_PER_MOVE`] intervals if that is longer.
-    pub(in crate::controller) fn move_timeout(&self, group: &Name, at_least: Duration) -> Duration {
-        at_least.max(self.longest_interval(group).saturating_mul(INTERVALS_PER_MOVE))
+    /// Like [`Self::all_ticked_after`], but only for the leading updaters, which set the pace of a handover.
+    pub(in crate::controller) fn handover_interval(&self, group: &Name) -> Duration {
+        self.onwards_from(group).map(Intervals::leading_interval).max().unwrap_or_default()
+    }
+
+    /// Returns the longest time until the next sample of a set has passed a group and all levels downstream.
+    pub(in crate::controller) fn transit_time(
+        &self,
+        group: &Name,
+        set: SetIdentity<'_>,
+        sampled: Option<Duration>,
+    ) -> Duration {
+        let levels = self.onwards_from(group).map(|intervals| intervals.first_lookup_after(None, [set]));
+        levels.fold(sampled.unwrap_or_default(), Duration::saturating_add)
     }
 
     /// Returns the ticks of all updaters that fetch a daemon's sets, on any level.
@@ -141,6 +170,11 @@ impl UpdateSchedule {
     }
 }
 
+/// Returns how long a move at an interval may take: `at_least`, or [`INTERVALS_PER_MOVE`] intervals if that is longer.
+pub(in crate::controller) fn move_timeout(interval: Duration, at_least: Duration) -> Duration {
+    at_least.max(interval.saturating_mul(INTERVALS_PER_MOVE))
+}
+
 /// Returns how long after its time a tick may still be fetching and storing this number of metric sets.
 pub(in crate::controller) fn tick_duration(sets: usize) -> Duration {
     TICK_MARGIN + tick_work(sets)
@@ -149,22 +183,6 @@ pub(in crate::controller) fn tick_duration(sets: usize) -> Duration {
 /// Returns the interval of an updater, or `None` if it is not positive or only the daemon knows it.
 pub(in crate::controller) fn interval_of(updater: &Updater) -> Option<Duration> {
     updater.interval.duration().filter(|interval| !interval.is_zero())
-}
-
-/// Returns the longest known interval of some updaters, or zero if none is known.
-pub(in crate::controller) fn slowest_interval<'a>(updaters: impl IntoIterator<Item = &'a Updater>) -> Duration {
-    updaters.into_iter().filter_map(interval_of).max().unwrap_or_default()
-}
-
-/// Returns the longest time between two fetches in a group, or `None` if sets are pushed only when a value changes.
-pub(in crate::controller) fn fetch_interval(group: &AggregatorGroup) -> Option<Duration> {
-    let is_periodic = group.updaters.iter().all(|updater| updater.mode != UpdaterMode::OnChange);
-    is_periodic.then(|| slowest_interval(&group.updaters))
-}
-
-/// Returns the schedule of a group's slowest updater.
-pub(in crate::controller) fn slowest_ticks(group: &AggregatorGroup) -> Option<Ticks> {
-    group.updaters.iter().filter_map(ticks_of).max_by_key(|ticks| ticks.interval())
 }
 
 /// Returns the schedule of an updater, or `None` if only the daemon knows it.
@@ -252,27 +270,6 @@ pub(in crate::controller) fn until_best_handover(from: WallTime, ticks: &BTreeSe
     let gap = since_last + until_next;
     let best = fraction(gap, 2).min(gap.saturating_sub(LOOKUP_TIME)).min(MAX_WAIT_AFTER_TICK);
     until_safe + best.saturating_sub(since_last)
-}
-
-/// Returns the longest time that the configuration allows between two arrivals of a sampler's data on any level: the
-/// interval of the sampler's fastest plugin, plus the fetch interval of each level.
-pub(in crate::controller) fn longest_arrival_interval(site: &IndexedCluster) -> Duration {
-    let cluster = &site.cluster;
-    let mut fetch_intervals: BTreeMap<u32, Duration> = BTreeMap::new();
-    for (name, group) in &cluster.groups {
-        let slowest = fetch_intervals.entry(site.relations.level_of(name)).or_default();
-        *slowest = slowest_interval(&group.updaters).max(*slowest);
-    }
-    fetch_intervals.into_values().fold(longest_sampling_interval(site), Duration::saturating_add)
-}
-
-/// Returns the longest time between two samples of any sampler, which is the interval of its fastest plugin.
-pub(in crate::controller) fn longest_sampling_interval(site: &IndexedCluster) -> Duration {
-    let cluster = &site.cluster;
-    let intervals = cluster.samplers.values().filter_map(|group| {
-        group.plugins.iter().filter_map(|key| cluster.plugins.get(key)?.interval.as_ref()?.duration()).min()
-    });
-    intervals.max().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -219,6 +219,8 @@ pub(in crate::controller) struct Flow {
     pub(in crate::controller) since: MonoTime,
     /// The age of the newest sample at the last poll; `None` without a sample.
     pub(in crate::controller) age: Option<Duration>,
+    /// The timing of the fastest set that represents the producer in probes; `None` if it is unknown.
+    pub(in crate::controller) timing: Option<SetTiming>,
     /// A newer sample should have arrived.
     pub(in crate::controller) is_late: bool,
     /// The next poll may show that samples have stopped, or have resumed.
@@ -228,6 +230,15 @@ pub(in crate::controller) struct Flow {
     /// The number of consecutive polls that have seen the same fetch in progress, although a fetch takes milliseconds.
     /// While the newest sample is fresh, the first three polls do not count.
     pub(in crate::controller) stuck_polls: u32,
+}
+
+/// How often the samples of a metric set reach a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::controller) struct SetTiming {
+    /// The usual time between two arrivals: the longest interval on the way.
+    pub(in crate::controller) interval: Duration,
+    /// The longest time between two arrivals: the sum of the intervals on the way.
+    pub(in crate::controller) at_most: Duration,
 }
 
 /// How far an aggregator is in collecting a producer.

@@ -6,11 +6,10 @@ use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::model::Ticks;
+use crate::config::model::{SetIdentity, Ticks};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::{GapEstimate, newest_arrived};
 use crate::controller::facts::copies::{SetCopies, SetCopy};
-use crate::controller::facts::update_schedule::slowest_ticks;
 use crate::controller::state::ClusterState;
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::report::Gap;
@@ -27,10 +26,10 @@ const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 /// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
 #[derive(Debug, Clone)]
 pub(in crate::controller) struct LastDelivery {
-    /// The samples taken up to this time were delivered.
-    delivered_until: WallTime,
-    /// Whether the downstream level has shown `delivered_until`.
-    is_observed: bool,
+    /// Since when the aggregator has fetched nothing.
+    failed_at: WallTime,
+    /// The downstream level has shown that the samples taken up to this time were delivered.
+    delivered_until: Option<WallTime>,
     /// The metric sets that the aggregator held when it failed.
     copies: Arc<SetCopies>,
 }
@@ -46,17 +45,16 @@ impl LastDelivery {
         now: Now,
     ) -> Option<LastDelivery> {
         copies.polled_at?;
-        let schedules = fetch_schedules(state, aggregator);
+
         // While an aggregator is unresponsive, the downstream level is probed continuously and shows what was
         // delivered.
         let was_unresponsive = since < now.mono;
-        let observed = if was_unresponsive { observed_delivery(state, aggregator, &schedules, now) } else { None };
-        let delivered_until = observed.unwrap_or_else(|| newest_arrived(&schedules, now.wall_at(since)));
-        Some(LastDelivery { delivered_until, is_observed: observed.is_some(), copies: Arc::new(copies) })
+        let delivered_until = if was_unresponsive { observed_delivery(state, aggregator, now) } else { None };
+        Some(LastDelivery { failed_at: now.wall_at(since), delivered_until, copies: Arc::new(copies) })
     }
 
     pub(in crate::controller) fn is_observed(&self) -> bool {
-        self.is_observed
+        self.delivered_until.is_some()
     }
 
     /// Returns the metric sets that the aggregator held when it failed.
@@ -73,7 +71,6 @@ impl LastDelivery {
         ready_at: &BTreeMap<Name, MonoTime>,
         now: Now,
     ) -> Option<Gap> {
-        let fetch_ticks = slowest_ticks(state.group(group)?)?;
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
@@ -85,9 +82,6 @@ impl LastDelivery {
         let mut estimate = GapEstimate::default();
         for (producer, ready_at) in ready_at {
             let Some(source) = state.site.cluster.daemon_behind(group, producer) else { continue };
-            // An upstream aggregator offers the previous sample until its own tick.
-            let upstream_ticks = state.site.group_of(source).and_then(slowest_ticks);
-            let resumed_at = newest_arrived(upstream_ticks.as_slice(), now.wall_at(*ready_at + FIRST_FETCH_DELAY));
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
             let upstream = state.aggregator(source);
             let copies = match upstream {
@@ -104,7 +98,21 @@ impl LastDelivery {
                     && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
                     && !interval.is_zero()
                 {
-                    let mut since = self.delivered_until;
+                    let ticks_in = |group, producer| {
+                        Some(state.schedule.intervals(group).due(producer, copy.identity(set), Some(interval))?.ticks)
+                    };
+                    let Some(fetch_ticks) = ticks_in(group, Some(producer)) else { continue };
+                    // An upstream aggregator offers the previous sample until its own tick.
+                    let upstream_ticks =
+                        state.site.relations.group_of(source).and_then(|group| ticks_in(group, Some(&copy.producer)));
+                    let resumed_at =
+                        newest_arrived(upstream_ticks.as_slice(), now.wall_at(*ready_at + FIRST_FETCH_DELAY));
+                    let mut since = self.delivered_until.unwrap_or_else(|| {
+                        newest_arrived(
+                            &fetch_schedules(state, group, copy.identity(set), Some(interval)),
+                            self.failed_at,
+                        )
+                    });
                     if state.daemons.report(sampler).is_some_and(|report| report.set(set).is_none()) {
                         // A job may have begun or ended during the outage.
                         if upstream.is_none() && !offered.contains(&**set) {
@@ -129,13 +137,24 @@ fn offered_by<'a>(state: &'a ClusterState, group: &Name, producer: &Name) -> Has
 
 /// Returns the time up to which an aggregator's samples have reached the downstream level, or `None` if maestro has not
 /// seen a sample arrive there.
-fn observed_delivery(state: &ClusterState, aggregator: &Name, schedules: &[Ticks], now: Now) -> Option<WallTime> {
+fn observed_delivery(state: &ClusterState, aggregator: &Name, now: Now) -> Option<WallTime> {
+    let group = state.site.relations.group_of(aggregator)?;
     state
         .connections_to(aggregator)
         .iter()
         .filter_map(|connection| {
+            let interval = state
+                .daemons
+                .running(&connection.aggregator, &connection.producer)?
+                .flow
+                .timing
+                .map(|timing| timing.interval);
             let copies = state.daemons.get(&connection.aggregator)?.copies().watched(&connection.producer);
-            copies.filter_map(|(_, copy)| newest_sample_time(copy, schedules, now)).max()
+            copies
+                .filter_map(|(set, copy)| {
+                    newest_sample_time(copy, &fetch_schedules(state, group, copy.identity(set), interval), now)
+                })
+                .max()
         })
         .max()
 }
@@ -148,11 +167,12 @@ fn newest_sample_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<W
     Some((copy.sampled_at? + SAMPLING_JITTER).max(earliest).min(latest))
 }
 
-/// Returns the fetch schedule of an aggregator's group, followed by that of each downstream level.
-fn fetch_schedules(state: &ClusterState, aggregator: &Name) -> Vec<Ticks> {
-    let levels = successors(state.site.relations.group_of(aggregator), |group| state.downstream_groups(group).next());
+/// Returns when a group fetches a set, followed by the same for each downstream level.
+fn fetch_schedules(state: &ClusterState, group: &Name, set: SetIdentity<'_>, sampled: Option<Duration>) -> Vec<Ticks> {
+    let levels = successors(Some(group), |group| state.downstream_groups(group).next());
     // The limit ends the iteration if groups collect from each other in a cycle.
-    levels.take(state.site.cluster.groups.len()).filter_map(|group| slowest_ticks(state.group(group)?)).collect()
+    let levels = levels.take(state.site.cluster.groups.len());
+    levels.filter_map(|group| Some(state.schedule.intervals(group).due(None, set, sampled)?.ticks)).collect()
 }
 
 /// Maps each metric set that an aggregator collects directly from a sampler to that sampler.

@@ -6,7 +6,7 @@
 //! | Reason | Wait |
 //! |---|---|
 //! | The metric sets | The time for a tick or, if maestro has just given the daemon work, for a move |
-//! | Recent silences | Twice the longest one, up to [`silence_limit`] |
+//! | Recent silences | Twice the longest one, up to the shortest interval, or that of a slower updater at whose tick this one began |
 //! | No downstream aggregator shows whether it works, or maestro has just given it work | While that costs no sample |
 //! | The silence began at its own tick | Until the next tick downstream, if that costs no sample |
 
@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use crate::agent::{LATE_REPLY_AGE, MAX_PATIENCE};
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::daemon::silence_limit;
-use crate::controller::facts::update_schedule::{TICK_MARGIN, slowest_interval, until_next_tick};
+use crate::controller::facts::contact::{SilenceLimits, Suspect};
+use crate::controller::facts::update_schedule::{TICK_MARGIN, until_next_tick};
 use crate::controller::facts::view::DaemonView;
 use crate::controller::facts::workload::{move_work, tick_work};
 use crate::controller::state::ClusterState;
@@ -29,6 +29,9 @@ const WORK_AFTER_TICK: Duration = Duration::from_secs(3);
 const MOVE_MARGIN: u32 = 2;
 /// The allowance for a recent silence is at least this much longer than that silence.
 const SILENCE_MARGIN: Duration = Duration::from_secs(1);
+
+/// The least limit of a silence on the last level, where nothing shows whether a silent aggregator fetches.
+const MIN_LAST_LEVEL_LIMIT: Duration = Duration::from_secs(15);
 
 /// An aggregator that has not responded to a request.
 pub(in crate::controller) struct SilentAggregator<'a> {
@@ -57,11 +60,26 @@ impl<'a> SilentAggregator<'a> {
         Some(SilentAggregator { state, name, group, view, sets, since, now })
     }
 
-    pub(in crate::controller) fn excused_until(&self) -> MonoTime {
+    pub(in crate::controller) fn silence(&self) -> Suspect {
+        Suspect::new(self.since, self.excused_until(), self.limits())
+    }
+
+    /// An aggregator that stands still for more than its shortest interval loses samples, so it is replaced if its group has
+    /// another member. The long tick of a slower updater would block that member too.
+    fn limits(&self) -> SilenceLimits {
+        let ClusterState { site, schedule, .. } = self.state;
+        let start = self.served_until(TICK_MARGIN)..self.now.wall_at(self.since) + TICK_TIME;
+        let interval = schedule.intervals(self.group).time_for_tick_in(start);
+        let harmless = if site.is_sole_aggregator(self.name) { interval.max(MAX_PATIENCE) } else { interval };
+        let is_last_level = site.relations.collected_by(self.name).is_empty();
+        SilenceLimits { harmless, limit: if is_last_level { harmless.max(MIN_LAST_LEVEL_LIMIT) } else { harmless } }
+    }
+
+    fn excused_until(&self) -> MonoTime {
         let for_work = if self.has_recent_work() { MOVE_MARGIN * move_work(self.sets) } else { tick_work(self.sets) };
         let for_silences = match self.longest_recent_silence() {
             Duration::ZERO => Duration::ZERO,
-            longest => (2 * longest + SILENCE_MARGIN).min(silence_limit(&self.state.site, self.name)),
+            longest => (2 * longest + SILENCE_MARGIN).min(self.limits().limit),
         };
         let free = self.free_wait_end().map_or(Duration::ZERO, |end| end - self.now.wall_at(self.since));
         self.since + for_work.max(free).min(MAX_PATIENCE).max(for_silences)
@@ -115,6 +133,6 @@ impl<'a> SilentAggregator<'a> {
     }
 
     fn interval(&self) -> Duration {
-        self.state.group(self.group).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters))
+        self.state.schedule.intervals(self.group).first_loss_after()
     }
 }

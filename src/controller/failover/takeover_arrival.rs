@@ -2,7 +2,7 @@
 //!
 //! One metric set for each new owner serves as a *tracer*. The routine probes of the last level query these sets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +11,6 @@ use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::copies::{SetCopies, SetCopy};
-use crate::controller::facts::update_schedule::longest_arrival_interval;
 use crate::controller::failover::last_delivery::{FIRST_FETCH_DELAY, LastDelivery};
 use crate::controller::group::plan::CompletedTakeover;
 use crate::controller::state::{ClusterState, Connection};
@@ -52,6 +51,8 @@ struct Tracer {
     source: Connection,
     set: String,
     schema: String,
+    /// The longest time until its next sample has reached the last level.
+    transit_time: Duration,
 }
 
 impl Arrival {
@@ -116,7 +117,8 @@ impl Arrival {
         let mut tracers = std::mem::take(&mut self.tracers);
         tracers.retain(|tracer| self.lacking(state, tracer).next().is_some());
         self.tracers = tracers;
-        let deadline = self.collected_at + ARRIVAL_TIMEOUT + longest_arrival_interval(&state.site);
+        let transit_time = self.tracers.iter().map(|tracer| tracer.transit_time).max().unwrap_or_default();
+        let deadline = self.collected_at + ARRIVAL_TIMEOUT + transit_time;
         (self.tracers.is_empty() && !self.awaits_survey) || now >= deadline
     }
 
@@ -211,7 +213,7 @@ impl Arrival {
     }
 }
 
-/// Chooses, for each new owner, one metric set whose arrival on the last level shows that the owner delivers.
+/// Chooses, for each new owner, the metric set whose arrival on the last level shows soonest that the owner delivers.
 fn choose_tracers<'c>(
     state: &ClusterState,
     group: &Name,
@@ -219,16 +221,18 @@ fn choose_tracers<'c>(
     copies: impl Iterator<Item = (&'c Arc<str>, &'c SetCopy)>,
 ) -> Vec<Tracer> {
     let Some(planner) = state.planners.get(group) else { return Vec::new() };
-    let mut owners: BTreeSet<&Name> = takeover.ready_at.keys().filter_map(|name| planner.owners().get(name)).collect();
-    let mut tracers = Vec::new();
+    let mut tracers: BTreeMap<&Name, Tracer> = BTreeMap::new();
     let sampled = copies.filter(|(_, copy)| copy.is_ready && copy.sampled_at.is_some());
     for (set, copy) in sampled.filter(|(_, copy)| takeover.ready_at.contains_key(&copy.producer)) {
-        if let Some(owner) = planner.owners().get(&copy.producer)
-            && owners.remove(owner)
-        {
+        let Some(owner) = planner.owners().get(&copy.producer) else { continue };
+        let interval = state.timing(group, set, copy).map(|timing| timing.interval);
+        let interval = interval.unwrap_or_else(|| state.schedule.intervals(group).all_arrived_after());
+        let transit_time = state.schedule.transit_time(group, copy.identity(set), Some(interval));
+        if tracers.get(owner).is_none_or(|best| transit_time < best.transit_time) {
             let source = Connection::new(owner, &copy.producer);
-            tracers.push(Tracer { source, set: set.to_string(), schema: copy.schema.to_string() });
+            tracers
+                .insert(owner, Tracer { source, set: set.to_string(), schema: copy.schema.to_string(), transit_time });
         }
     }
-    tracers
+    tracers.into_values().collect()
 }

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use crate::config::model::UpdaterMode;
 use crate::controller::cluster::downstream::collectors;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::contact::ProofOfLife;
-use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, fetch_interval, longest_sampling_interval};
-use crate::controller::facts::view::CollectionState;
+use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, interval_of};
+use crate::controller::facts::view::{CollectionState, SetTiming};
 use crate::desired::IndexedCluster;
 use crate::util::{MonoTime, Name};
 
@@ -17,6 +18,8 @@ const MAX_SAMPLE_DETECTION_DELAY: Duration = Duration::from_secs(2);
 pub(super) enum Evidence {
     Alive {
         fetched_after: MonoTime,
+        /// The longest time until the next sample.
+        next_within: Duration,
     },
     /// A fetch from the suspect hangs.
     Stuck,
@@ -33,7 +36,10 @@ pub(super) fn unexpired_sample(
 ) -> Option<ProofOfLife> {
     let proofs = collectors(site, suspect).filter_map(|(downstream, producer)| {
         let view = views.running(downstream, producer).filter(|view| view.state() == CollectionState::Fresh)?;
-        let interval = fetch_interval(site.group_of(downstream)?)?.max(longest_sampling_interval(site));
+        if site.group_of(downstream)?.updaters.iter().all(|updater| updater.mode == UpdaterMode::OnChange) {
+            return None;
+        }
+        let interval = view.flow.timing.or_else(|| assumed_timing(site, downstream))?.interval;
         let expires_at = view.flow.since + interval + MAX_SAMPLE_DETECTION_DELAY;
         let fetched_after = view.flow.fetched_after.unwrap_or_default();
         (interval > MAX_FAST_INTERVAL && now < expires_at).then_some(ProofOfLife { fetched_after, expires_at })
@@ -62,8 +68,27 @@ pub(super) fn evidence(
         if let Some(fetched_after) = producer.flow.fetched_after
             && fetched_after >= since
         {
-            evidence = Some(Evidence::Alive { fetched_after });
+            let timing = producer.flow.timing.or_else(|| assumed_timing(site, downstream));
+            evidence = Some(Evidence::Alive {
+                fetched_after,
+                next_within: timing.map_or(Duration::ZERO, |timing| timing.at_most),
+            });
         }
     }
     evidence
+}
+
+/// Returns the timing with which every sampler reaches an aggregator. It stands in for that of an unknown set.
+fn assumed_timing(site: &IndexedCluster, aggregator: &Name) -> Option<SetTiming> {
+    let (cluster, group) = (&site.cluster, site.relations.group_of(aggregator)?);
+    let sampled =
+        cluster.samplers.values().filter_map(|samplers| site.first_sample_after(samplers.daemons.first()?)).max();
+    let groups = site
+        .relations
+        .all_upstream_groups(group)
+        .into_iter()
+        .chain([group])
+        .filter_map(|name| cluster.groups.get(name));
+    let interval = groups.flat_map(|group| &group.updaters).filter_map(interval_of).chain(sampled).max()?;
+    Some(SetTiming { interval, at_most: interval.saturating_mul(site.relations.level_of(group) + 1) })
 }

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::agent::LATE_REPLY_AGE;
-use crate::config::model::AggregatorGroup;
+use crate::config::model::{AggregatorGroup, SetIdentity};
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{BoostSources, Boosts};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
 use crate::controller::facts::contact::Health;
-use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, fetch_interval};
+use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN};
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::MovePhase;
 use crate::controller::state::{ClusterState, Connection};
@@ -40,6 +40,8 @@ pub(in crate::controller) fn for_move(
     // whole producer has stopped.
     if matches!(phase, MovePhase::Lost | MovePhase::Starting) || moving.from == moving.to {
         requests.push(for_new_owner(state, group, phase, moving, served_until));
+    } else {
+        requests.extend(for_trailing_sets(state, moving, served_until));
     }
     if phase != MovePhase::Starting {
         requests.extend(for_downstream(state, &moving.to, &Arc::new(moved_sets(state, group, moving)), served_until));
@@ -109,12 +111,16 @@ pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name) -
     for (aggregator, producer) in collectors(&state.site, suspect) {
         let Some(reconciler) = state.daemons.get(aggregator) else { continue };
         let Some(view) = state.daemons.running(aggregator, producer) else { continue };
-        let is_slow = state.site.group_of(aggregator).and_then(fetch_interval) > Some(MAX_FAST_INTERVAL);
-        if is_slow && matches!(view.state(), CollectionState::Fresh | CollectionState::Late) {
+        let Some(group) = state.site.relations.group_of(aggregator) else { continue };
+        if matches!(view.state(), CollectionState::Fresh | CollectionState::Late) {
             let watched = reconciler.watched_sets(producer);
             let mut sets = observed_sets(state, aggregator, [producer].into_iter());
             sets.retain(|set, _| watched.contains(set));
-            if sets.is_empty() {
+            let is_slow = |(name, schema): (&String, &String)| {
+                let due = state.schedule.intervals(group).due(Some(producer), SetIdentity { name, schema }, None);
+                due.and_then(|due| due.within) > Some(MAX_FAST_INTERVAL)
+            };
+            if sets.is_empty() || !sets.iter().all(is_slow) {
                 continue;
             }
             requests.push(BoostRequest {
@@ -197,6 +203,35 @@ fn for_new_owner(
     let kind = if is_new { BoostKind::Start } else { BoostKind::Move };
     let producers = producers.iter().cloned().collect();
     BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), kind, served_until }
+}
+
+/// Returns the new owner's boost for the sets that a handover has not waited for. It needs none if it has had a boost
+/// for all sets, or still has one.
+fn for_trailing_sets(state: &ClusterState, moving: &Moving, served_until: Option<WallTime>) -> Option<BoostRequest> {
+    let Moving { from, to, producers } = moving;
+    let intervals = state.schedule.intervals(state.site.relations.group_of(to)?);
+    let (mut trailing, mut sets) = (BTreeSet::new(), SchemasBySet::new());
+    let is_boosted = |producer: &Name| {
+        let has_been =
+            state.daemons.running(to, producer).is_some_and(|view| view.boosted_until > view.connection_since);
+        has_been || state.daemons.boosts(to).is_some_and(|boosts| boosts.start_for(producer).is_some())
+    };
+    for producer in producers.iter().filter(|producer| intervals.has_trailing() && !is_boosted(producer)) {
+        let offered = [from, to].into_iter().flat_map(|owner| observed_sets(state, owner, [producer].into_iter()));
+        for (name, schema) in
+            offered.filter(|(name, schema)| intervals.is_trailing(producer, SetIdentity { name, schema }))
+        {
+            trailing.insert(producer.clone());
+            sets.insert(name, schema);
+        }
+    }
+    (!sets.is_empty()).then(|| BoostRequest {
+        aggregator: to.clone(),
+        producers: trailing,
+        sets: Arc::new(sets),
+        kind: BoostKind::Move,
+        served_until,
+    })
 }
 
 /// Returns a boost of `sets` for each aggregator on the path from `aggregator` to the stores.

@@ -5,6 +5,7 @@
 //! A late answer would lose a sample.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::tick_probes;
@@ -110,12 +111,16 @@ fn before_hang(state: &ClusterState, aggregator: &Name, now: Now) -> Option<Wall
         let next_tick = |time: WallTime| ticks.iter().map(|ticks| ticks.next_after(time)).min();
         // The sampler's clock may be wrong, so the polls before and after a fetch date it. Only the first sample of a
         // copy has no earlier poll.
-        let fetched_at = |copy: &SetCopy| {
+        let fetched_at = |(set, copy): (&Arc<str>, &SetCopy)| {
             let fetched_after = copy.fetched_after.map(|time| now.wall_at(time)).or(copy.sampled_at)?;
-            Some(next_tick(fetched_after)?.min(now.wall_at(copy.since)))
+            Some(state.due(group, set, copy)?.ticks.next_after(fetched_after).min(now.wall_at(copy.since)))
         };
-        let copies = state.daemons.get(&downstream)?.copies().watched(&producer);
-        missed_ticks.extend(copies.map(|(_, copy)| next_tick(fetched_at(copy)?)));
+        // The older sample of a slower set is no sign of an earlier hang.
+        let copies = state.daemons.get(&downstream)?.copies();
+        let timing = |(set, copy): (&Arc<str>, &SetCopy)| state.timing(group, set, copy);
+        let fastest = copies.watched(&producer).filter_map(timing).min();
+        let watched = copies.watched(&producer).filter(|watched| timing(*watched) <= fastest);
+        missed_ticks.extend(watched.map(|watched| next_tick(fetched_at(watched)?)));
     }
     Some(missed_ticks.into_iter().min().flatten()? - Duration::from_micros(1))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::advertised::Roster;
+use super::handover::begins_with_boost;
 use super::state::{GroupState, HandoverKey};
 use super::{retirement, standbys};
 use crate::controller::facts::view::{CollectionState, ProducerView};
@@ -107,7 +108,8 @@ fn add_owned(
 
 /// Keeps or stops each moving producer on its previous owner, and has both owners queried about it.
 fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: PlanContext<'_>) {
-    let hands_over_at_ticks = context.exact_timing().hands_over_at_ticks(context.group);
+    let hands_over_at_ticks = context.exact_timing().hands_over_at_ticks(context.group)
+        || (context.intervals().has_trailing() && !begins_with_boost(context));
     for (HandoverKey { producer, from }, handover) in state.handovers() {
         if let Some(assignment) = assignments.get_mut(from) {
             if handover.is_stopping() || is_stopped_until_back(context, producer, from) {

@@ -10,7 +10,6 @@ use super::GroupPlanner;
 use super::advertised::absent_daemons;
 use super::identification::endpoint_aliases;
 use crate::config::model::{Coverage, Daemon, Producer, ProducerKind, UpdaterMode};
-use crate::controller::facts::update_schedule::fetch_interval;
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
@@ -143,10 +142,24 @@ impl<'a> Diagnosis<'a> {
         self.context.daemon_of(producer).and_then(|daemon| self.available_since(daemon)).unwrap_or(MonoTime::ORIGIN)
     }
 
-    /// Returns whether the first fetch from a producer's source is not due yet.
+    /// Returns whether a producer may still be on its way to its first sample. A connection does not wait for a tick.
     fn is_too_early_to_judge(&self, producer: &Name) -> bool {
-        let delay = fetch_interval(self.context.group).unwrap_or_default() + FIRST_SAMPLE_TIMEOUT;
-        self.context.now.mono < self.source_available_since(producer) + delay
+        let context = self.context;
+        let owner = self.planner.state.owners().get(producer);
+        let is_connected =
+            owner.and_then(|owner| context.views.running(owner, producer)).is_some_and(|view| view.is_connected);
+        let wait =
+            if is_connected && !context.is_down(producer) { self.first_interval(producer) } else { Duration::ZERO };
+        context.now.mono < self.source_available_since(producer) + wait + FIRST_SAMPLE_TIMEOUT
+    }
+
+    /// Returns the interval of a producer's fastest metric set. Some plugins create theirs only with the first sample.
+    fn first_interval(&self, producer: &Name) -> Duration {
+        let context = self.context;
+        let fetched =
+            self.planner.state.owners().get(producer).map(|owner| context.first_lookup_after(owner, producer));
+        let sampled = context.daemon_of(producer).and_then(|daemon| context.site.first_sample_after(daemon));
+        fetched.max(sampled.min(Some(context.intervals().all_arrived_after()))).unwrap_or_default()
     }
 
     /// Translates the state of a producer on its owner into a reason; `None` if that state is correct.
@@ -193,7 +206,7 @@ impl<'a> Diagnosis<'a> {
     /// then.
     pub(super) fn awaits_first_sample(&self, name: &Name) -> bool {
         let context = self.context;
-        let timeout = startup_timeout(context);
+
         let view_on_owner = || context.views.running(self.planner.state.owners().get(name)?, name);
         // The group counts as started without the producers that have no sets yet.
         let awaits_sets = || {
@@ -203,7 +216,7 @@ impl<'a> Diagnosis<'a> {
                 && context.daemon_of(name).is_some_and(|daemon| self.should_have_sets(daemon))
         };
         (!self.planner.state.has_delivered || awaits_sets())
-            && context.now.mono < self.group_since() + timeout
+            && context.now.mono < self.group_since() + startup_timeout(self.first_interval(name))
             && !self.has_nothing_to_collect(name)
             && !context.may_be_idle(name)
             && context.source(name).is_none_or(|view| view.since.is_none())
@@ -434,9 +447,9 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-/// Returns how long a group that has just started waits for the first sample of each producer.
-pub(super) fn startup_timeout(context: PlanContext<'_>) -> Duration {
-    STARTUP_TIMEOUT.max(2 * fetch_interval(context.group).unwrap_or_default())
+/// Returns how long a group that has just started waits for the first sample at an interval.
+pub(super) fn startup_timeout(interval: Duration) -> Duration {
+    STARTUP_TIMEOUT.max(2 * interval)
 }
 
 /// Returns the producers that deliver new samples to an aggregator which is known to be working.

@@ -9,7 +9,8 @@
 //!    updater looks the sets up, or a regular tick if that would store a sample twice.
 //! 3. The previous owner stops the producer once the new one will fetch the next sample, far from the ticks of the
 //!    updaters. On the development branch, a storing daemon crashes if a set is deleted while it is being fetched.
-//! 4. The downstream aggregators fetch the sets with a temporary updater, in time for the next sample.
+//! 4. The downstream aggregators fetch the sets with a temporary updater, in time for the next sample. So does the new
+//!    owner for the sets of slower updaters, if step 2 was left to the ticks of the fastest.
 //!
 //! This module starts handovers. [`super::handover_progress`] completes them.
 
@@ -21,7 +22,7 @@ use super::holds::Wait;
 use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
 use super::{reach, standbys};
 use crate::controller::facts::drains::DrainCause;
-use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, slowest_interval};
+use crate::controller::facts::update_schedule::MAX_FAST_INTERVAL;
 use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::report::catalog::events::balancing::{HandoverCause, HandoverStarted};
@@ -122,27 +123,33 @@ pub(super) fn change_owners(
 
     // The regular updaters would need two ticks for the sets of a starting group. Later, each aggregator boosts new
     // sets in batches.
-    if slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL && !state.has_delivered {
+    if context.intervals().all_arrived_after() > MAX_FAST_INTERVAL && !state.has_delivered {
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
     let handovers: Vec<Moving> = handovers.into_grouped().collect();
     for moving in &handovers {
         outcome.events.extend(started_event(state, context, moving));
-        if needs_boost(context) && !context.exact_timing().hands_over_at_ticks(context.group) {
+        if begins_with_boost(context) {
             outcome.moved.push((MovePhase::Starting, moving.clone()));
         }
     }
     OwnerChanges { failovers: failovers.into_grouped().collect(), handovers, queued: queued.into_grouped().collect() }
 }
 
+/// Returns whether a boost looks all sets of a handover up on the new owner, while the previous one still collects them.
+pub(super) fn begins_with_boost(context: PlanContext<'_>) -> bool {
+    needs_boost(context) && !context.exact_timing().hands_over_at_ticks(context.group)
+}
+
 /// Returns whether a new owner first fetches the sets with a boost. That is necessary if the group's
-/// updaters are slow, or wait for a push. It also shortens the period in which both owners receive the streams and messages of a producer.
+/// leading updaters are slow, or wait for a push. It also shortens the period in which both owners receive the streams
+/// and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
     // On the development branch, a storing aggregator can crash if it stops another producer during a boost.
     let is_fragile = |(name, _)| context.views.observed(name).is_some_and(|observed| observed.is_development_branch);
     let is_safe = || context.group.stores.is_empty() || !context.up().any(is_fragile);
     let pushes = context.group.updaters.iter().any(|updater| updater.mode.push().is_some());
-    slowest_interval(&context.group.updaters) > MAX_FAST_INTERVAL
+    context.intervals().leading_interval() > MAX_FAST_INTERVAL
         || ((pushes || !context.group.subscriptions.is_empty()) && is_safe())
 }
 

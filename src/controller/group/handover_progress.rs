@@ -13,9 +13,7 @@ use super::lookup_races::MAX_OBSERVATION_DELAY;
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
-use crate::controller::facts::update_schedule::{
-    MAX_FAST_INTERVAL, TICK_MARGIN, slowest_interval, until_deletion_is_safe,
-};
+use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, move_timeout, until_deletion_is_safe};
 use crate::controller::facts::view::{CollectionState, offered_sets};
 use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
@@ -209,7 +207,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
 /// Returns how many sets a tick downstream may have to store before a stop is safe. At short intervals that is ignored,
 /// because the downstream level needs the rest of the interval to look the sets up again.
 fn sets_per_tick(context: PlanContext<'_>) -> usize {
-    if context.schedule.longest_interval(context.name) <= MAX_FAST_INTERVAL {
+    if context.schedule.handover_interval(context.name) <= MAX_FAST_INTERVAL {
         return 0;
     }
     let groups = context.site.groups_downstream_of(&context.group.aggregators).into_iter().chain([context.name]);
@@ -220,7 +218,7 @@ fn sets_per_tick(context: PlanContext<'_>) -> usize {
 }
 
 fn handover_timeout(context: PlanContext<'_>) -> Duration {
-    context.schedule.move_timeout(context.name, HANDOVER_TIMEOUT)
+    move_timeout(context.schedule.handover_interval(context.name), HANDOVER_TIMEOUT)
 }
 
 /// Returns how long the sets of a newly started producer take from being ready to their first update.
@@ -228,9 +226,9 @@ pub(super) fn first_update_delay(context: PlanContext<'_>) -> Duration {
     if needs_boost(context) { BOOSTED_UPDATE_DELAY } else { regular_update_delay(context) }
 }
 
-/// Returns how long the group's regular updaters take to update a set that has just become ready.
+/// Returns how long the group's leading updaters take to update a set that has just become ready.
 fn regular_update_delay(context: PlanContext<'_>) -> Duration {
-    (SETTLING_TIME + 2 * TICK_TIME).max(2 * slowest_interval(&context.group.updaters))
+    (SETTLING_TIME + 2 * TICK_TIME).max(2 * context.intervals().leading_interval())
 }
 
 /// Returns whether the previous owner has delivered the latest samples of a producer. It may not have, if it has just
@@ -238,7 +236,7 @@ fn regular_update_delay(context: PlanContext<'_>) -> Duration {
 fn has_delivered(context: PlanContext<'_>, key: &HandoverKey, is_planned: bool) -> bool {
     let returned_at = context.views.up(&key.from).and_then(|view| view.since).filter(|_| !is_planned);
     context.views.running(&key.from, &key.producer).is_some_and(|view| view.state() == CollectionState::Fresh)
-        && returned_at.is_none_or(|time| time + context.schedule.longest_interval(context.name) < context.now.mono)
+        && returned_at.is_none_or(|time| time + context.schedule.all_ticked_after(context.name) < context.now.mono)
         && context.first_fetch_start(&key.from, &key.producer).is_none_or(|start| context.now.mono < start)
 }
 

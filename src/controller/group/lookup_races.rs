@@ -11,7 +11,6 @@ use std::time::Duration;
 use crate::config::model::{Coverage, SetCoverage, Updater};
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop};
-use crate::controller::facts::update_schedule::slowest_interval;
 use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
@@ -79,7 +78,9 @@ fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
         if let Some(view) = carrying_view(&hop) {
             let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
             let connected_at = view.connection_since.filter(|_| view.is_connected).unwrap_or(context.now.mono);
-            looked_up_by = looked_up_by.max(connected_at) + slowest_interval(updaters) + MAX_OBSERVATION_DELAY;
+            let group = context.site.relations.group_of(aggregator);
+            let lookups = group.map_or(Duration::ZERO, |group| context.schedule.intervals(group).all_arrived_after());
+            looked_up_by = looked_up_by.max(connected_at) + lookups + MAX_OBSERVATION_DELAY;
             links.push(Link { upstream, aggregator, producer, view, updaters, looked_up_by, offered_since });
         }
         has_sets_by.entry(aggregator).or_insert(looked_up_by);

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use crate::config::model::{AggregatorGroup, Coverage, Daemon, Share};
+use crate::config::model::{AggregatorGroup, Coverage, Daemon, SetIdentity, Share};
 use crate::controller::checkpoint::Checkpoint;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, collectors};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::settings::Settings;
-use crate::controller::facts::update_schedule::{ExactTiming, UpdateSchedule};
+use crate::controller::facts::update_schedule::{ExactTiming, Intervals, UpdateSchedule};
 use crate::controller::facts::view::{CollectionState, DaemonView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::report::{ClusterEvent, Moving};
@@ -132,6 +133,19 @@ impl<'a> PlanContext<'a> {
             coverage.has(producer) && offered.any(|set| coverage.fetches(set))
         };
         updaters.iter().any(|coverage| coverage.as_ref().is_none_or(matches))
+    }
+
+    pub(in crate::controller) fn intervals(self) -> &'a Intervals {
+        self.schedule.intervals(self.name)
+    }
+
+    /// Returns the time until a regular tick has looked up the first set that a producer offers to an aggregator.
+    pub(in crate::controller) fn first_lookup_after(self, aggregator: &Name, producer: &Name) -> Duration {
+        let observed = self.views.observed(aggregator).and_then(|daemon| daemon.producers.get(producer));
+        let share = self.share(producer);
+        let offered = observed.into_iter().flat_map(|observed| &observed.sets);
+        let own = offered.filter(|set| share.is_none_or(|share| share.sets.contains_key(&set.instance)));
+        self.intervals().first_lookup_after(Some(producer), own.map(SetIdentity::from))
     }
 
     pub(in crate::controller) fn exact_timing(self) -> &'a ExactTiming {

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::controller::facts::copies::is_late;
-use crate::controller::facts::update_schedule::longest_arrival_interval;
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
 
@@ -32,9 +31,6 @@ struct Streak {
 impl Restarts {
     /// Records the starts and the samples that the latest survey of metric sets has shown.
     pub(super) fn update(&mut self, owners: &BTreeMap<Name, Name>, context: PlanContext<'_>) {
-        let interval = longest_arrival_interval(context.site);
-        // A sampler that stays up, or down, is a case for the other checks.
-        let is_recent = |start: MonoTime| !is_late(context.now.mono - start, interval);
         let mut previous = std::mem::take(&mut self.0);
         for (producer, owner) in owners {
             let Some(aggregator) = context.views.up(owner) else { continue };
@@ -43,6 +39,10 @@ impl Restarts {
             if view.is_some_and(|view| view.flow.age.is_some()) || !context.is_sampler(producer) {
                 continue;
             }
+            let sampled = context.daemon_of(producer).and_then(|daemon| context.site.first_sample_after(daemon));
+            let interval = sampled.unwrap_or_default() + 2 * context.first_lookup_after(owner, producer);
+            // A sampler that stays up, or down, is a case for the other checks.
+            let is_recent = |start: MonoTime| !is_late(context.now.mono - start, interval);
             let owner = (owner.clone(), aggregator.since);
             let mut streak =
                 previous.remove(producer).filter(|streak| streak.owner == owner && is_recent(streak.last_start));

@@ -8,7 +8,7 @@ use super::readiness::should_deliver;
 use super::state::GroupState;
 use super::takeover_retry::Attempts;
 use crate::config::model::Coverage;
-use crate::controller::facts::update_schedule::slowest_interval;
+use crate::controller::facts::update_schedule::move_timeout;
 use crate::controller::facts::view::ProducerView;
 use crate::controller::facts::workload::move_work;
 use crate::controller::group::plan::{CompletedTakeover, PlanContext, PlanOutcome};
@@ -201,7 +201,7 @@ impl Takeover {
         } else if is_boosted {
             view.ready_since
         } else {
-            view.ready_since + slowest_interval(&context.group.updaters).saturating_sub(SETTLING_TIME)
+            view.ready_since + context.first_lookup_after(owner, producer).saturating_sub(SETTLING_TIME)
         }
     }
 
@@ -265,5 +265,5 @@ fn has_nothing_to_deliver(
 }
 
 fn timeout(context: PlanContext<'_>) -> Duration {
-    context.schedule.move_timeout(context.name, TAKEOVER_TIMEOUT)
+    move_timeout(context.schedule.all_ticked_after(context.name), TAKEOVER_TIMEOUT)
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use super::reach::can_connect;
 use super::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::config::model::Coverage;
-use crate::controller::facts::update_schedule::slowest_interval;
 use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
 use crate::placement::Candidate;
@@ -165,7 +164,7 @@ impl Attempts {
 
 /// Returns by when a producer must have ready sets, if it had to connect by `deadline`.
 fn lookup_deadline(deadline: MonoTime, context: PlanContext<'_>) -> MonoTime {
-    deadline + slowest_interval(&context.group.updaters) + STALLED_LOOKUP_TIMEOUT
+    deadline + context.intervals().all_arrived_after() + STALLED_LOOKUP_TIMEOUT
 }
 
 /// Returns how `owner` fails to collect a producer that it should have been connected to by `deadline`. Returns `None`

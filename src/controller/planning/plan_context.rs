@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::controller::checkpoint::Checkpoint;
+use crate::controller::facts::update_schedule::move_timeout;
 use crate::controller::group::GroupPlanner;
 use crate::controller::group::plan::{Disconnection, PlanContext};
 use crate::controller::planning::set_weights::is_balanced_by_sets;
@@ -76,7 +77,7 @@ fn is_upstream_ready(state: &ClusterState, group: &Name) -> bool {
 fn handovers_blocked_until(state: &ClusterState, group: &Name, now: MonoTime) -> Option<MonoTime> {
     let until_of = |neighbor: &Name| {
         let since = state.planners.get(neighbor)?.oldest_handover_start()?;
-        Some(since + state.schedule.move_timeout(neighbor, MAX_HANDOVER_BLOCK))
+        Some(since + move_timeout(state.schedule.handover_interval(neighbor), MAX_HANDOVER_BLOCK))
     };
     let until = neighbors(state, group).iter().filter_map(until_of).max()?;
     (now < until).then_some(until)

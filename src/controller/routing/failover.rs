@@ -25,7 +25,7 @@ use crate::agent::{FailureKind, LATE_REPLY_AGE, Message, Silence};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::HealthChange;
 use crate::controller::data_health::sample_flow;
-use crate::controller::facts::contact::{AgentError, Health, Suspect};
+use crate::controller::facts::contact::{AgentError, Health};
 use crate::controller::failover::last_delivery::LastDelivery;
 use crate::controller::failover::patience::SilentAggregator;
 use crate::controller::failure_detector::{self, Failure};
@@ -55,7 +55,7 @@ impl Controller {
                 let event = self.end_of_silence(daemon, now);
                 self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
                 if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
-                    reconciler.on_responding(&self.state.site, now.mono);
+                    reconciler.on_responding(now.mono);
                 }
                 self.emit(event);
             }
@@ -64,9 +64,8 @@ impl Controller {
 
     fn record_silence(&mut self, daemon: &Name, now: Now) {
         let since = now.mono - LATE_REPLY_AGE;
-        let excused_until = SilentAggregator::new(&self.state, daemon, since, now).map(|each| each.excused_until());
-        if let Some(excused_until) = excused_until {
-            self.failure_detector.on_silent(&mut self.state.daemons, daemon, Suspect::new(since, excused_until));
+        if let Some(silence) = SilentAggregator::new(&self.state, daemon, since, now).map(|silent| silent.silence()) {
+            self.failure_detector.on_silent(&mut self.state.daemons, daemon, silence);
         }
     }
 

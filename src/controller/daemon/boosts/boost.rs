@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::pace::{JUST_MORE_THAN_A_SECOND, interval_for, work_per_tick};
 use crate::config::model::{Coverage, SetMatch, Updater, UpdaterMode, parse_share_name};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
-use crate::controller::facts::update_schedule::{slowest_interval, ticks_of, until_current_tick_done};
+use crate::controller::facts::update_schedule::{interval_of, ticks_of, until_current_tick_done};
 use crate::controller::facts::workload::move_work;
 use crate::desired::{BoostConfig, sets_by_name};
 use crate::ldmsd::Observation;
@@ -154,7 +154,7 @@ impl Boost {
     /// Returns whether the boost alone would be worth its cost, which it is not if it is hardly faster than the regular
     /// updaters.
     pub(super) fn is_worthwhile(&self) -> bool {
-        slowest_interval(self.updaters.iter().map(|regular| &regular.updater)) > 2 * self.own_interval()
+        self.updaters.iter().any(|regular| interval_of(&regular.updater) > Some(2 * self.own_interval()))
     }
 
     /// Lengthens the interval to at least `shared`, and marks the boost as wanted on the daemon. A running updater

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::{ArrivalMonitor, ArrivedSets};
-use crate::config::model::Ticks;
+use crate::config::model::{SetIdentity, Ticks};
 use crate::controller::data_health::{Cause, GapEstimate, Missing, MissingSets};
-use crate::controller::facts::update_schedule::slowest_ticks;
+use crate::controller::facts::update_schedule::Due;
 use crate::controller::state::ClusterState;
 use crate::report::catalog::events::daemons::PluginSamplesLost;
 use crate::report::{ClusterEvent, Endings};
@@ -108,24 +108,24 @@ impl Alert {
 
     /// Adds the samples that the sets of this alert lost until they recovered.
     fn count_lost_samples(&mut self, state: &ClusterState, estimated_recovery: MonoTime, now: Now) {
-        let Some(fetch_ticks) = self.fetch_ticks(state) else { return };
         for set in &self.problem.sets {
-            if let Some(sample_ticks) = set.sampled {
+            if let Some((sample_ticks, due)) = set.sampled.zip(self.due(state, set)) {
                 let recovered_at = plugin_resumed_at(state, set).unwrap_or(estimated_recovery);
                 let interruption = now.wall_at(set.since.max(self.loss_counted_until))..now.wall_at(recovered_at);
-                self.lost.add(&set.sampler, sample_ticks, fetch_ticks, interruption);
+                self.lost.add(&set.sampler, sample_ticks, due.ticks, interruption);
             }
         }
     }
 
-    /// Returns the fetch schedule of the alert's group or, if the alert has no group, of the first group that collects
-    /// the first missing set.
-    fn fetch_ticks(&self, state: &ClusterState) -> Option<Ticks> {
-        let group = match &self.group {
-            Some(group) => group,
-            None => state.site.relations.groups_above(&self.problem.sets.first()?.sampler).next()?,
-        };
-        slowest_ticks(state.group(group)?)
+    /// Returns when the alert's group would fetch a set or, if the alert has no group, the first group that collects it.
+    fn due(&self, state: &ClusterState, missing: &Missing) -> Option<Due> {
+        // A set that no updater selected is counted by the one that it has now.
+        if missing.due.is_some() && !matches!(missing.cause, Cause::NotFetched { .. }) {
+            return missing.due;
+        }
+        let group = self.group.as_ref().or_else(|| state.site.relations.groups_above(&missing.sampler).next())?;
+        let set = SetIdentity { name: &missing.set, schema: &missing.schema };
+        state.schedule.intervals(group).due(None, set, missing.sampled.map(Ticks::interval))
     }
 }
 

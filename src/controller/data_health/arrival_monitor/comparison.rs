@@ -14,7 +14,6 @@ use crate::controller::data_health::{
 };
 use crate::controller::facts::copies::{Columns, SetCopies};
 use crate::controller::facts::finding::Finding;
-use crate::controller::facts::update_schedule::fetch_interval;
 use crate::controller::state::{ClusterState, Connection};
 use crate::desired::is_made_by_maestro;
 use crate::ldmsd::observation::ObservedUpdater;
@@ -68,7 +67,7 @@ pub(super) fn compare_with_upstream(
         },
         upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
         upstream_sets: &upstream_sets,
-        fetch_interval: fetch_interval(group),
+        due: &|set, copy| state.due(name, set, copy),
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
         pulls_schema: &|group, schema| pulled.contains(&(group, schema)) || surveyed_copies(state, group).is_empty(),
         foreign_updaters: group.aggregators.iter().flat_map(|aggregator| foreign_updaters(state, aggregator)).collect(),
@@ -184,6 +183,7 @@ pub(super) fn unsampled_sets(state: &ClusterState) -> Vec<Missing> {
                 difference: None,
                 rejection: rejection.clone(),
                 sampled: schedule,
+                due: None,
                 since,
                 size_bytes: 0,
             }));

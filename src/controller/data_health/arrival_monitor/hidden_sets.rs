@@ -76,6 +76,7 @@ fn unlisted_sets(state: &ClusterState, name: &Name, now: MonoTime) -> Vec<Missin
                 difference: None,
                 rejection: None,
                 sampled: interval.map(|interval| Ticks::through(WallTime::ORIGIN, interval)),
+                due: None,
                 since: now,
                 size_bytes: 0,
             };

@@ -57,8 +57,7 @@ struct Account {
     read_at: MonoTime,
     /// The time between the last two readings.
     period: Duration,
-    /// The longest interval of the sets that were last judged.
-    slowest_interval: Duration,
+
     sets: HashMap<Arc<str>, Ledger>,
     all: Trend,
     /// Only the producers that have recently missed a fetch.
@@ -163,8 +162,8 @@ impl Account {
         if !previous.is_empty() {
             self.period = elapsed;
         }
-        self.slowest_interval = sets.iter().map(|set| set.interval).max().unwrap_or(self.slowest_interval);
-        let mut by_producer: BTreeMap<&Name, (u64, u64)> = BTreeMap::new();
+
+        let mut by_producer: BTreeMap<&Name, (u64, u64, Duration)> = BTreeMap::new();
         for set in sets {
             let CountedSet { producer, counts, .. } = set.counted;
             let is_comparable = |known: &Ledger| {
@@ -180,7 +179,8 @@ impl Account {
                 continue;
             };
             self.sets.insert(Arc::clone(set.name), ledger);
-            let (due, suspected) = by_producer.entry(producer).or_default();
+            let (due, suspected, interval) = by_producer.entry(producer).or_insert((0, 0, set.interval));
+            *interval = set.interval.min(*interval);
             *due += entry.due;
             *suspected += entry.suspected;
             if let Some(gap) = entry.confirmed.filter(|gap| begins_here(gap, set, upstream(producer))) {
@@ -189,11 +189,14 @@ impl Account {
         }
         let (due, suspected) = by_producer.values().fold((0, 0), |sum, own| (sum.0 + own.0, sum.1 + own.1));
         self.all.add(due, suspected, SHARE_OF_AGGREGATOR, now.mono);
-        for (producer, (due, suspected)) in by_producer {
+        for (producer, (due, suspected, interval)) in by_producer {
             if suspected > 0 || self.producers.contains_key(producer) {
-                self.producers.entry(producer.clone()).or_default().add(due, suspected, SHARE_OF_PRODUCER, now.mono);
+                let trend = self.producers.entry(producer.clone()).or_default();
+                trend.interval = interval;
+                trend.add(due, suspected, SHARE_OF_PRODUCER, now.mono);
             }
         }
+        self.all.interval = sets.iter().map(|set| set.interval).min().unwrap_or(self.all.interval);
         let was_lasting = self.all.is_lasting();
         self.all.review(SHARE_OF_AGGREGATOR, now.mono);
         if was_lasting && !self.all.is_lasting() {
@@ -217,12 +220,12 @@ impl Account {
 
     /// Forgets the trends whose sets have left, or are no longer judged, and those of the producers that have recovered.
     fn forget_idle(&mut self, now: MonoTime) {
-        let step = self.slowest_interval.max(self.period).max(MIN_PERIOD);
-        let is_judged = |trend: &Trend| now <= trend.due_at + step * 4;
+        let step = |trend: &Trend| trend.interval.max(self.period).max(MIN_PERIOD);
+        let is_judged = |trend: &Trend| now <= trend.due_at + step(trend) * 4;
         if !is_judged(&self.all) {
             self.all = Trend::default();
         }
-        let is_recent = |trend: &Trend| trend.suspected_at().is_some_and(|time| now <= time + step * MEMORY);
+        let is_recent = |trend: &Trend| trend.suspected_at().is_some_and(|time| now <= time + step(trend) * MEMORY);
         self.producers.retain(|_, trend| is_judged(trend) && (trend.is_lasting() || is_recent(trend)));
     }
 

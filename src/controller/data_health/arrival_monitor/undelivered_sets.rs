@@ -9,7 +9,6 @@ use super::comparison::{ArrivedSets, surveyed_copies};
 use crate::config::model::{Routes, SetIdentity};
 use crate::controller::data_health::{Cause, Missing};
 use crate::controller::facts::copies::is_late;
-use crate::controller::facts::update_schedule::longest_arrival_interval;
 use crate::controller::state::ClusterState;
 use crate::util::{MonoTime, Name};
 
@@ -34,7 +33,7 @@ impl UndeliveredSets {
             return Vec::new();
         }
         let delivered = delivered_sets(state, routes);
-        let interval = longest_arrival_interval(&state.site);
+
         let mut undelivered = Vec::new();
         for (&group, arrived) in arrived {
             let Some(planner) = state.planners.get(group) else { continue };
@@ -57,10 +56,11 @@ impl UndeliveredSets {
                     let known = previous.get(set).filter(|(holder, _)| holder == aggregator);
                     let since = known.map_or(now, |(_, since)| *since);
                     self.0.insert(Arc::clone(set), (aggregator.clone(), since));
-                    if is_late(now - since, interval) {
+                    let interval = state.sampling_interval(sampler, set, &copy.schema);
+                    if is_late(now - since, state.schedule.transit_time(group, identity, interval)) {
                         let is_selected = routes.can_reach_store(aggregator, identity);
                         let cause = Cause::NotDelivered { aggregator: aggregator.clone(), is_selected };
-                        let interval = state.sampling_interval(sampler, set, &copy.schema);
+
                         let mut missing = Missing { since, ..Missing::of(cause, set, copy, sampler.clone(), interval) };
                         for policy in routes.policies_for(&copy.schema) {
                             // The lost samples count once, however many policies miss them.

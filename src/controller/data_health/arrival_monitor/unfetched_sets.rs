@@ -10,7 +10,6 @@ use super::comparison::{ArrivedSets, surveyed_copies};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::GapEstimate;
 use crate::controller::facts::copies::SetCopy;
-use crate::controller::facts::update_schedule::slowest_ticks;
 use crate::controller::state::ClusterState;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::daemons::SamplesNotFetched;
@@ -43,14 +42,16 @@ impl UnfetchedSets {
         let mut events = Vec::new();
         let report_delay = state.report_delay();
         for (&group, arrived) in arrived {
-            let Some(fetch_ticks) = state.group(group).and_then(slowest_ticks) else { continue };
-            let fetch_interval = Duration::from_micros(fetch_ticks.interval_us);
+            let intervals = state.schedule.intervals(group);
+            let shortest = intervals.first_loss_after();
             for (aggregator, copies) in surveyed_copies(state, group) {
                 let has_stalls = previous.keys().any(|(holder, _)| holder == aggregator);
-                let is_unchanged = |copy: &SetCopy| copies.age_at_last_poll(copy.since) > 2 * fetch_interval;
+                let is_unchanged =
+                    |copy: &SetCopy, interval: Duration| copies.age_at_last_poll(copy.since) > 2 * interval;
                 let mut lost = GapEstimate::default();
                 let mut began_unseen = false;
-                for (set, copy) in copies.all().filter(|(_, copy)| copy.is_ready && (has_stalls || is_unchanged(copy)))
+                for (set, copy) in
+                    copies.all().filter(|(_, copy)| copy.is_ready && (has_stalls || is_unchanged(copy, shortest)))
                 {
                     let Some(name) =
                         state.site.cluster.daemon_behind(group, &copy.producer).filter(|_| arrived.contains_key(set))
@@ -58,16 +59,19 @@ impl UnfetchedSets {
                         continue;
                     };
                     let Some(interval) = interval_while_sampling(state, name, set) else { continue };
+                    let Some(due) = intervals.due(Some(&copy.producer), copy.identity(set), Some(interval)) else {
+                        continue;
+                    };
                     let key = (aggregator.clone(), Arc::clone(set));
                     match previous.remove(&key) {
                         Some(stall) if stall.since != copy.since && stall.is_confirmed => {
                             let interruption = now.wall_at(stall.since)..now.wall_at(recovered_at);
-                            lost.add(name, copy.ticks(interval), fetch_ticks, interruption);
+                            lost.add(name, copy.ticks(interval), due.ticks, interruption);
                             began_unseen |= stall.since <= unseen_until;
                         }
                         // One poll of the sampler finds its last sample, and the next one finds no other.
-                        _ if is_unchanged(copy) => {
-                            let noticed_at = copy.since + 2 * (report_delay + fetch_interval.max(interval));
+                        _ if is_unchanged(copy, due.ticks.interval()) => {
+                            let noticed_at = copy.since + 2 * (report_delay + due.ticks.interval().max(interval));
                             self.0.insert(key, Stall { since: copy.since, is_confirmed: copy.seen_at > noticed_at });
                         }
                         _ => {}

@@ -10,7 +10,6 @@ use super::comparison::ArrivedSets;
 use crate::config::model::{PolicyFilter, Ticks};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::GapEstimate;
-use crate::controller::facts::update_schedule::slowest_ticks;
 use crate::controller::state::ClusterState;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::daemons::SamplesNotStored;
@@ -88,7 +87,8 @@ impl UnstoredSamples {
 impl Interruption {
     /// Returns `None` unless the aggregator fetches a metric set for a policy that is not running.
     fn on(state: &ClusterState, aggregator: &Name, arrived: &ArrivedSets) -> Option<Interruption> {
-        let (group, view) = (state.site.group_of(aggregator)?, state.daemons.up(aggregator)?);
+        let group_name = state.site.relations.group_of(aggregator)?;
+        let (group, view) = (state.group(group_name)?, state.daemons.up(aggregator)?);
         let copies = state.daemons.get(aggregator)?.copies();
         let mut interruption = Interruption::default();
         for (name, &idle_since) in &view.idle_policies {
@@ -108,7 +108,7 @@ impl Interruption {
                 interruption.sets.entry(Arc::clone(set)).or_insert(UnstoredSet {
                     sampler: arrived.sampler.clone(),
                     sampled,
-                    fetched: slowest_ticks(group).unwrap_or(sampled),
+                    fetched: state.due(group_name, set, copy).map_or(sampled, |due| due.ticks),
                     since: idle_since.max(producer.ready_since),
                 });
             }

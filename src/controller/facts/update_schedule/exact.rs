@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{MAX_FAST_INTERVAL, TICK_MARGIN, ticks_of};
+use super::{Intervals, MAX_FAST_INTERVAL, TICK_MARGIN, ticks_of};
 use crate::config::model::{AggregatorGroup, Ticks, Updater, UpdaterMode};
 use crate::desired::IndexedCluster;
 use crate::ldmsd::timing::{CONNECT_TIME, FETCH_TIME, SETTLING_TIME};
@@ -18,14 +18,16 @@ use crate::util::{Name, WallTime};
 pub(in crate::controller) struct ExactTiming {
     /// When each exact updater of the group fetches.
     fetches: BTreeMap<Name, Ticks>,
-    /// The ticks of the other levels from the first storing one on, whose first fetches depend on each other. `None` if
-    /// this group is upstream of all stores, or if one of these levels is not exact.
-    stored_with: Option<BTreeSet<Ticks>>,
-    /// The ticks of all downstream levels; `None` unless they and this group are exact, at this group's intervals.
+    /// For each exact updater, the ticks of the other levels from the first storing one on, whose first fetches depend on
+    /// each other. It has no entry if this group is upstream of all stores, or if one of these ticks is not exact.
+    stored_with: BTreeMap<Name, BTreeSet<Ticks>>,
+    /// When the leading updaters fetch ([`Intervals`]); empty unless all of them are exact.
+    leading: BTreeSet<Ticks>,
+    /// The ticks of all downstream levels that follow `leading`; `None` unless they are exact, at the same intervals.
     downstream: Option<BTreeSet<Ticks>>,
     /// Whether a downstream updater follows update hints. A temporary updater passes its own interval on as the hint.
     has_auto_downstream: bool,
-    /// When the group's updaters look sets up. For an `auto` updater, that is not when it fetches.
+    /// When the leading updaters look sets up. For an `auto` updater, that is not when it fetches.
     lookups: BTreeSet<Ticks>,
 }
 
@@ -33,7 +35,8 @@ impl ExactTiming {
     /// The timing of a group without exact updaters.
     pub(in crate::controller) const NONE: ExactTiming = ExactTiming {
         fetches: BTreeMap::new(),
-        stored_with: None,
+        stored_with: BTreeMap::new(),
+        leading: BTreeSet::new(),
         downstream: None,
         has_auto_downstream: false,
         lookups: BTreeSet::new(),
@@ -43,6 +46,7 @@ impl ExactTiming {
     pub(super) fn of(
         site: &IndexedCluster,
         name: &Name,
+        intervals: &Intervals,
         downstream: &BTreeSet<&Name>,
         in_step: &BTreeMap<Name, Ticks>,
     ) -> ExactTiming {
@@ -52,22 +56,37 @@ impl ExactTiming {
         let follows_store =
             |group: &Name| stores(group) || site.relations.all_upstream_groups(group).into_iter().any(stores);
 
+        // A level with an updater at the same interval is assumed to use its other updaters for other sets.
+        let counterparts = |group: &Name, own: Ticks| -> Vec<Option<Ticks>> {
+            let is_alike = |updater: &Updater| updater.interval.duration() == Some(own.interval());
+            let has_alike = updaters(group).any(is_alike);
+            updaters(group).filter(|updater| !has_alike || is_alike(updater)).map(exact).collect()
+        };
         let others = site.relations.all_upstream_groups(name).into_iter().chain(downstream.iter().copied());
-        let stored_with = others.filter(|other| follows_store(other)).flat_map(updaters).map(exact);
-        let has_auto_downstream =
-            downstream.iter().flat_map(|group| updaters(group)).any(|updater| updater.mode == UpdaterMode::Auto);
-        let own: Option<BTreeSet<Ticks>> = updaters(name).map(exact).collect();
-        let downstream = own.filter(|own| !own.is_empty()).and_then(|own| {
-            let is_own_interval = |ticks: &Ticks| own.iter().any(|own| own.interval_us == ticks.interval_us);
-            let all = downstream.iter().flat_map(|group| updaters(group));
-            all.map(|updater| exact(updater).filter(is_own_interval)).collect()
+        let others: Vec<&Name> = others.filter(|other| follows_store(other)).collect();
+        let fetches: BTreeMap<Name, Ticks> =
+            updaters(name).filter_map(|updater| Some((updater.name.clone(), exact(updater)?))).collect();
+        let stored_with = fetches.iter().filter(|_| follows_store(name)).filter_map(|(updater, own)| {
+            Some((updater.clone(), others.iter().flat_map(|other| counterparts(other, *own)).collect::<Option<_>>()?))
         });
+        let leading_updaters = || updaters(name).filter(|updater| intervals.is_leading(&updater.name));
+        let leading: BTreeSet<Ticks> = leading_updaters().map(exact).collect::<Option<_>>().unwrap_or_default();
+        let is_own_interval = |ticks: &Ticks| leading.iter().any(|own| own.interval_us == ticks.interval_us);
+        let following = downstream.iter().flat_map(|group| leading.iter().flat_map(|own| counterparts(group, *own)));
         ExactTiming {
-            fetches: updaters(name).filter_map(|updater| Some((updater.name.clone(), exact(updater)?))).collect(),
-            stored_with: if follows_store(name) { stored_with.collect() } else { None },
-            downstream,
-            has_auto_downstream,
-            lookups: updaters(name).filter_map(ticks_of).collect(),
+            stored_with: stored_with.collect(),
+            fetches,
+            downstream: if leading.is_empty() {
+                None
+            } else {
+                following.map(|ticks| ticks.filter(is_own_interval)).collect()
+            },
+            leading,
+            has_auto_downstream: downstream
+                .iter()
+                .flat_map(|group| updaters(group))
+                .any(|updater| updater.mode == UpdaterMode::Auto),
+            lookups: leading_updaters().filter_map(ticks_of).collect(),
         }
     }
 
@@ -79,7 +98,7 @@ impl ExactTiming {
     /// Returns the missed tick of an updater's sets, whose old copies have served all ticks up to `served_until`.
     /// Returns `None` if the new copies need not, or cannot, wait for it.
     pub(in crate::controller) fn missed_tick(&self, updater: &Updater, served_until: WallTime) -> Option<WallTime> {
-        let all = self.stored_with.as_ref()?.iter().chain([self.fetches.get(&updater.name)?]);
+        let all = self.stored_with.get(&updater.name)?.iter().chain([self.fetches.get(&updater.name)?]);
         all.map(|ticks| ticks.next_after(served_until)).min()
     }
 
@@ -92,13 +111,13 @@ impl ExactTiming {
     /// store a sample twice or would save no time. Groups with subscriptions need a short overlap more, because the
     /// overlap doubles their messages.
     pub(in crate::controller) fn hands_over_at_ticks(&self, group: &AggregatorGroup) -> bool {
-        let is_fast = self.fetches.values().all(|ticks| ticks.interval() <= MAX_FAST_INTERVAL);
+        let is_fast = self.leading.iter().all(|ticks| ticks.interval() <= MAX_FAST_INTERVAL);
         self.downstream.is_some()
-            && (self.stored_with.is_some() || self.has_auto_downstream || is_fast)
+            && (!self.stored_with.is_empty() || self.has_auto_downstream || is_fast)
             && group.subscriptions.is_empty()
     }
 
-    /// Returns the wait until producers can be started so that a tick of each updater looks all of them up, and none
+    /// Returns the wait until producers can be started so that a tick of each leading updater looks all of them up, and none
     /// fetches them before the slowest has done that.
     pub(in crate::controller) fn until_start(&self, now: WallTime) -> Duration {
         let Some(slowest) = self.lookups.iter().max_by_key(|ticks| ticks.interval()) else { return Duration::ZERO };
@@ -111,7 +130,7 @@ impl ExactTiming {
     /// `ready_at`. The regular updaters of the new owner fetch all later samples.
     pub(in crate::controller) fn last_tick_to_serve(&self, ready_at: WallTime) -> Option<WallTime> {
         let downstream = self.downstream.as_ref()?;
-        let last_ticks = self.fetches.values().flat_map(|own| {
+        let last_ticks = self.leading.iter().flat_map(|own| {
             let last_own = own.next_after(ready_at + SETTLING_TIME + FETCH_TIME) - own.interval();
             let following = downstream.iter().filter(|ticks| ticks.interval_us == own.interval_us);
             following.map(move |ticks| ticks.next_after(last_own)).chain([last_own])

@@ -11,6 +11,7 @@ use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, 
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::facts::workload::tick_work;
 use crate::controller::group::balancer::load_of;
+use crate::controller::group::handover::begins_with_boost;
 use crate::controller::group::holds::Wait;
 use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
 use crate::controller::group::plan::{Disconnection, PlanContext};
@@ -64,6 +65,8 @@ impl PendingHandover<'_> {
         if matches!(view.state(), CollectionState::Stuck { .. }) {
             return None;
         }
+        // A producer may have only trailing sets.
+        let ready_since = if view.ready > 0 { view.ready_since } else { view.connection_since? };
         match context.share(successor) {
             // A daemon has each set only once, so a share can do no more than connect while its whole producer runs on
             // the same aggregator. It then counts as having always been ready. If the whole producer runs on several
@@ -71,10 +74,12 @@ impl PendingHandover<'_> {
             Some(share) if owner == from || (owner < from && context.views.running(owner, &share.of).is_some()) => {
                 (view.offered > 0).then_some(MonoTime::ORIGIN)
             }
-            Some(_) => {
-                (view.ready >= load_of(context, [successor]).unwrap_or_default().sets).then_some(view.ready_since)
+            Some(share) => {
+                let own = self.sets_on(owner, successor).filter(|set| share.sets.contains_key(&set.instance));
+                let trailing = own.filter(|set| !set.state.is_ready() && self.may_trail(successor, set)).count();
+                (view.ready + trailing >= load_of(context, [successor]).unwrap_or_default().sets).then_some(ready_since)
             }
-            None => self.has_moving_sets(successor, owner, view).then_some(view.ready_since),
+            None => self.has_moving_sets(successor, owner, view).then_some(ready_since),
         }
     }
 
@@ -93,13 +98,21 @@ impl PendingHandover<'_> {
         left_behind.len() >= self.previous.ready
     }
 
-    /// Returns whether `owner` has looked up all sets that move.
+    /// Returns whether the new owner may look a set up after the stop ([`Intervals`]).
+    ///
+    /// [`Intervals`]: crate::controller::facts::update_schedule::Intervals
+    fn may_trail(&self, successor: &Name, set: &ObservedProducerSet) -> bool {
+        self.context.intervals().is_trailing(successor, set.into()) && !begins_with_boost(self.context)
+    }
+
+    /// Returns whether `owner` is offered all sets that move, and has looked up those that may not trail.
     fn has_moving_sets(&self, successor: &Name, owner: &Name, view: &ProducerView) -> bool {
         let (moving, left_behind) = self.ready_sets();
         // The numbers alone do not show whether the owner has other sets instead.
         let unready = self.sets_on(owner, successor).filter(|set| !set.state.is_ready());
-        let unready: HashSet<&str> = unready.map(|set| &*set.instance).collect();
-        view.ready + left_behind.len() >= self.previous.ready
+        let (trailing, unready): (Vec<_>, Vec<_>) = unready.partition(|set| self.may_trail(successor, set));
+        let unready: HashSet<&str> = unready.iter().map(|set| &*set.instance).collect();
+        view.ready + trailing.len() + left_behind.len() >= self.previous.ready
             && moving.iter().all(|set| !unready.contains(&*set.instance))
     }
 
@@ -204,7 +217,7 @@ impl PendingHandover<'_> {
         let fetches = |hop: &Hop<'_>| {
             context.views.boosts(hop.aggregator).is_some_and(|boosts| boosts.fetches_any(hop.producer, &sets, now))
         };
-        context.schedule.longest_interval(context.name) > MAX_FAST_INTERVAL
+        context.schedule.all_ticked_after(context.name) > MAX_FAST_INTERVAL
             && downstream::walk(context.site, owner, Edges::Configured, |_| true).iter().any(fetches)
     }
 
@@ -213,7 +226,7 @@ impl PendingHandover<'_> {
     /// branch catch up after a silence. A deletion would crash it.
     fn path_busy_until(&self) -> Option<MonoTime> {
         let (context, now) = (self.context, self.context.now.mono);
-        let is_fast = context.schedule.longest_interval(context.name) <= MAX_FAST_INTERVAL;
+        let is_fast = context.schedule.handover_interval(context.name) <= MAX_FAST_INTERVAL;
         let collects = |hop: &Hop<'_>| {
             let producer = context.views.observed(hop.aggregator).and_then(|found| found.producers.get(hop.producer));
             producer.is_some_and(|producer| producer.state.is_started()) && !context.replaced.contains(hop.aggregator)
@@ -296,7 +309,7 @@ impl PendingHandover<'_> {
             return Some(Step::wait(Hold::Tick, stop_at - REPORT_LEAD));
         }
         // A report that came too late for one safe moment serves the next.
-        let lifetime = REPORT_LIFETIME + self.context.schedule.longest_interval(self.context.name);
+        let lifetime = REPORT_LIFETIME + self.context.schedule.handover_interval(self.context.name);
         let Some(asked_at) = self.asked_downstream_at.filter(|time| now <= *time + lifetime) else {
             return Some(Step::Ask(
                 links.iter().map(|link| (link.aggregator.clone(), link.producer.clone())).collect(),

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::CRASH_WINDOW;
+use crate::config::model::Ticks;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::Reconciler;
-use crate::controller::facts::update_schedule::slowest_interval;
 use crate::controller::facts::workload::{move_work, tick_work};
 use crate::controller::state::ClusterState;
 use crate::util::time::fraction;
@@ -54,13 +54,15 @@ impl Exit {
                 && state.refusals_of(daemon).all(|refusal| !refusal.policies.contains(*policy))
         };
         let untried: Vec<Name> = starts.keys().filter(is_untried).cloned().collect();
+        let closest = || {
+            let timings = untried.iter().map(|policy| timing(state, daemon, starts, policy, at, now));
+            timings.min().unwrap_or(Timing::Unrelated)
+        };
         let timing = match untried.iter().map(|policy| starts[policy]).max() {
             None => Timing::Unrelated,
             Some(started_at) if is_first_fetch(state, daemon, started_at, at) => Timing::AtFetch,
-            Some(started_at) if at <= started_at + CRASH_WINDOW => {
-                timing(state, daemon, at, now).min(Timing::AfterFetch)
-            }
-            Some(_) => timing(state, daemon, at, now),
+            Some(started_at) if at <= started_at + CRASH_WINDOW => closest().min(Timing::AfterFetch),
+            Some(_) => closest(),
         };
         Exit { at, untried, timing }
     }
@@ -76,41 +78,81 @@ fn is_first_fetch(state: &ClusterState, daemon: &Name, started_at: MonoTime, at:
     at <= since + TRIAL_MARGIN + move_work(view.offered_sets())
 }
 
-fn timing(state: &ClusterState, daemon: &Name, at: MonoTime, now: Now) -> Timing {
+/// Returns how closely `at` has followed a fetch that brought one of the first samples for a policy.
+fn timing(state: &ClusterState, daemon: &Name, starts: &PolicyStarts, policy: &Name, at: MonoTime, now: Now) -> Timing {
     let Some((reconciler, group)) = state.daemons.get(daemon).zip(state.site.relations.group_of(daemon)) else {
         return Timing::Unrelated;
     };
     // Pushed samples come at unknown times.
-    let Some(tick) = state.schedule.last_tick(group, now.wall_at(at)) else { return Timing::AfterFetch };
-    let delay = (now.wall_at(at) - tick).saturating_sub(tick_work(reconciler.view().offered_sets()));
-    if delay <= CRASH_DELAY {
-        Timing::AtFetch
-    } else if delay <= fraction(fetch_interval(state, daemon), 4).min(MAX_CORE_DUMP) {
-        Timing::AfterFetch
-    } else {
-        Timing::Unrelated
+    if state.schedule.last_tick(group, now.wall).is_none() {
+        return Timing::AfterFetch;
     }
+    let of_trial = |trial: Trial| {
+        let delay = trial.fetched.since_last(now.wall_at(at));
+        let has_new_sample = trial.sampled.is_none_or(|sampled| {
+            sampled.since_last(now.wall_at(at) - delay)
+                < trial.fetched.interval() * state.site.relations.level_of(group)
+        });
+        // A new copy stores its first fetch, however old the sample is.
+        let is_first = trial.fetched_from.is_none_or(|from| at < from + trial.fetched.interval() + TRIAL_MARGIN);
+        let delay = delay.saturating_sub(tick_work(reconciler.view().offered_sets()));
+        if trial.end().is_some_and(|end| end <= at) || !(has_new_sample || is_first) {
+            Timing::Unrelated
+        } else if delay <= CRASH_DELAY {
+            Timing::AtFetch
+        } else if delay <= fraction(trial.fetched.interval(), 4).min(MAX_CORE_DUMP) {
+            Timing::AfterFetch
+        } else {
+            Timing::Unrelated
+        }
+    };
+    trials(state, daemon, starts, policy).into_iter().map(of_trial).min().unwrap_or(Timing::Unrelated)
+}
+
+/// The first samples that one updater fetches for a policy.
+struct Trial {
+    sampled: Option<Ticks>,
+    fetched: Ticks,
+    /// `None` while the policy is not started, or no sample is due.
+    fetched_from: Option<MonoTime>,
+}
+
+impl Trial {
+    fn end(&self) -> Option<MonoTime> {
+        let interval = self.sampled.map_or(Duration::ZERO, Ticks::interval).max(self.fetched.interval());
+        Some(self.fetched_from? + TRIAL_SAMPLES * interval + TRIAL_MARGIN)
+    }
+}
+
+fn trials(state: &ClusterState, daemon: &Name, starts: &PolicyStarts, policy: &Name) -> Vec<Trial> {
+    let Some(group) = state.site.relations.group_of(daemon) else { return Vec::new() };
+    let schema = schema_of(state, daemon, policy);
+    let plugins = state.site.cluster.plugins.values().filter(|plugin| schema.is_some() && plugin.schema() == schema);
+    let sampled = plugins
+        .filter_map(|plugin| Ticks::of(plugin.interval.as_ref(), plugin.offset.as_ref()))
+        .min_by_key(|ticks| ticks.interval());
+    let start = connected_at(state, daemon).zip(starts.get(policy));
+    // The first tick only looks the sets up.
+    let trial = |fetched: Ticks| Trial {
+        sampled,
+        fetched,
+        fetched_from: start.map(|(connected_at, started_at)| (connected_at + fetched.interval()).max(*started_at)),
+    };
+    let ticks =
+        state.schedule.intervals(group).ticks_for_schema(schema.unwrap_or_default(), sampled.map(Ticks::interval));
+    ticks.into_iter().map(trial).collect()
+}
+
+/// Returns when an aggregator connected to the first of its producers that have ready sets.
+fn connected_at(state: &ClusterState, daemon: &Name) -> Option<MonoTime> {
+    let delivering = state.daemons.up(daemon)?.producers.values().filter(|producer| producer.ready > 0);
+    delivering.map(|producer| producer.connection_since.unwrap_or_default()).min()
 }
 
 /// Returns when a policy will have survived its first samples; `None` while it is not started, or no sample is due.
 pub(super) fn trial_end(state: &ClusterState, daemon: &Name, starts: &PolicyStarts, policy: &Name) -> Option<MonoTime> {
-    let delivering = state.daemons.up(daemon)?.producers.values().filter(|producer| producer.ready > 0);
-    let connected_at = delivering.map(|producer| producer.connection_since.unwrap_or_default()).min()?;
-    // The first tick only looks the sets up.
-    let fetched_from = (connected_at + fetch_interval(state, daemon)).max(*starts.get(policy)?);
-    Some(fetched_from + TRIAL_SAMPLES * sample_interval(state, daemon, policy) + TRIAL_MARGIN)
-}
-
-fn fetch_interval(state: &ClusterState, daemon: &Name) -> Duration {
-    state.site.group_of(daemon).map_or(Duration::ZERO, |group| slowest_interval(&group.updaters))
-}
-
-/// Returns the time between two samples of a policy's metric sets on an aggregator.
-fn sample_interval(state: &ClusterState, daemon: &Name, policy: &Name) -> Duration {
-    let schema = schema_of(state, daemon, policy);
-    let plugins = state.site.cluster.plugins.values().filter(|plugin| schema.is_some() && plugin.schema() == schema);
-    let sampled = plugins.filter_map(|plugin| plugin.interval.as_ref()?.duration()).min();
-    sampled.unwrap_or_default().max(fetch_interval(state, daemon))
+    let earliest = connected_at(state, daemon)?.max(*starts.get(policy)?) + TRIAL_MARGIN;
+    Some(trials(state, daemon, starts, policy).iter().filter_map(Trial::end).fold(earliest, MonoTime::max))
 }
 
 pub(super) fn schema_of<'s>(state: &'s ClusterState, daemon: &Name, policy: &Name) -> Option<&'s str> {

@@ -1,6 +1,7 @@
 //! Decides whether the losses of some metric sets are lasting, and how large their share is.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use super::ledger::{Gap, Misses};
 use crate::util::{MonoTime, Name, NameSet};
@@ -38,6 +39,8 @@ pub(super) struct Trend {
     rises: u64,
     /// When it last rose.
     pub(super) due_at: MonoTime,
+    /// The interval of the fastest set.
+    pub(super) interval: Duration,
     occasions: VecDeque<Occasion>,
     is_lasting: bool,
 }
