@@ -1,7 +1,7 @@
 //! Periodically surveys the metric sets of all aggregators, and reports the sets that do not arrive.
 //!
-//! A survey asks every aggregator to list its sets. Once all have responded, each level is compared with its upstream
-//! level by the rules in [`crate::controller::data_health`].
+//! A survey asks every aggregator to list its sets. Once those that respond have done so, each level is compared with
+//! its upstream level by the rules in [`crate::controller::data_health`].
 
 mod alerts;
 mod comparison;
@@ -9,12 +9,14 @@ mod file_columns;
 mod hidden_sets;
 mod missed_fetches;
 mod policy_facts;
+mod responses;
 mod undelivered_sets;
 mod unfetched_sets;
 mod unstored_samples;
 
 pub(in crate::controller) use comparison::{ArrivedSets, surveyed_copies};
 pub(in crate::controller) use policy_facts::Inquiry;
+use responses::Responses;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,8 +73,7 @@ pub(in crate::controller) struct ArrivalMonitor {
     /// When a survey is wanted, if the regular one is later.
     requested_at: Option<MonoTime>,
     surveys_started: u32,
-    /// The aggregators that have not yet responded to the current survey.
-    pending: BTreeSet<Name>,
+    responses: Responses,
     /// When each aggregator was last queried for its store statistics.
     stores_queried_at: BTreeMap<Name, MonoTime>,
     last_evaluated_at: MonoTime,
@@ -110,7 +111,7 @@ struct Suspicion {
 pub(in crate::controller) enum Survey {
     /// The caller must send these requests, and call [`ArrivalMonitor::on_response`] for each response.
     Started(Vec<SurveyRequest>),
-    /// There was no aggregator to query, so the survey has been evaluated immediately.
+    /// No further aggregator will respond, so the survey has been evaluated.
     Finished(Evaluation),
 }
 
@@ -145,9 +146,12 @@ pub(in crate::controller) struct Evaluation {
 }
 
 impl ArrivalMonitor {
-    /// Starts a survey if one is due. An unfinished earlier survey is abandoned.
+    /// Evaluates the current survey if no response is worth waiting for, or starts the next one if that is due.
     #[must_use]
     pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<Survey> {
+        if self.responses.try_close(state, now.mono) {
+            return Some(Survey::Finished(self.evaluate(state, now)));
+        }
         if now.mono < self.next_check {
             return None;
         }
@@ -172,8 +176,8 @@ impl ArrivalMonitor {
         self.requested_at.take_if(|time| *time <= now.mono);
         self.surveys_started = self.surveys_started.saturating_add(1);
         self.next_check = now.mono + URGENT_INTERVAL;
-        self.pending = aggregators.iter().map(|(name, _)| (*name).clone()).collect();
-        if aggregators.is_empty() {
+        self.responses.on_asked(aggregators.iter().map(|(name, _)| *name), now.mono);
+        if aggregators.is_empty() && self.responses.try_close(state, now.mono) {
             return Some(Survey::Finished(self.evaluate(state, now)));
         }
         let include_fetches = self.missed_fetches.start_reading(state, &aggregators, now.mono);
@@ -201,8 +205,8 @@ impl ArrivalMonitor {
         aggregator: &Name,
         now: Now,
     ) -> Option<Evaluation> {
-        let was_pending = self.pending.remove(aggregator);
-        if was_pending && self.pending.is_empty() { Some(self.evaluate(state, now)) } else { None }
+        self.responses.on_listed(aggregator);
+        if self.responses.try_close(state, now.mono) { Some(self.evaluate(state, now)) } else { None }
     }
 
     pub(in crate::controller) fn on_fetches_read(&mut self, aggregator: &Name, stats: FetchStats, now: MonoTime) {
@@ -246,7 +250,6 @@ impl ArrivalMonitor {
     }
 
     pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
-        self.pending.retain(|aggregator| state.planner_of(aggregator).is_some());
         self.stores_queried_at.retain(|aggregator, _| state.planner_of(aggregator).is_some());
         self.producer_limits.retain(|aggregator, _| state.planner_of(aggregator).is_some());
     }
@@ -301,12 +304,15 @@ impl ArrivalMonitor {
 
         let previous_suspects = std::mem::take(&mut self.suspects);
         let routes = Routes::of(&state.site.cluster, &state.site.relations);
+        let unchecked = self.responses.unchecked(state);
         let mut arrived = BTreeMap::new();
         let (mut intakes, mut findings) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
         let mut changed_columns = Vec::new();
         for (group, planner) in planners {
-            let mut here = compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived);
+            let mut here =
+                compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &unchecked);
+            here.findings.extend(unchecked.finding(state, group, &here.arrived));
             here.findings.extend(policy_facts::unverified(state, &here.intakes, &here.arrived));
             findings.insert(group.clone(), here.findings);
             intakes.extend(here.intakes);
@@ -323,9 +329,19 @@ impl ArrivalMonitor {
         let mut alerts = Vec::new();
         for (group, planner, mut missing) in missing_by_group {
             missing.extend(undelivered.extract_if(.., |(collecting, _)| *collecting == group).map(|(_, set)| set));
-            missing.retain_mut(|set| self.confirm(set, &previous_suspects, now.mono));
+            missing.retain_mut(|set| {
+                !unchecked.concerns(state, group, set) && self.confirm(set, &previous_suspects, now.mono)
+            });
             stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
 
+            let reported = self.alerts.values().filter(|alert| alert.group.as_ref() == Some(group));
+            let kept =
+                reported.flat_map(|alert| &alert.problem.sets).filter(|set| unchecked.concerns(state, group, set));
+            for set in kept {
+                let suspect = (set.cause.clone(), Arc::clone(&set.set));
+                self.suspects.extend(previous_suspects.get(&suspect).map(|suspicion| (suspect, *suspicion)));
+                missing.push(set.clone());
+            }
             let copies = surveyed_copies(state, group);
             limits.extend(producer_limits(&copies, planner.owners().len()));
             alerts.extend(

@@ -55,7 +55,7 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
             continue;
         };
         let Some(sampler) = check.sampler_of(newest.copy) else { continue };
-        if check.is_behind_upstream(newest.copy) {
+        if check.is_behind_upstream(newest.copy) && !(level.is_unchecked)(newest.aggregator) {
             missing.extend(check.diagnose_stale(newest));
             continue;
         }

@@ -23,6 +23,8 @@ pub(crate) struct Level<'a> {
     pub group: &'a AggregatorGroup,
     /// The members that have been polled, each with its metric sets.
     pub aggregators: Vec<(&'a Name, &'a SetCopies)>,
+    /// Returns whether the metric sets of an aggregator are from an earlier survey.
+    pub is_unchecked: &'a dyn Fn(&Name) -> bool,
     /// Takes an aggregator and a producer, and returns whether the aggregator should collect the producer.
     pub collects: &'a dyn Fn(&Name, &Name) -> bool,
     /// The producers that are aggregators themselves.

@@ -103,6 +103,7 @@ impl Fixture {
                     .collect(),
                 columns: BTreeMap::new(),
                 aggregators: aggregators.clone(),
+                is_unchecked: &|_| false,
                 collects: &|_, _| true,
                 upstream_aggregators: &upstream_aggregators,
                 upstream_sets: &upstream_sets,

@@ -93,6 +93,12 @@ impl Contact {
         self.silence().is_some_and(|suspect| matches!(suspect.phase, Phase::Excused { .. } | Phase::TimedOut { .. }))
     }
 
+    /// Returns whether a response is worth waiting for: the daemon is up, and has not timed out beyond its excuse.
+    pub(in crate::controller) fn answers(&self) -> bool {
+        self.is_up()
+            && self.silence().is_none_or(|suspect| matches!(suspect.phase, Phase::Late | Phase::Excused { .. }))
+    }
+
     /// Returns since when a daemon that is up has been silent, if neither an excuse nor a sample suggests that it works.
     pub(in crate::controller) fn in_doubt_since(&self) -> Option<MonoTime> {
         match self.silence()? {

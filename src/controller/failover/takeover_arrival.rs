@@ -132,7 +132,7 @@ impl Arrival {
             return;
         }
         let members = state.members(&self.group).iter().filter_map(|name| state.daemons.get(name));
-        let copies = members.filter(|member| member.is_up()).map(|member| member.copies());
+        let copies = members.filter(|member| member.view().contact.answers()).map(|member| member.copies());
         let fetched_at = self.collected_at + FIRST_FETCH_DELAY + USUAL_DOWNSTREAM_DELAY;
         if copies.clone().all(|copies| copies.polled_at > Some(fetched_at)) {
             self.tracers = choose_tracers(state, &self.group, &self.takeover, copies.flat_map(SetCopies::all));
@@ -188,7 +188,7 @@ impl Arrival {
         })
     }
 
-    /// Returns the last aggregators on the path of a [`Tracer`] set that are up and fetch the set. Returns none if the
+    /// Returns the last aggregators on the path of a [`Tracer`] set that respond and fetch the set. Returns none if the
     /// new owner no longer has the set, because that is another failure.
     fn destinations(&self, state: &ClusterState, tracer: &Tracer) -> Vec<Name> {
         let Connection { aggregator: owner, producer } = &tracer.source;
@@ -198,7 +198,9 @@ impl Arrival {
             return Vec::new();
         }
         let follow = |hop: &Hop<'_>| {
-            hop.ascends(&state.site) && state.daemons.is_up(hop.aggregator) && self.carries(state, hop, tracer)
+            hop.ascends(&state.site)
+                && state.daemons.contact(hop.aggregator).answers()
+                && self.carries(state, hop, tracer)
         };
         let hops = downstream::walk(&state.site, owner, Edges::Planned(state), follow);
         let reached = hops.iter().map(|hop| hop.aggregator).chain([owner]);

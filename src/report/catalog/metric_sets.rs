@@ -88,6 +88,7 @@ pub enum BlindSpot {
     Decomposition,
     LoadedDecomposition,
     MetricList,
+    NoListing,
 }
 
 /// Why most of the missed fetches have brought no sample.
@@ -162,6 +163,10 @@ conditions! {
             BlindSpot::MetricList => {
                 "maestro has not created the policy, and its metrics differ from those of the sets. It stores these \
                  sets only if it was given that list. Check the stored data, and add any list as `metrics`."
+            }
+            BlindSpot::NoListing => {
+                "The aggregator does not list its metric sets, so maestro keeps its last result for them. Restore the \
+                 connection from maestro to the aggregator. Until then, check the stored data."
             }
             BlindSpot::UnsharedSets => {
                 "Another maestro instance manages these samplers, and cannot pass on that many metric sets. Upgrade it \

@@ -16,7 +16,7 @@ use crate::util::{MonoTime, Name, Now};
 pub(super) struct Alert {
     pub(super) problem: MissingSets,
     /// The group that lacks the sets, or `None` if they are not sampled at all.
-    group: Option<Name>,
+    pub(super) group: Option<Name>,
     /// The samples lost from those sets of the alert that have since recovered.
     lost: GapEstimate,
     /// The samples lost up to this time are counted by the event of a takeover, and not again by this alert.

@@ -5,6 +5,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
+use super::responses::Unchecked;
 use crate::config::model::{Routes, SetCoverage, SetIdentity, StoragePolicy};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::PluginFault;
@@ -39,6 +40,7 @@ pub(super) fn compare_with_upstream(
     metric_names: &BTreeMap<u64, Vec<String>>,
     name: &Name,
     arrived: &BTreeMap<&Name, ArrivedSets>,
+    unchecked: &Unchecked,
 ) -> Comparison {
     let Some(planner) = state.planners.get(name) else { return Comparison::default() };
     let Some(group) = state.group(name) else { return Comparison::default() };
@@ -62,6 +64,7 @@ pub(super) fn compare_with_upstream(
         cluster: &state.site.cluster,
         group,
         aggregators: surveyed_copies(state, name),
+        is_unchecked: &|aggregator| unchecked.has(aggregator),
         collects: &|aggregator, producer| {
             planner.owners().get(producer).is_none_or(|owner| owner == aggregator) && !awaits_tick(aggregator, producer)
         },
