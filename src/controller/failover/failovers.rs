@@ -72,7 +72,8 @@ impl Failovers {
 
     /// Returns whether the failure of an aggregator needs no further action from any maestro instance.
     pub(in crate::controller) fn is_over(&self, state: &ClusterState, failed: &Name) -> bool {
-        is_reassigned(state, failed) && self.0.iter().all(|failover| failover.failed != *failed)
+        state.planner_of(failed).is_some_and(|planner| planner.has_settled_failure_of(failed))
+            && self.0.iter().all(|failover| failover.failed != *failed || failover.arrival().is_none())
     }
 
     /// Returns the metric sets that the next probe of an aggregator must query.

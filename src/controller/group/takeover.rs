@@ -1,17 +1,19 @@
 //! Follows the producers of a failed aggregator until their new owners collect them, and reports the result.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod retry;
+
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
-use super::takeover_retry::Attempts;
 use crate::config::model::Coverage;
 use crate::controller::facts::update_schedule::move_timeout;
 use crate::controller::facts::view::ProducerView;
 use crate::controller::facts::workload::move_work;
 use crate::controller::group::plan::{CompletedTakeover, PlanContext, PlanOutcome};
+use crate::ldmsd::observation::{ObservedProducer, ProducerState};
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::placement::Candidate;
 use crate::report::ClusterEvent;
@@ -26,17 +28,33 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(super) struct Takeovers(Vec<Takeover>);
 
-/// The producers of one failed aggregator.
+/// The producers that one failed aggregator was delivering. The others may be impossible to collect anywhere.
 #[derive(Debug)]
 struct Takeover {
     aggregator: Name,
     failed_at: MonoTime,
-    producers: BTreeSet<Name>,
-    attempts: Attempts,
+    owed: BTreeMap<Name, Owed>,
+    /// When a producer last became ready or got another owner. A large takeover may take long while it makes progress.
+    last_progress: MonoTime,
+    retries: u32,
     /// [`TAKEOVER_TIMEOUT`] after the failure, or after an owner has come back if that is later.
     awaited_until: MonoTime,
     /// [`TAKEOVER_TIMEOUT`] has passed since the failure, and that has been reported.
     is_overdue: bool,
+    /// Each pending producer has been reported, and has an owner that is up. Another maestro instance could do no more.
+    is_settled: bool,
+}
+
+#[derive(Debug)]
+enum Owed {
+    Pending {
+        /// The producer's owner at the last plan.
+        owner: Name,
+        /// The owners that have failed to collect the producer. It includes `owner` once no other is left to try.
+        tried: Vec<Name>,
+    },
+    /// When the sets became ready on the new owner, plus their wait for a regular tick.
+    Ready(MonoTime),
 }
 
 #[derive(PartialEq, Eq)]
@@ -62,26 +80,32 @@ impl Takeovers {
         // A producer that has not been collected since an earlier failure stays with that takeover.
         let is_still_pending = |producer: &Name| {
             let mut others = self.0.iter().filter(|takeover| takeover.aggregator != *aggregator);
-            others.any(|takeover| takeover.attempts.is_pending(producer))
+            others.any(|takeover| matches!(takeover.owed.get(producer), Some(Owed::Pending { .. })))
         };
-        let is_expected = |producer: &&Name| should_deliver(context, producer) && !is_still_pending(producer);
-        let producers: BTreeSet<Name> = producers.into_iter().filter(is_expected).cloned().collect();
-        // If an aggregator fails again before it has producers, the takeover from its first failure continues.
-        if producers.is_empty() {
+        let is_owed = |producer: &&Name| was_delivered(context, aggregator, producer) && !is_still_pending(producer);
+        let pending =
+            |producer: &Name| (producer.clone(), Owed::Pending { owner: aggregator.clone(), tried: Vec::new() });
+        let mut owed: BTreeMap<Name, Owed> = producers.into_iter().filter(is_owed).map(pending).collect();
+        // If an aggregator fails again before it delivers, the takeover from its first failure continues.
+        if owed.is_empty() {
             return;
         }
-        self.0.retain(|takeover| takeover.aggregator != *aggregator);
+        for earlier in self.0.extract_if(.., |takeover| takeover.aggregator == *aggregator) {
+            owed.extend(earlier.pending().map(|(producer, _)| pending(producer)));
+        }
         self.0.push(Takeover {
             aggregator: aggregator.clone(),
             failed_at: context.now.mono,
-            attempts: Attempts::new(aggregator, &producers, context),
-            producers,
-            awaited_until: context.now.mono + timeout(context),
+            owed,
+            last_progress: context.now.mono,
+            retries: 0,
+            awaited_until: context.now.mono + TAKEOVER_TIMEOUT,
+            is_settled: false,
             is_overdue: false,
         });
     }
 
-    /// Gives the producers that their new owners fail to collect to other aggregators.
+    /// Records the producers that are collected again, and gives those that their new owners fail to collect to others.
     pub(super) fn retry(
         &mut self,
         state: &mut GroupState,
@@ -89,8 +113,9 @@ impl Takeovers {
         candidates: &[Candidate],
         outcome: &mut PlanOutcome,
     ) {
-        for Takeover { producers, attempts, .. } in &mut self.0 {
-            attempts.poll(producers, candidates, state, context, outcome);
+        for takeover in &mut self.0 {
+            takeover.record_progress(state, context, outcome);
+            takeover.retry(candidates, state, context, outcome);
         }
     }
 
@@ -108,8 +133,8 @@ impl Takeovers {
         assignments: &mut Assignments,
     ) {
         let is_awaited =
-            |takeover: &&Takeover| context.now.mono < takeover.awaited_until || takeover.attempts.may_retry(context);
-        for producer in self.0.iter().filter(is_awaited).flat_map(|takeover| &takeover.producers) {
+            |takeover: &&Takeover| context.now.mono < takeover.awaited_until || takeover.may_retry(context);
+        for producer in self.0.iter().filter(is_awaited).flat_map(|takeover| takeover.owed.keys()) {
             if let Some(assignment) = state.owners().get(producer).and_then(|owner| assignments.get_mut(owner)) {
                 assignment.awaited.insert(producer.clone());
             }
@@ -124,51 +149,88 @@ impl Takeovers {
         self.0.iter().any(|takeover| takeover.aggregator == *aggregator)
     }
 
+    /// Returns whether the takeover from an aggregator still needs a maestro instance to act, or to report.
+    pub(super) fn is_open(&self, aggregator: &Name) -> bool {
+        self.0.iter().any(|takeover| takeover.aggregator == *aggregator && !takeover.is_settled)
+    }
+
     /// Returns when a producer's previous owner failed, if that takeover is still in progress.
     pub(super) fn failed_at(&self, producer: &Name) -> Option<MonoTime> {
-        self.0.iter().filter(|takeover| takeover.producers.contains(producer)).map(|takeover| takeover.failed_at).max()
+        self.0.iter().filter(|takeover| takeover.owed.contains_key(producer)).map(|takeover| takeover.failed_at).max()
     }
 }
 
 impl Takeover {
-    fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) -> Progress {
-        self.retain_expected(state, context);
-        if self.producers.is_empty() {
-            return Progress::Complete;
-        }
-        let mut ready_at = BTreeMap::new();
-        let mut missing = NameSet::default();
+    /// Returns the producers that are not collected yet, each with its owner.
+    fn pending(&self) -> impl Iterator<Item = (&Name, &Name)> {
+        self.owed.iter().filter_map(|(producer, owed)| match owed {
+            Owed::Pending { owner, .. } => Some((producer, owner)),
+            Owed::Ready(_) => None,
+        })
+    }
+
+    /// Marks the producers that their owners collect, and forgets those that have been removed or cannot deliver.
+    fn record_progress(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) {
+        let now = context.now.mono;
         let updaters: Vec<_> = context.group.updaters.iter().map(Coverage::of).collect();
-        for producer in &self.producers {
-            let view = state.owners().get(producer).and_then(|owner| context.views.running(owner, producer));
-            if let Some((owner, view)) = state.owners().get(producer).zip(view.filter(|view| view.state().is_ready())) {
-                // The other sets of a large producer may still be being looked up, or may never be.
-                let own_sets = context.share(producer).map_or(view.offered, |share| share.sets.len());
-                let lookups = move_work(own_sets.saturating_sub(view.ready));
-                if lookups > TICK_TIME && context.now.mono < view.ready_since + lookups {
-                    outcome.requeue_by(view.ready_since + lookups);
-                    missing.insert(producer.clone());
-                } else {
-                    ready_at.insert(producer.clone(), self.ready_at(context, owner, producer, view));
-                }
-            } else if !has_nothing_to_deliver(state, context, &updaters, producer) {
-                missing.insert(producer.clone());
+        let mut all = std::mem::take(&mut self.owed);
+        all.retain(|producer, owed| {
+            let Some(owner) = state.owners().get(producer).filter(|_| !context.is_down(producer)) else { return false };
+            let Owed::Pending { owner: previous, .. } = owed else { return true };
+            if std::mem::replace(previous, owner.clone()) != *owner {
+                self.last_progress = now;
             }
-        }
-        let elapsed = context.now.mono - self.failed_at;
-        let owners = missing.iter().filter_map(|producer| state.owners().get(producer));
-        if let Some(returned_at) = owners.filter_map(|owner| context.views.up(owner)?.since).max() {
-            self.awaited_until = self.awaited_until.max(returned_at + timeout(context));
-        }
-        let is_complete = missing.is_empty();
-        let becomes_overdue = !is_complete && elapsed >= timeout(context) && !self.is_overdue;
+            let Some(aggregator) = context.views.up(owner) else { return true };
+            // An owner that maestro could not reach has got its commands only on its new connection.
+            self.last_progress = self.last_progress.max(aggregator.since.unwrap_or_default());
+            let Some(view) = context.views.running(owner, producer).filter(|view| view.state().is_ready()) else {
+                return should_deliver(context, producer)
+                    && !has_nothing_to_deliver(context, &updaters, owner, producer);
+            };
+            self.last_progress = now;
+            // The other sets of a large producer may still be being looked up, or may never be.
+            let own_sets = context.share(producer).map_or(view.offered, |share| share.sets.len());
+            let lookups = move_work(own_sets.saturating_sub(view.ready));
+            if lookups > TICK_TIME && now < view.ready_since + lookups {
+                outcome.requeue_by(view.ready_since + lookups);
+            } else {
+                *owed = Owed::Ready(self.ready_at(context, owner, producer, view));
+            }
+            true
+        });
+        self.owed = all;
+    }
+
+    fn poll(&mut self, state: &GroupState, context: PlanContext<'_>, outcome: &mut PlanOutcome) -> Progress {
+        let now = context.now.mono;
+        let lookups = self.pending().map(|(producer, owner)| context.first_lookup_after(owner, producer));
+        let timeout = move_timeout(
+            lookups.fold(context.schedule.handover_interval(context.name), Duration::max),
+            TAKEOVER_TIMEOUT,
+        );
+        let returns = self.pending().filter_map(|(_, owner)| context.views.up(owner)?.since);
+        self.awaited_until = self.awaited_until.max(returns.fold(self.failed_at, MonoTime::max) + timeout);
+
+        let missing: NameSet = self.pending().map(|(producer, _)| producer.clone()).collect();
+        let becomes_overdue = !missing.is_empty() && now >= self.failed_at + timeout && !self.is_overdue;
         if becomes_overdue {
             self.is_overdue = true;
-            outcome.events.push(self.overdue_event(state, context, missing.clone(), elapsed));
+            outcome.events.push(self.overdue_event(state, context, missing, now - self.failed_at));
         }
+        self.is_settled = now >= self.awaited_until && self.pending().all(|(_, owner)| context.views.is_up(owner));
+        if self.is_settled && !self.may_retry(context) {
+            // A daemon that nobody sees may be off, and then loses nothing. The loss of the others counts when it ends.
+            self.owed.retain(|producer, owed| matches!(owed, Owed::Ready(_)) || context.source(producer).is_some());
+        }
+        let is_complete = self.pending().next().is_none();
+        let ready = self.owed.iter().filter_map(|(producer, owed)| match owed {
+            Owed::Ready(time) => Some((producer.clone(), *time)),
+            Owed::Pending { .. } => None,
+        });
+        let ready_at: BTreeMap<Name, MonoTime> = ready.collect();
         // The loss of the producers that have arrived does not wait for those that may never do so.
-        if !ready_at.is_empty() && (is_complete || becomes_overdue || context.now.mono >= self.awaited_until) {
-            self.producers.retain(|producer| !ready_at.contains_key(producer));
+        if !ready_at.is_empty() && (is_complete || becomes_overdue || now >= self.awaited_until) {
+            self.owed.retain(|producer, _| !ready_at.contains_key(producer));
             outcome.taken_over.push(CompletedTakeover {
                 aggregator: self.aggregator.clone(),
                 failed_at: self.failed_at,
@@ -185,7 +247,7 @@ impl Takeover {
         if is_complete {
             return Progress::Complete;
         }
-        let deadlines = [self.failed_at + timeout(context), self.awaited_until];
+        let deadlines = [self.failed_at + timeout, self.awaited_until];
         outcome.requeue_by(deadlines.into_iter().find(|deadline| *deadline > context.now.mono));
 
         Progress::Ongoing
@@ -210,13 +272,6 @@ impl Takeover {
         context.views.up(&self.aggregator)?.responsiveness.recovered_at.filter(|time| *time >= self.failed_at)
     }
 
-    /// Stops waiting for the producers that have been removed, or whose daemon cannot deliver.
-    fn retain_expected(&mut self, state: &GroupState, context: PlanContext<'_>) {
-        self.producers.retain(|producer| {
-            state.owners().contains_key(producer) && !context.is_down(producer) && should_deliver(context, producer)
-        });
-    }
-
     fn overdue_event(
         &self,
         state: &GroupState,
@@ -234,7 +289,7 @@ impl Takeover {
         FailoverIncomplete {
             group: context.name.clone(),
             aggregator: self.aggregator.clone(),
-            producers: self.producers.len(),
+            producers: self.owed.len(),
             missing,
             paused,
             owners,
@@ -246,12 +301,11 @@ impl Takeover {
 
 /// Returns whether a producer is connected to its new owner, and has no metric set that the updaters would pull.
 fn has_nothing_to_deliver(
-    state: &GroupState,
     context: PlanContext<'_>,
     updaters: &[Option<Coverage>],
+    owner: &Name,
     producer: &Name,
 ) -> bool {
-    let Some(owner) = state.owners().get(producer) else { return false };
     let Some(view) = context.views.running(owner, producer).filter(|view| view.is_connected) else { return false };
     if view.offered > 0 {
         return !context.is_matched_by_updater(updaters, owner, producer);
@@ -264,6 +318,22 @@ fn has_nothing_to_deliver(
             && report.is_some_and(|report| report.profile.sets.is_empty()))
 }
 
-fn timeout(context: PlanContext<'_>) -> Duration {
-    move_timeout(context.schedule.all_ticked_after(context.name), TAKEOVER_TIMEOUT)
+/// Returns whether a failed aggregator was delivering a producer, or may have been.
+fn was_delivered(context: PlanContext<'_>, failed: &Name, producer: &Name) -> bool {
+    let Some(daemon) = context.daemon_of(producer) else { return false };
+    let last_report = context
+        .views
+        .observed(failed)
+        .filter(|observed| !observed.producers.is_empty() && !context.views.is_up(failed));
+    let Some(observed) = last_report else {
+        // A sampler is usually drained because it is off.
+        let is_retired = context.drains.commanded_drain(daemon).is_some() && !context.views.is_up(daemon);
+        return should_deliver(context, producer) && !is_retired;
+    };
+    // An aggregator without sets may take some over during the outage.
+    let is_aggregator = context.site.relations.group_of(daemon).is_some();
+    let delivers = |found: &ObservedProducer| {
+        found.ready_sets().next().is_some() || (is_aggregator && found.state == ProducerState::Connected)
+    };
+    observed.producers.get(producer).is_some_and(delivers)
 }
