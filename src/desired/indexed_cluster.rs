@@ -31,6 +31,8 @@ pub struct IndexedCluster {
     shared_hosts: OnceLock<Arc<BTreeSet<String>>>,
     /// The producers of each group that are aggregators themselves.
     aggregators_below: BTreeMap<Name, BTreeSet<Name>>,
+    /// The groups of which a producer is an aggregator. Unlike `aggregators_below`, this includes bridges.
+    connected_to_aggregators: BTreeSet<Name>,
     /// The result of [`Cluster::hint_delay`] for each group that has an `auto` updater.
     pub(crate) hint_delays: BTreeMap<Name, Duration>,
     pub(super) per_node: PerNodeOptions,
@@ -58,6 +60,7 @@ impl IndexedCluster {
         let with_auto = cluster.groups.iter().filter(|(_, group)| has_auto(group));
         let hint_delays = with_auto.map(|(name, group)| (name.clone(), cluster.hint_delay(group))).collect();
         IndexedCluster {
+            connected_to_aggregators: connected_to_aggregators(&cluster, &relations),
             hint_delays,
             cluster,
             relations,
@@ -114,6 +117,7 @@ impl IndexedCluster {
         }
         self.relations = Relations::of(cluster);
         self.aggregators_below = aggregators_below(cluster, &self.relations);
+        self.connected_to_aggregators = connected_to_aggregators(cluster, &self.relations);
     }
 
     /// Returns the aggregators to which a daemon is configured to advertise itself.
@@ -149,6 +153,10 @@ impl IndexedCluster {
             pending.extend(new.filter_map(|group| self.cluster.groups.get(group)).flat_map(|group| &group.aggregators));
         }
         reached
+    }
+
+    pub(crate) fn has_only_samplers(&self, group: &Name) -> bool {
+        !self.connected_to_aggregators.contains(group)
     }
 
     pub(crate) fn aggregators_below(&self, group: &Name) -> Option<&BTreeSet<Name>> {
@@ -224,6 +232,13 @@ fn aggregators_below(cluster: &Cluster, relations: &Relations) -> BTreeMap<Name,
         below.entry(group.clone()).or_default().insert(producer.clone());
     }
     below
+}
+
+fn connected_to_aggregators(cluster: &Cluster, relations: &Relations) -> BTreeSet<Name> {
+    let has_any = |group: &AggregatorGroup| {
+        group.producers.values().any(|producer| relations.group_of(&producer.daemon).is_some())
+    };
+    cluster.groups.iter().filter(|(_, group)| has_any(group)).map(|(name, _)| name.clone()).collect()
 }
 
 fn set_patterns(cluster: &Cluster) -> Vec<Pattern> {

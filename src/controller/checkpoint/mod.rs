@@ -17,6 +17,7 @@
 mod departures;
 mod entries;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::departures::Departure;
@@ -268,7 +269,7 @@ impl Checkpoint {
         }
         // The daemon may have been the last one that had a retired producer.
         for group in &groups {
-            if self.parts(group).any(|part| part.home.is_none()) {
+            if self.has_vanished_producer(site, daemons, group) {
                 self.update_retired(site, daemons, group);
             }
         }
@@ -309,6 +310,24 @@ impl Checkpoint {
         }
     }
 
+    /// Returns whether a retired producer of a group is configured again, or is on no aggregator any more.
+    fn has_vanished_producer(&self, site: &IndexedCluster, daemons: &Daemons, group: &Name) -> bool {
+        let config = site.cluster.groups.get(group);
+        // Only a scan of all daemons finds the past members, so they come last.
+        let past_members = LazyCell::new(|| Vec::from_iter(self.past_members(group)));
+        let mut retired = self.parts(group).filter(|part| part.home.is_none()).flat_map(|part| part.names.iter());
+        retired.any(|producer| {
+            let may_have = |holder: &Name| may_have_leftover(site, daemons, holder, producer);
+            config.is_some_and(|config| config.producers.contains_key(producer))
+                || !(config.is_some_and(|config| config.aggregators.iter().any(may_have))
+                    || past_members.iter().copied().any(may_have))
+        })
+    }
+
+    fn past_members(&self, group: &Name) -> impl Iterator<Item = &Name> {
+        self.daemons.iter().filter(move |(_, record)| record.groups.contains(group)).map(|(name, _)| name)
+    }
+
     /// Drops the retired producers of a group that no aggregator has any more.
     fn update_retired(&mut self, site: &IndexedCluster, daemons: &Daemons, group: &Name) {
         self.record_homes(site, daemons, group, &self.homes(group), &self.advertised(group));
@@ -329,9 +348,7 @@ impl Checkpoint {
         let is_configured = |producer: &Name| config.is_some_and(|config| config.producers.contains_key(producer));
         let previous = self.groups.remove(group).unwrap_or_default();
 
-        let past_members =
-            self.daemons.iter().filter(|(_, record)| record.groups.contains(group)).map(|(name, _)| name);
-        let holders: BTreeSet<&Name> = past_members.chain(members).collect();
+        let holders: BTreeSet<&Name> = self.past_members(group).chain(members).collect();
         let retired: BTreeSet<&Name> = previous
             .values()
             .flat_map(|part| part.names.iter())

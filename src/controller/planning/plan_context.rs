@@ -44,7 +44,7 @@ pub(in crate::controller) fn for_group<'a>(
         disconnections: inputs.disconnections,
         producer_limits: inputs.producer_limits,
         is_upstream_ready: is_upstream_ready(state, name),
-        is_weighed: is_balanced_by_sets(state, group),
+        is_weighed: is_balanced_by_sets(state, name),
         handovers_blocked_until: handovers_blocked_until(state, name, now.mono),
         is_overloaded: state.is_overloaded,
         now,
@@ -63,7 +63,7 @@ pub(in crate::controller) fn groups_depending_on<'a>(
     daemon: &Name,
 ) -> impl Iterator<Item = &'a Name> + use<'a> {
     state.site.relations.groups_above(daemon).filter(|name| {
-        state.group(name).is_some_and(|group| !group.subscriptions.is_empty() || is_balanced_by_sets(state, group))
+        state.group(name).is_some_and(|group| !group.subscriptions.is_empty() || is_balanced_by_sets(state, name))
     })
 }
 

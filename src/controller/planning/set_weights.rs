@@ -2,16 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::settings::Rebalance;
 use crate::controller::state::ClusterState;
 use crate::util::Name;
 
 /// Returns whether a group is balanced by metric sets. That is possible only if all its producers are samplers.
-pub(in crate::controller) fn is_balanced_by_sets(state: &ClusterState, group: &AggregatorGroup) -> bool {
-    state.settings.rebalance == Rebalance::Sets
-        && group.producers.values().all(|producer| !state.is_aggregator(&producer.daemon))
+pub(in crate::controller) fn is_balanced_by_sets(state: &ClusterState, group: &Name) -> bool {
+    state.settings.rebalance == Rebalance::Sets && state.site.has_only_samplers(group)
 }
 
 /// Returns whether the weights of a daemon's sets are needed: it is a sampler from which an aggregator collects.
@@ -27,7 +25,7 @@ pub(in crate::controller) fn is_weighed(state: &ClusterState, daemon: &Name) -> 
 pub(in crate::controller) fn outdated_samplers(state: &ClusterState, aggregator: &Name) -> BTreeSet<Name> {
     let mut samplers = BTreeSet::new();
     if let Some(group) = state.site.group_of(aggregator)
-        && is_balanced_by_sets(state, group)
+        && state.site.relations.group_of(aggregator).is_some_and(|name| is_balanced_by_sets(state, name))
         && let Some(view) = state.daemons.of(aggregator)
     {
         for (name, seen) in view.producers.iter().filter(|(_, producer)| producer.state().has_sets()) {

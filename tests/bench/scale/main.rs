@@ -7,7 +7,8 @@
 //! maestro share the machine. 10,000 samplers require `ulimit -Hn 13000`.
 //!
 //! With `--virtual`, the daemons run in the same process in virtual time, and only maestro's own code is measured. This
-//! lets a small machine simulate the largest existing system (158,976 nodes).
+//! lets a small machine simulate the largest existing system (158,976 nodes). A second run is balanced by sets, with a
+//! tenth of the samplers down.
 //!
 //! With `--starts 20 --against PROGRAM`, only startup is measured, alternating with the maestro of another release and
 //! the `maestro_ctrl` beside it. `--changes` and `--drains` add further steps to each round. With `--storm`, an aggregator
@@ -30,6 +31,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::Parser;
+use maestro::controller::Rebalance;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::Shape;
@@ -116,7 +118,12 @@ async fn main() -> ExitCode {
     let is_benchmark = std::env::args().any(|argument| argument == "--bench");
     let options = if is_benchmark { Options::parse() } else { Options::for_smoke_test() };
     if options.virtual_time || !is_benchmark {
-        measure_virtually(&options);
+        for (title, rebalance) in
+            [("by producers", Rebalance::default()), ("by sets, a tenth of the samplers down", Rebalance::Sets)]
+        {
+            println!("Balanced {title}");
+            measure_virtually(&options, rebalance);
+        }
     }
     if options.virtual_time {
         return ExitCode::SUCCESS;
@@ -150,13 +157,13 @@ async fn run(options: &Options) {
     print_table(&columns);
 }
 
-fn measure_virtually(options: &Options) {
+fn measure_virtually(options: &Options, rebalance: Rebalance) {
     let mut columns = Vec::new();
     for &samplers in &options.samplers {
         let shape = options.shape(samplers);
         eprintln!("{shape}");
         let mut figures = Measurements::default();
-        virtual_site::measure(&shape, &mut figures);
+        virtual_site::measure(&shape, rebalance, &mut figures);
         columns.push((shape, figures.0));
     }
     print_table(&columns);

@@ -2,6 +2,7 @@
 //!
 //! A sampler simply omits such a set from its directory, so only a comparison of both daemons reveals it.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -30,7 +31,8 @@ impl HiddenSets {
         }
         self.0
             .insert(group.clone(), unlisted.iter().map(|missing| (Arc::clone(&missing.set), missing.since)).collect());
-        unlisted.retain(|missing| now > missing.since + state.report_delay());
+        let report_delay = LazyCell::new(|| state.report_delay());
+        unlisted.retain(|missing| now > missing.since + *report_delay);
         unlisted
     }
 }
