@@ -172,8 +172,11 @@ record! {
         interval: Interval = "interval", "updtr_add interval=";
         /// Delay of each fetch from the start of the interval, at most half of the interval. By default, a `pull`
         /// updater fetches a tenth of the interval after its producers have new samples, and at least 150 ms if that fits.
+        /// An `auto` updater uses the offset only for metric sets without a hint, and by default fetches them with the others.
         /// Type: duration. Default: Automatic.
         offset: Option<Interval> = "offset", "updtr_add offset=";
+        /// Whether maestro has filled `offset` in. Always `false` in the YAML.
+        has_default_offset: bool as External;
         /// Access permissions of the updater in ldmsd.
         /// Type: permissions. Default: 0770 (ldmsd).
         perm: Option<Permission> = "perm", "updtr_add perm=";

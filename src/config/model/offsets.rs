@@ -87,6 +87,7 @@ impl Cluster {
         }
         for updater in self.groups.values_mut().flat_map(|group| &mut group.updaters) {
             if let Some(Ticks { offset_us, interval_us }) = offsets.get(&updater.name) {
+                updater.has_default_offset = true;
                 let earlier_us = if *offset_us > interval_us / 2 { *interval_us } else { 0 };
                 updater.offset = Some(Interval::from_us(offset_us.cast_signed() - earlier_us.cast_signed()));
             }
@@ -178,8 +179,11 @@ impl OffsetPass {
         for (name, group) in groups {
             let daemons = group.producers.values().map(|producer| &producer.daemon);
             let daemons = daemons.chain(relations.daemons_advertising_to(name));
+            let daemons: Vec<&Name> = daemons.collect();
+            let has_samplers =
+                !group.listeners.is_empty() || daemons.iter().any(|daemon| relations.group_of(daemon).is_none());
             let mut samplers = BTreeSet::new();
-            samplers.extend(daemons.flat_map(|daemon| relations.sampler_groups_of(daemon)));
+            samplers.extend(daemons.into_iter().flat_map(|daemon| relations.sampler_groups_of(daemon)));
             let samplers = samplers.into_iter().filter_map(|group| cluster.samplers.get(group));
             let mut below = plugin_ticks(cluster, samplers.flat_map(|group| &group.plugins));
             below.extend(relations.groups_below(name).filter_map(|group| ticks.get(group)).flatten());
@@ -189,6 +193,10 @@ impl OffsetPass {
             let level = Level { count: levels.into(), remaining: u64::from(levels - relations.level_of(name)) + 1 };
             let above = written.remove(name).unwrap_or_default();
             for updater in &group.updaters {
+                if updater.mode == UpdaterMode::Auto && updater.offset.is_none() && has_samplers {
+                    let ticks = choice::for_unhinted_sets(updater, &below, cluster.hint_delay(group));
+                    pass.offsets.extend(ticks.map(|ticks| (updater.name.clone(), ticks)));
+                }
                 let fetches = match updater.mode {
                     UpdaterMode::Pull => pass.schedule_updater(name, updater, &below, &above, level),
                     UpdaterMode::Auto => below.iter().map(|ticks| delayed(*ticks, cluster.hint_delay(group))).collect(),

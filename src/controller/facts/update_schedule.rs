@@ -348,6 +348,7 @@ mod tests {
             mode,
             interval: Interval::from_us(1_000_000),
             offset: Some(Interval::from_us(offset_us)),
+            has_default_offset: false,
             perm: None,
             producers: vec![".*".into()],
             sets: Vec::new(),

@@ -10,7 +10,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands::set_matches;
-use crate::config::model::{ProducerCoverage, Updater};
+use crate::config::model::{ProducerCoverage, Updater, UpdaterMode};
 use crate::desired::change::AppliedEntry;
 use crate::desired::comparison::Difference;
 use crate::desired::config::{DaemonConfig, UpdaterWanted};
@@ -122,11 +122,14 @@ pub(super) fn may_list(wanted: &UpdaterWanted, is_for: ProducerMatcher<'_>, prod
 pub(super) fn differences(config: &DaemonConfig, wanted: &UpdaterWanted, found: &ObservedUpdater) -> Vec<Difference> {
     let wanted_sets = normalize_matches(config, set_matches(wanted).iter().map(|set| (set.field.word(), &set.regex)));
     let found_sets = normalize_matches(config, found.matches.iter().map(|(field, regex)| (field.as_str(), regex)));
+    // Releases up to 0.6.0 gave an `auto` updater no offset. Replacing it only for that could cost hinted sets a sample.
+    let keeps_zero = wanted.mode == UpdaterMode::Auto && wanted.has_default_offset && found.offset_us == Some(0);
+    let offset = wanted.offset.as_ref().filter(|_| !keeps_zero);
     config
         .compare()
         .value("mode", wanted.mode.word(), found.mode.word())
         .time("interval", &wanted.interval, Some(found.interval_us))
-        .time("offset", wanted.offset.as_ref().unwrap_or(&Interval::from_us(0)), found.offset_us)
+        .time("offset", offset.unwrap_or(&Interval::from_us(0)), found.offset_us)
         .list("sets", &wanted_sets, &found_sets)
         .differences
 }

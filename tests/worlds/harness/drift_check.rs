@@ -146,7 +146,9 @@ fn check_updaters(config: &DaemonConfig, producers: &Entries, at: &mut Inspected
             wrong(format!("is there {} times", found.len()));
             continue;
         };
-        let offset = wanted.offset.as_ref().map_or("0".into(), us);
+        let keeps_zero =
+            wanted.mode == UpdaterMode::Auto && wanted.has_default_offset && text_of(entry, "offset") == "0";
+        let offset = wanted.offset.as_ref().filter(|_| !keeps_zero).map_or("0".into(), us);
         let (mode, auto) = match wanted.mode {
             UpdaterMode::Pull => ("Pull", "false"),
             UpdaterMode::Auto => ("Pull", "true"),

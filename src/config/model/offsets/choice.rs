@@ -1,9 +1,10 @@
-//! Chooses the offset of a `pull` updater for which the file has none.
+//! Chooses the offset of an updater for which the file has none.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use super::{LEVEL_DELAY_US, after_us, collision_delay_us, min_delay_us, min_lead_us};
-use crate::config::model::{AggregatorGroup, Cluster, Relations, Ticks, UpdaterMode};
+use super::{LEVEL_DELAY_US, after_us, collision_delay_us, delayed, min_delay_us, min_lead_us};
+use crate::config::model::{AggregatorGroup, Cluster, Relations, Ticks, Updater, UpdaterMode};
 use crate::util::Name;
 use crate::util::time::micros;
 
@@ -52,6 +53,16 @@ pub(super) fn written_downstream<'r>(
         }
     }
     written
+}
+
+/// Returns when an `auto` updater fetches the sets without an update hint, such as those of jobs: with the last hinted
+/// ones. The offsets of the levels downstream then suit both kinds.
+pub(super) fn for_unhinted_sets(updater: &Updater, below: &BTreeSet<Ticks>, hint_delay: Duration) -> Option<Ticks> {
+    let Ticks { interval_us, .. } = Ticks::of(Some(&updater.interval), None)?;
+    let offsets_us = below.iter().map(|source| source.offset_us % interval_us);
+    // An offset in the second half of the interval is a negative one.
+    let latest_us = offsets_us.max_by_key(|offset_us| (*offset_us <= interval_us / 2, *offset_us)).unwrap_or(0);
+    Some(delayed(Ticks { offset_us: latest_us, interval_us }, hint_delay))
 }
 
 fn earlier(ticks: Ticks, by_us: u64) -> Ticks {
