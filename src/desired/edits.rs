@@ -43,6 +43,7 @@ pub(crate) fn edits(
         let found = observed.producers.get(name).map(|found| {
             let mut differences = producers::address_differences(config, wanted, found);
             differences.extend(producers::attribute_differences(config, wanted, found, Default::default()));
+            differences.extend(producers::reconnect_difference(config, wanted, found));
             (differences, true)
         });
         add(Subject::Producer(name.clone()), found);

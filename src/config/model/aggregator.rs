@@ -34,6 +34,13 @@ impl AggregatorGroup {
         !self.producers.is_empty() && self.collected_producers().next().is_none() && self.listeners.is_empty()
     }
 
+    /// Returns the `reconnect` of the producers that have none. The timer of an unconnected producer can delay an updater
+    /// by up to that time ([`crate::ldmsd::operations::ticks`]).
+    pub(crate) fn default_reconnect(&self) -> Interval {
+        let half_us = self.updaters.iter().filter_map(|updater| Some(updater.interval.us()? / 2)).min();
+        Interval::from_us(half_us.unwrap_or(i64::MAX).clamp(MIN_DEFAULT_RECONNECT_US, MAX_DEFAULT_RECONNECT_US))
+    }
+
     /// Returns the names of the producers that are distributed over the group, which are all except the bridges.
     pub fn collected_producers(&self) -> impl Iterator<Item = &Name> {
         self.producers.iter().filter(|(_, producer)| producer.kind != ProducerKind::Bridge).map(|(name, _)| name)
@@ -61,9 +68,10 @@ record! {
         daemon_group: Name as External;
         /// The endpoint over which the daemon is collected.
         endpoint: Name as External;
-        /// Time that an aggregator waits before it retries a lost connection.
-        /// Type: duration. Default: `2s`.
-        reconnect: Interval as Plain(Interval::from_us(DEFAULT_RECONNECT_US)) = "reconnect", "prdcr_add reconnect=";
+        /// Time that an aggregator waits before it retries a lost connection. The default is half of the shortest
+        /// `interval` of the group's updaters, between 500 ms and 2 s. A new value applies when the producer is next unconnected.
+        /// Type: duration. Default: Automatic.
+        reconnect: Interval as Plain(Interval::from_us(MAX_DEFAULT_RECONNECT_US)) = "reconnect", "prdcr_add reconnect=";
         /// With `active`, the aggregator connects to the daemon. With `advertised`, the daemon advertises itself to the
         /// group's `prdcr_listen`. With `passive`, the aggregator waits for the daemon to connect. With `bridge`
         /// (requires LDMS 4.5), every aggregator of the group connects but collects nothing, so that the daemon can
@@ -94,9 +102,10 @@ record! {
     }
 }
 
-/// The default reconnect interval. A restarted sampler is collected again soon, and thousands of unreachable samplers
-/// cost almost nothing.
-const DEFAULT_RECONNECT_US: i64 = 2_000_000;
+/// The longest default reconnect interval, so that a restarted sampler is collected again soon.
+const MAX_DEFAULT_RECONNECT_US: i64 = 2_000_000;
+/// The shortest, because each attempt costs the aggregator CPU time.
+const MIN_DEFAULT_RECONNECT_US: i64 = 500_000;
 
 impl Producer {
     /// Returns the producer that an aggregator has created for a daemon's advertisement.

@@ -1,7 +1,7 @@
 //! `aggregators`: reads groups of daemons, what they collect, and what they subscribe to.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::advertise::{self, Advertisement};
 use super::daemons::Daemons;
@@ -37,10 +37,26 @@ pub(super) fn read_section(
     report: &Report,
 ) -> PendingGroups {
     let pending = PendingGroups::default();
-    let mut reader = AggregatorsReader { daemons, samplers, report, updaters: 0, claimed: BTreeMap::new(), pending };
+    let mut reader = AggregatorsReader {
+        daemons,
+        samplers,
+        report,
+        updaters: 0,
+        claimed: BTreeMap::new(),
+        with_reconnect: BTreeMap::new(),
+        pending,
+    };
     for node in section {
         if let Some(fields) = Fields::of(node, "an aggregators entry", report) {
             reader.read_entry(&fields);
+        }
+    }
+    for (name, group) in &mut reader.pending.groups {
+        let (default, written) = (group.default_reconnect(), reader.with_reconnect.remove(name).unwrap_or_default());
+        for producer in group.producers.values_mut().filter(|producer| producer.reconnect != default) {
+            if !written.contains(&producer.name) {
+                producer.reconnect = default.clone();
+            }
         }
     }
     reader.pending
@@ -103,6 +119,8 @@ struct AggregatorsReader<'a> {
     updaters: usize,
     /// The group of each aggregator, and the position at which the aggregator is listed.
     claimed: BTreeMap<Name, (Name, Position)>,
+    /// The producers of each group for which an entry has `reconnect`.
+    with_reconnect: BTreeMap<Name, HashSet<Name>>,
     pending: PendingGroups,
 }
 
@@ -112,6 +130,7 @@ struct Peers {
     /// The position of `type: advertised`, if the entry has that type.
     advertised: Option<Position>,
     template: Producer,
+    has_reconnect: bool,
     updaters: Vec<Updater>,
 }
 
@@ -155,7 +174,7 @@ impl AggregatorsReader<'_> {
                     let endpoints = self.daemons.resolve_endpoints(&peers.endpoints, self.report);
                     self.pending.advertised.push((name.clone(), position, endpoints));
                 }
-                None => self.add_producers(&mut group, peers),
+                None => self.add_producers(&name, &mut group, peers),
             }
         }
         self.pending.groups.insert(name.clone(), group);
@@ -199,6 +218,7 @@ impl AggregatorsReader<'_> {
             _ => fields.required_names("endpoints"),
         };
         let template = Producer::of(&fields);
+        let has_reconnect = fields.get("reconnect").is_some();
         let is_advertised = fields.text("type").is_some_and(|word| word.eq_ignore_ascii_case(ADVERTISED_TYPE));
         let advertised = is_advertised.then(|| fields.value_position("type"));
         let updaters = updaters::read_all(&fields, &mut self.updaters);
@@ -213,17 +233,21 @@ impl AggregatorsReader<'_> {
             self.report.try_reserve(names.list.len(), size_of::<Producer>() + copied, names.position)
         });
         let template = Producer { updaters: updaters.iter().map(|updater| updater.name.clone()).collect(), ..template };
-        Some(Peers { endpoints: endpoints?, daemons, advertised, template, updaters })
+        Some(Peers { endpoints: endpoints?, daemons, advertised, template, has_reconnect, updaters })
     }
 
-    fn add_producers(&self, group: &mut AggregatorGroup, peers: Peers) {
-        let Peers { endpoints, daemons, template, .. } = peers;
+    fn add_producers(&mut self, group_name: &Name, group: &mut AggregatorGroup, peers: Peers) {
+        let Peers { endpoints, daemons, template, has_reconnect, .. } = peers;
         let owners: Option<BTreeSet<Name>> =
             daemons.map(|daemons| self.daemons.resolve(&daemons, self.report).into_iter().collect());
         let mut foreign = Vec::new();
         let mut own = Vec::new();
         let mut disagreeing = Vec::new();
-        for name in self.daemons.resolve_endpoints(&endpoints, self.report) {
+        let names = self.daemons.resolve_endpoints(&endpoints, self.report);
+        if has_reconnect {
+            self.with_reconnect.entry(group_name.clone()).or_default().extend(names.iter().cloned());
+        }
+        for name in names {
             let Some(daemon) = self.daemons.daemon_of_endpoint(&name) else { continue };
             if owners.as_ref().is_some_and(|owners| !owners.contains(&daemon.name)) {
                 foreign.push(name);
@@ -292,10 +316,10 @@ fn check_reconnect(reconnect: &Interval, updaters: &[Updater], position: Positio
     if us < SHORT_RECONNECT_US {
         let message =
             format!("with `reconnect: {written}`, the aggregator retries each unreachable producer {}", how_often(us));
-        report.warning(position, message, "write `1s`, or remove `reconnect` to use the default");
+        report.warning(position, message, "remove `reconnect` to use the default");
     } else if us > LONG_RECONNECT_US && !updaters.iter().any(is_slow) {
         let message = format!("with `reconnect: {written}`, a restarted producer is not collected for up to {written}");
-        report.warning(position, message, "write `5s`, or remove `reconnect` to use the default; retries are cheap");
+        report.warning(position, message, "remove `reconnect` to use the default; retries are cheap");
     }
 }
 

@@ -70,7 +70,7 @@ pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose<'_>) -> (Op
             super::notes::check(cluster, &report);
         }
         (Purpose::Upgrade(earlier), Some(cluster))
-            if report.has_errors() && without_auth_none(earlier) == without_auth_none(cluster) =>
+            if report.has_errors() && without_changed_defaults(earlier) == without_changed_defaults(cluster) =>
         {
             report.tolerate_new_errors();
         }
@@ -79,14 +79,20 @@ pub(super) fn parse(text: &str, mut report: Report, purpose: Purpose<'_>) -> (Op
     (cluster.filter(|_| !report.has_errors()), report.into_diagnostics())
 }
 
-/// Releases up to 0.3.0 stored an omitted `auth` as `none`.
-fn without_auth_none(cluster: &Cluster) -> Cluster {
+/// Releases up to 0.3.0 stored an omitted `auth` as `none`, and those up to 0.6.0 an omitted `reconnect` as 2 s.
+fn without_changed_defaults(cluster: &Cluster) -> Cluster {
     let mut cluster = cluster.clone();
     let endpoints = cluster.daemons.values_mut().flat_map(|daemon| &mut daemon.endpoints);
     let advertisers = cluster.samplers.values_mut().flat_map(|group| &mut group.advertisers);
     let of_targets = advertisers.flat_map(|advertiser| &mut advertiser.targets).map(|target| &mut target.auth);
     for auth in endpoints.map(|endpoint| &mut endpoint.auth).chain(of_targets) {
         *auth = auth.in_effect().clone();
+    }
+    for group in cluster.groups.values_mut() {
+        let default = group.default_reconnect();
+        for producer in group.producers.values_mut().filter(|producer| producer.reconnect.us() == Some(2_000_000)) {
+            producer.reconnect = default.clone();
+        }
     }
     cluster
 }

@@ -1,5 +1,7 @@
 //! Gives advice about a configuration that works, but could work better.
 
+mod late_timers;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -17,6 +19,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     note_many_connections(cluster, &relations, report);
     note_daemons_without_plugins(cluster, &relations, report);
     note_ignored_offsets(cluster, report);
+    late_timers::check(cluster, &relations, report);
 }
 
 fn note_ignored_offsets(cluster: &Cluster, report: &Report) {

@@ -60,7 +60,7 @@ impl Comparison<'_> {
     }
 }
 
-/// Returns the change that re-creates a group's producer for `daemon` with other options.
+/// Returns the change that gives a group's producer for `daemon` other options. All but `reconnect` re-create it.
 pub(super) fn settings_change(
     site: &IndexedCluster,
     group: &Name,
@@ -70,7 +70,9 @@ pub(super) fn settings_change(
 ) -> Change {
     let options = option_changes(was, is);
     let summary = format!("producer settings change in group {group} ({})", describe_options(&options));
-    let change = Change::new(ChangeKind::ProducerChanged, losses::of_new_connection(site, daemon), &summary);
+    let keeps_connection = !options.is_empty() && options.iter().all(|option| option.name == "reconnect");
+    let loss = if keeps_connection { Loss::Nothing } else { losses::of_new_connection(site, daemon) };
+    let change = Change::new(ChangeKind::ProducerChanged, loss, &summary);
     Change { options, ..change }.in_group(group).stating_loss()
 }
 

@@ -92,12 +92,50 @@ pub enum BlindSpot {
 }
 
 /// Why most of the missed fetches have brought no sample.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MissedFetch {
     /// The previous fetch was outstanding.
     Skipped,
     /// The sample was not there yet.
-    Early,
+    Early {
+        /// The aggregators from which the sets come.
+        upstream: NameSet,
+        has_written_offset: bool,
+    },
+    /// The tick never ran.
+    Omitted,
+}
+
+impl MissedFetch {
+    fn remedy(&self) -> String {
+        const LATE_TIMERS: &str =
+            "ldmsd's timers can be late while nodes are down, and `maestro_ctrl check` shows the edit that avoids that";
+        match self {
+            MissedFetch::Skipped => {
+                "It skips fetches because the previous ones have not finished. Check the speed of its stores, its CPU \
+                 load and the links to its producers. Add aggregators, or choose a longer `interval`."
+                    .to_owned()
+            }
+            MissedFetch::Omitted => format!(
+                "Some ticks of its updaters never run. {LATE_TIMERS}. Otherwise, check its CPU load and the speed of its stores."
+            ),
+            MissedFetch::Early { upstream, has_written_offset } => {
+                let offset = if *has_written_offset {
+                    "Remove the `offset` of its updaters, or make it later. If that does not help, check"
+                } else {
+                    "Check"
+                };
+                let late = if upstream.is_empty() {
+                    String::new()
+                } else {
+                    format!(" The cause may also be on {}: {LATE_TIMERS}.", list(upstream))
+                };
+                format!(
+                    "It fetches before its producers have the new sample. {offset} the clocks and the load of the producers.{late}"
+                )
+            }
+        }
+    }
 }
 
 conditions! {
@@ -112,16 +150,7 @@ conditions! {
         cause: MissedFetch,
     } => {
         let of = if producers.is_empty() { "its samples".to_owned() } else { format!("the samples of {}", list(producers)) };
-        let remedy = match cause {
-            MissedFetch::Skipped => {
-                "It skips fetches because the previous ones have not finished. Check the speed of its stores, its CPU \
-                 load and the links to its producers. Add aggregators, or choose a longer `interval`."
-            }
-            MissedFetch::Early => {
-                "It fetches before its producers have the new sample. Remove the `offset` of its updaters, or make it \
-                 later. If that does not help, check the clocks and the load of the producers."
-            }
-        };
+        let remedy = cause.remedy();
         Condition::warning(format!("{aggregator} is losing about {:.0}% of {of}", (share * 100.0).max(1.0)))
             .advice(format!("The loss begins on {aggregator}, and affects {}. {remedy}", list(samplers)))
             .resolution(format!("{aggregator} no longer misses fetches"))

@@ -91,8 +91,7 @@ impl World {
         all
     }
 
-    /// Returns whether the producer must be re-created because its permissions or reconnect interval differ from the
-    /// configuration.
+    /// Returns whether the producer must be re-created because its permissions differ from the configuration.
     pub(crate) fn has_other_attributes(&mut self, aggregator: &Name, producer: &Name, group: &AggregatorGroup) -> bool {
         let wanted = &group.producers[producer];
         if wanted.is_advertised() {
@@ -103,12 +102,7 @@ impl World {
             is_add && sent.command.get(Attribute::Name) == Some(producer)
         };
         let perm = wanted.perm.map(|perm| perm.to_string());
-        if self.history.commands_since(0).find(adds).is_some_and(|s| s.command.get(Attribute::Perm) != perm.as_deref())
-        {
-            return true;
-        }
-        let wanted_us = wanted.reconnect.us().and_then(|us| u64::try_from(us).ok());
-        self.producers_on(aggregator).get(producer).is_some_and(|found| found.reconnect_us != wanted_us)
+        self.history.commands_since(0).find(adds).is_some_and(|s| s.command.get(Attribute::Perm) != perm.as_deref())
     }
 
     /// Records a failure with the current time.

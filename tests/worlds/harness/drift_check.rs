@@ -102,8 +102,11 @@ fn check_producers(config: &DaemonConfig, shown: &Entries, listed: &BTreeSet<Str
             ("port", wanted.port.to_string()),
             ("transport", wanted.xprt.clone()),
             ("type", "active".into()),
-            ("reconnect_us", us(&wanted.producer.reconnect)),
         ];
+        // A producer keeps its old interval while it does not use it.
+        if text_of(entry, "state") == "DISCONNECTED" {
+            expected.push(("reconnect_us", us(&wanted.producer.reconnect)));
+        }
         // Compare `rail` only if it is configured. Otherwise the daemon or another maestro may have chosen the value.
         expected.extend(wanted.producer.rail.clone().map(|rail| ("rail", rail)));
         for (key, value) in expected {

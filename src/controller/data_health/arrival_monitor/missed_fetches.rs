@@ -18,6 +18,7 @@ use self::ledger::{Gap, Ledger, Misses};
 use self::selection::{JudgedSet, judged_sets};
 use self::trend::Trend;
 use super::comparison::ArrivedSets;
+use crate::config::model::UpdaterMode;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::Reconciler;
 use crate::controller::data_health::MissingSets;
@@ -141,7 +142,7 @@ impl MissedFetches {
                 account.record(&sets, upstream, read_at, now);
             }
             account.forget_idle(now.mono);
-            endings.extend(account.review(group, &name, unseen_until, now).map(Loss::end));
+            endings.extend(account.review(state, group, &name, unseen_until, now).map(Loss::end));
             self.aggregators.insert(name, account);
         }
         endings
@@ -172,7 +173,10 @@ impl Account {
                     && !set.was_disturbed
                     && !(set.follows_boost && known.has_early_fetches(*counts))
             };
-            let known = previous.remove(set.name).filter(is_comparable);
+            let known = previous
+                .remove(set.name)
+                .filter(is_comparable)
+                .map(|ledger| ledger.expecting_each_tick(set.has_each_tick));
             let recorded = known.and_then(|mut ledger| Some((ledger.record(*counts, elapsed, now.mono)?, ledger)));
             let Some((entry, ledger)) = recorded else {
                 self.sets.insert(Arc::clone(set.name), Ledger::new(producer.clone(), set.interval, *counts, now.mono));
@@ -230,7 +234,14 @@ impl Account {
     }
 
     /// Starts or updates the alert. Returns the loss if it has ended.
-    fn review(&mut self, group: &Name, aggregator: &Name, unseen_until: MonoTime, now: Now) -> Option<Loss> {
+    fn review(
+        &mut self,
+        state: &ClusterState,
+        group: &Name,
+        aggregator: &Name,
+        unseen_until: MonoTime,
+        now: Now,
+    ) -> Option<Loss> {
         let lasting = self.producers.iter().filter(|(_, trend)| trend.is_lasting());
         let (producers, trends): (NameSet, Vec<&Trend>) = if self.all.is_lasting() {
             (NameSet::default(), vec![&self.all])
@@ -255,13 +266,14 @@ impl Account {
                 )
             }
         };
+        let cause = main_cause(state, group, aggregator, &producers, lost);
         let missed = SamplesMissed {
             group: group.clone(),
             aggregator: aggregator.clone(),
             producers,
             samplers,
             share: trends.iter().map(|trend| trend.share()).fold(1.0, f64::min),
-            cause: if lost.skipped >= lost.early { MissedFetch::Skipped } else { MissedFetch::Early },
+            cause,
         };
         let condition = Condition { since_ms: Some(gap.from_ms), ..missed.into() };
         self.loss = Some(Loss { alert: MissingSets { condition, sets: Vec::new() }, gap, began_unseen });
@@ -273,6 +285,25 @@ impl Loss {
     fn end(self) -> (ConditionId, ClusterEvent) {
         let condition = self.alert.condition;
         (condition.id(), condition.resolved().with(Some(self.gap)).with_unknown_loss(self.began_unseen))
+    }
+}
+
+/// Explains most of an aggregator's misses from `producers`, or from all its producers if that is empty.
+fn main_cause(state: &ClusterState, group: &Name, aggregator: &Name, producers: &NameSet, lost: Misses) -> MissedFetch {
+    if lost.skipped >= lost.early.max(lost.omitted) {
+        return MissedFetch::Skipped;
+    }
+    if lost.omitted > lost.early {
+        return MissedFetch::Omitted;
+    }
+    let is_affected = |producer: &&Name| {
+        (producers.is_empty() || producers.contains(producer)) && state.daemons.running(aggregator, producer).is_some()
+    };
+    let upstream = state.site.aggregators_below(group).into_iter().flatten().filter(is_affected);
+    let mut updaters = state.group(group).into_iter().flat_map(|group| &group.updaters);
+    MissedFetch::Early {
+        upstream: upstream.filter_map(|producer| state.site.cluster.daemon_behind(group, producer)).cloned().collect(),
+        has_written_offset: updaters.any(|updater| updater.mode == UpdaterMode::Pull && !updater.has_default_offset),
     }
 }
 

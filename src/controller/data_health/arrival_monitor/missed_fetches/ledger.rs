@@ -1,14 +1,15 @@
 //! Turns the fetch counters of one metric set into lost samples.
 //!
-//! A fetch is *missed* if it is skipped, or finds no new sample. It counts as a lost sample only after a later reading has
-//! shown that the set still advances. A set that stands still has other checks, which count its loss.
+//! A fetch is *missed* if it is skipped, finds no new sample, or never runs. It counts as a lost sample only after a
+//! later reading has shown that the set still advances. A set that stands still has other checks, which count its loss.
 
 use std::ops::AddAssign;
 use std::time::Duration;
 
+use crate::agent::LATE_REPLY_AGE;
 use crate::controller::facts::copies::is_late;
 use crate::ldmsd::status::FetchCounts;
-use crate::util::time::times;
+use crate::util::time::{micros, times};
 use crate::util::{MonoTime, Name};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -16,11 +17,13 @@ pub(super) struct Misses {
     pub(super) skipped: u64,
     /// The fetches that came before their sample.
     pub(super) early: u64,
+    /// The ticks that never ran. No counter shows them.
+    pub(super) omitted: u64,
 }
 
 impl Misses {
     pub(super) fn total(self) -> u64 {
-        self.skipped + self.early
+        self.skipped + self.early + self.omitted
     }
 }
 
@@ -28,6 +31,7 @@ impl AddAssign for Misses {
     fn add_assign(&mut self, other: Misses) {
         self.skipped += other.skipped;
         self.early += other.early;
+        self.omitted += other.omitted;
     }
 }
 
@@ -62,11 +66,39 @@ pub(super) struct Ledger {
     unconfirmed: Option<Gap>,
     /// The fetches in the consecutive readings without a new sample.
     stalled: usize,
+    /// The time for which no tick has been counted; `None` unless a tick is due in each interval.
+    uncounted: Option<Duration>,
 }
 
 impl Ledger {
     pub(super) fn new(producer: Name, interval: Duration, counts: FetchCounts, now: MonoTime) -> Ledger {
-        Ledger { producer, interval, counts, since: now, read_at: now, missed_at: None, unconfirmed: None, stalled: 0 }
+        Ledger {
+            producer,
+            interval,
+            counts,
+            since: now,
+            read_at: now,
+            missed_at: None,
+            unconfirmed: None,
+            stalled: 0,
+            uncounted: None,
+        }
+    }
+
+    /// Sets whether the set should be fetched in each interval, so that a missing tick is a miss.
+    pub(super) fn expecting_each_tick(self, is_expected: bool) -> Ledger {
+        Ledger { uncounted: is_expected.then(|| self.uncounted.unwrap_or_default()), ..self }
+    }
+
+    /// Returns how many ticks are missing, if `counted` have run in `elapsed`.
+    fn count_omitted(&mut self, counted: u64, elapsed: Duration) -> u64 {
+        let Some(uncounted) = &mut self.uncounted else { return 0 };
+        let (interval_us, margin_us) = (micros(self.interval), micros(self.interval.max(LATE_REPLY_AGE)));
+        let uncounted_us = micros(*uncounted + elapsed).saturating_sub(counted * interval_us);
+        // The latest tick may still run, and a reading may be late.
+        let omitted = uncounted_us.saturating_sub(margin_us) / interval_us;
+        *uncounted = Duration::from_micros(uncounted_us - omitted * interval_us);
+        omitted
     }
 
     /// Returns whether `counts` show fetches without a new sample since the previous reading.
@@ -87,7 +119,9 @@ impl Ledger {
         let after = std::mem::replace(&mut self.read_at, now);
         self.counts = counts;
 
-        let mut misses = Misses { skipped: skipped.into(), early: oversampled.into() };
+        let omitted = self.count_omitted(due, elapsed);
+        let due = due + omitted;
+        let mut misses = Misses { skipped: skipped.into(), early: oversampled.into(), omitted };
         if misses.total() > 0 {
             self.missed_at = Some(now);
         }
@@ -126,7 +160,8 @@ mod tests {
 
     /// Returns the confirmed misses of a set at 1 s, from readings of completed and skipped fetches that are 5 s apart.
     fn lost(readings: &[(u32, u32)]) -> Option<u64> {
-        let mut ledger = Ledger::new(name("s-1-ep"), Duration::from_secs(1), FetchCounts::default(), at(0).mono);
+        let mut ledger = Ledger::new(name("s-1-ep"), Duration::from_secs(1), FetchCounts::default(), at(0).mono)
+            .expecting_each_tick(true);
         let entries = (1..).zip(readings).map(|(number, &(completed, skipped))| {
             let counts = FetchCounts { completed, skipped, oversampled: 0 };
             let entry = ledger.record(counts, Duration::from_secs(5), at(5 * number).mono)?;
@@ -139,6 +174,12 @@ mod tests {
     fn misses_count_once_the_set_has_advanced_again() {
         assert_eq!(lost(&[(3, 2)]), Some(0));
         assert_eq!(lost(&[(3, 2), (7, 3), (12, 3)]), Some(3));
+    }
+
+    #[test]
+    fn ticks_that_never_ran_are_lost_and_a_late_one_is_not() {
+        assert_eq!(lost(&[(4, 0), (10, 0), (14, 0), (20, 0), (25, 0)]), Some(0));
+        assert_eq!(lost(&[(4, 0), (8, 0), (11, 0), (16, 0)]), Some(3), "the fourth may still run");
     }
 
     #[test]

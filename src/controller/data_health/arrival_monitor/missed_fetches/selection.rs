@@ -20,6 +20,8 @@ pub(super) struct JudgedSet<'a> {
     pub(super) interval: Duration,
     /// Whether the set comes directly from a plugin that is known to sample at each of its ticks.
     pub(super) is_periodic: bool,
+    /// Whether the updater should fetch the set in each interval. An `auto` updater may follow a slower hint, or none.
+    pub(super) has_each_tick: bool,
     /// Whether maestro has done something since the previous reading that raises the counters without a loss.
     pub(super) was_disturbed: bool,
     /// Whether a regular fetch may have found a sample that a temporary updater had already fetched.
@@ -65,8 +67,12 @@ pub(super) fn judged_sets<'a>(
             UpdaterMode::Push | UpdaterMode::OnChange => false,
         };
         let plugin = report.plugin.as_ref().and_then(|instance| plugin_of(state, sampler, instance));
-        let is_periodic =
-            source == sampler && plugin.is_some_and(|plugin| plugin.library().expectation() == Expectation::Periodic);
+        let is_sampled_periodically =
+            plugin.is_some_and(|plugin| plugin.library().expectation() == Expectation::Periodic);
+        let is_periodic = source == sampler && is_sampled_periodically;
+        let timing = || state.timing(group, name, daemon.copies().newest(name)?);
+        let has_each_tick = updater.mode == UpdaterMode::Pull
+            || (is_sampled_periodically && timing().is_some_and(|timing| timing.interval == interval));
         let is_recent = |time: MonoTime| time + interval >= previous_reading;
         let boosted_until = daemon.view().producers.get(&counted.producer)?.boosted_until;
         let follows_boost = boosted_until.is_some_and(is_recent);
@@ -76,7 +82,16 @@ pub(super) fn judged_sets<'a>(
         (is_due_at_each_fetch
             && plugin.is_none_or(|plugin| plugin.buffered_samples() == 1)
             && !state.is_drained_sampler(sampler))
-        .then_some(JudgedSet { name, counted, sampler, interval, is_periodic, was_disturbed, follows_boost })
+        .then_some(JudgedSet {
+            name,
+            counted,
+            sampler,
+            interval,
+            is_periodic,
+            has_each_tick,
+            was_disturbed,
+            follows_boost,
+        })
     };
     let selected_once = |set: &&CountedSet| selections[&*set.instance] == 1 && !with_set_groups.contains(&set.producer);
     stats.0.iter().filter(selected_once).filter_map(judge).collect()
