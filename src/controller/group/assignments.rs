@@ -39,7 +39,7 @@ pub(super) fn build(
         add_standbys(&mut assignments, state);
     }
     stop_disconnected(&mut assignments, context);
-    for (aggregator, retired) in retirement::retired_producers(state, roster, previous, context) {
+    for (aggregator, retired) in retirement::retired_producers(state, roster, previous, context, placed_at, outcome) {
         assignments.entry(aggregator.clone()).or_default().retired = retired;
     }
     assignments

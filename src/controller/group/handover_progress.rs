@@ -217,7 +217,7 @@ fn sets_per_tick(context: PlanContext<'_>) -> usize {
     up.filter_map(|name| context.views.observed(name)).map(offered_sets).max().unwrap_or(0)
 }
 
-fn handover_timeout(context: PlanContext<'_>) -> Duration {
+pub(super) fn handover_timeout(context: PlanContext<'_>) -> Duration {
     move_timeout(context.schedule.handover_interval(context.name), HANDOVER_TIMEOUT)
 }
 

@@ -66,6 +66,10 @@ impl Holds {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_origin.is_empty()
+    }
+
     /// Returns the most lasting reason for which producers stay on an aggregator.
     pub(super) fn on(&self, aggregator: &Name) -> Option<Hold> {
         self.by_origin.get(aggregator)?.first().copied()

@@ -90,7 +90,8 @@ impl Readiness {
     }
 }
 
-/// Returns whether no producer is moving or about to move, and the aggregators that are up match their desired state.
+/// Returns whether no producer is moving or about to move, and the aggregators that maestro can change match their
+/// desired state.
 fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContext<'_>) -> bool {
     let awaits_connection = |aggregator: &Name| {
         context.views.is_up(aggregator)
@@ -111,6 +112,7 @@ fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContex
         && !state.returned.iter().any(awaits_connection)
         && context
             .up()
+            .filter(|(aggregator, view)| view.contact.answers() && !context.drains.is_paused(aggregator))
             .all(|(aggregator, view)| view.in_sync && eligibility.is_schedulable(aggregator, context.now.mono))
 }
 

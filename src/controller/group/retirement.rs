@@ -7,14 +7,19 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::advertised::{Roster, absent_daemons};
 use super::state::GroupState;
 use crate::controller::facts::view::ProducerView;
-use crate::controller::group::plan::PlanContext;
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::{AdvertiserHosts, Assignment};
 use crate::ldmsd::observation::ObservedProducer;
-use crate::util::Name;
+use crate::util::{MonoTime, Name};
+
+/// For this long after the first plan, an absent daemon that maestro does not manage may have been renamed. After that, it
+/// counts as off.
+const UNMANAGED_RENAME_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the producers that each aggregator must stop.
 pub(super) fn retired_producers<'a>(
@@ -22,9 +27,16 @@ pub(super) fn retired_producers<'a>(
     roster: &Roster,
     previous: &BTreeMap<Name, Arc<Assignment>>,
     context: PlanContext<'a>,
+    placed_at: MonoTime,
+    outcome: &mut PlanOutcome,
 ) -> Vec<(&'a Name, BTreeSet<Name>)> {
     // A daemon that was renamed while no maestro ran is absent until its producer is identified again.
-    let may_be_renamed = LazyCell::new(|| absent_daemons(context).any(|daemon| context.views.may_be_up(daemon)));
+    let may_be_renamed = LazyCell::new(|| {
+        let deadline = Some(placed_at + UNMANAGED_RENAME_TIMEOUT).filter(|deadline| context.now.mono < *deadline);
+        outcome.requeue_by(deadline);
+        absent_daemons(context)
+            .any(|daemon| context.views.of(daemon).map_or(deadline.is_some(), |view| view.contact.is_up()))
+    });
     let advertisers = LazyCell::new(|| AdvertiserHosts::of(context.site, context.name));
     let mut retired = Vec::new();
     for (aggregator, view) in context.up() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use super::state::Moves;
-use super::{GroupPlanner, balancer, uncollected};
+use super::{GroupPlanner, balancer, blockers, uncollected};
 use crate::config::model::Exemption;
 use crate::controller::facts::contact::{Health, Suspect};
 use crate::controller::facts::drains::DrainCause;
@@ -55,6 +55,7 @@ impl GroupPlanner {
             disconnected: names(|each| each.is_disconnected),
             lacking_policies: names(|each| each.lacks_policies),
             awaited_pauses: self.state.holds.awaited_pauses().clone(),
+            blocked_by: blockers::of(&self.state, context),
             collected_twice: self.collected_twice(context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),

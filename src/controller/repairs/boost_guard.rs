@@ -37,7 +37,13 @@ pub(in crate::controller) fn filter(state: &ClusterState, daemon: &Name, changes
             state.daemons.boosts(aggregator).is_some_and(|boosts| boosts.may_fetch(boost, &sets))
         };
         let delay = if matches!(change.subject, Subject::Plugin(_)) { PLUGIN_POLL_INTERVAL } else { POLL_INTERVAL };
-        (!sets.is_empty() && boosts.iter().any(fetches)).then(|| Wait::new(Reason::Boost, Span::Long, now + delay))
+        let (store, _) = boosts.iter().find(|boost| !sets.is_empty() && fetches(boost))?;
+        let reason = if state.daemons.contact(store).answers() {
+            Reason::Boost
+        } else {
+            Reason::UnreachableStore((*store).clone())
+        };
+        Some(Wait::new(reason, Span::Long, now + delay))
     });
 }
 

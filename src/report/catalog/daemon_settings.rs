@@ -327,6 +327,19 @@ conditions! {
             .affecting(daemons)
     }
 
+    /// A change would delete metric sets that a temporary updater fetches, on a store that maestro cannot reach.
+    SET_DELETION_DEFERRED = SetDeletionAwaitsStore { daemons: NameSet, stores: NameSet } => {
+        let stores = list(stores);
+        Condition::advisory(format!("changes on {} are waiting for {stores} to respond", list(daemons)))
+            .advice(format!(
+                "They delete metric sets, which could crash a store of the development branch while it runs a temporary \
+                 updater. Restore the connection from maestro to {stores}."
+            ))
+            .resolution("the changes no longer wait for a store")
+            .affecting(daemons)
+            .object("store")
+    }
+
     /// An option that ldmsd reads only at startup differs from the configuration.
     OPTION_NEEDS_RESTART = OptionNeedsRestart {
         daemons: NameSet,

@@ -265,6 +265,15 @@ conditions! {
             .object(group)
     }
 
+    /// Moves in a group are waiting for aggregators that do not do their part.
+    HANDOVER_WAITING = HandoversBlocked { group: Name, aggregators: NameSet } => {
+        let names = list(aggregators);
+        Condition::new(Impact::Routine, format!("handovers in {group} are waiting for {names}"))
+            .advice(format!("The producers stay where they are. Check {names} for a pause, a lost connection or a rejected command."))
+            .in_group(group)
+            .object(format!("{group} blocked"))
+    }
+
     /// Paused aggregators still run producers that others have taken over, but nothing is stored twice.
     HANDOVER_WAITING = StopsAwaitResume { group: Name, paused: NameSet, producers: NameSet } => {
         Condition::new(Impact::Routine, still_running(paused, producers))

@@ -41,6 +41,9 @@ pub struct Group {
     /// The paused downstream aggregators for which handovers in the group are waiting.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub awaited_pauses: NameSet,
+    /// The other aggregators for which moves in the group are waiting, without a time limit.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub blocked_by: NameSet,
     /// The producers that both their aggregator and a paused one are collecting.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub collected_twice: NameSet,

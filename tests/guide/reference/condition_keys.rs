@@ -104,6 +104,10 @@ impl Examples {
         );
         self.add(DaemonPaused { daemons: nodes(), since_ms: 7, terms: terms(), now_ms }, "2 daemons are paused 7");
         self.add(SpareAggregatorPaused { group: group(), paused: only("agg-1") }, "no spare agg-[1-3]");
+        self.add(
+            HandoversBlocked { group: group(), aggregators: only("top") },
+            "found HANDOVER_WAITING agg-[1-3] blocked",
+        );
         self.add(HandoversAwaitResume { group: group(), paused: only("top") }, "handovers wait agg-[1-3]");
         self.add(
             StopsAwaitResume { group: group(), paused: only("agg-1"), producers: nodes() },
@@ -239,6 +243,7 @@ impl Examples {
             "found REMOVAL_NEEDS_RESTART setting banner",
         );
         self.add(ReloadNeedsCheckpoint { daemons: nodes(), plugins: only("jobinfo") }, "found RELOAD_NEEDS_CHECKPOINT");
+        self.add(SetDeletionAwaitsStore { daemons: nodes(), stores: only("top") }, "found SET_DELETION_DEFERRED store");
         self.add(
             SetDeletionDeferred { daemons: nodes() },
             "found plugins go on as they were configured before on n[1-2]",
@@ -312,7 +317,12 @@ impl Examples {
             },
             "found NOT_VERIFIED storage policy mem",
         );
-        for (producers, cause) in [(NameSet::default(), MissedFetch::Skipped), (only("n1-ep"), MissedFetch::Early)] {
+        for (producers, cause) in [
+            (NameSet::default(), MissedFetch::Skipped),
+            (only("n1-ep"), MissedFetch::Early { upstream: NameSet::default(), has_written_offset: true }),
+            (NameSet::default(), MissedFetch::Early { upstream: only("agg-0"), has_written_offset: false }),
+            (NameSet::default(), MissedFetch::Omitted),
+        ] {
             self.add(
                 SamplesMissed {
                     group: group(),

@@ -142,6 +142,7 @@ fn group() -> Group {
         disconnected: names(),
         lacking_policies: names(),
         awaited_pauses: names(),
+        blocked_by: names(),
         collected_twice: names(),
         ages: vec![AgeBucket { age_s: 1, producers: names() }],
         stores: names(),

@@ -33,6 +33,8 @@ pub(super) enum Awaited {
     Policies(Name),
     /// The handover waits for these paused downstream aggregators.
     Resume(NameSet),
+    /// The handover waits for these aggregators, without a time limit.
+    Blockers(NameSet),
     Producers {
         aggregator: Name,
         count: usize,
@@ -57,6 +59,9 @@ impl fmt::Display for Awaited {
                 are(paused.len()),
                 shell_argument(paused)
             ),
+            Awaited::Blockers(names) => {
+                write!(f, "the handover is waiting for {}. Run `maestro_ctrl status` to see why", names.folded())
+            }
             Awaited::Producers { aggregator, count } => {
                 write!(f, "waiting for {} to return to {aggregator}", pluralize(*count, "producer"))
             }
@@ -139,9 +144,12 @@ pub(super) fn pending_handover(
         match drained.left {
             0 => {}
             _ if !group.awaited_pauses.is_empty() => return Some(Awaited::Resume(group.awaited_pauses.clone())),
+            _ if !group.blocked_by.is_empty() => {
+                left.push(format!("{still}, waiting for {}", group.blocked_by.folded()));
+            }
             _ if group.aggregators.iter().any(can_take_over) => left.push(match drained.waits_for {
                 Some(hold) => format!("{still}, waiting for {}", hold.describe()),
-                None => still,
+                None => format!("{still}: {}", found.map(|(_, found)| found.producers.excerpt()).unwrap_or_default()),
             }),
             _ => left.push(format!("{still}, and no other aggregator of group {} can take over", group.name)),
         }
@@ -171,7 +179,7 @@ pub(super) fn pending_return(
         if group.lacking_policies.contains(name) {
             return Ok(Some(Awaited::Policies(name.clone())));
         }
-        if aggregator.producers.is_empty() && group.disconnected.contains(name) {
+        if aggregator.producers.is_empty() && group.disconnected.contains(name) && group.blocked_by.is_empty() {
             return Ok(Some(Awaited::Downstream(name.clone())));
         }
         let placed = situation.producers.iter().zip(&situation.units);
@@ -184,6 +192,9 @@ pub(super) fn pending_return(
         let missing = awaited.len() + coming.sum::<usize>();
         if missing > 0 && !group.awaited_pauses.is_empty() {
             return Ok(Some(Awaited::Resume(group.awaited_pauses.clone())));
+        }
+        if missing > 0 && !group.blocked_by.is_empty() {
+            return Ok(Some(Awaited::Blockers(group.blocked_by.clone())));
         }
         if missing > 0 {
             return Ok(Some(Awaited::Producers { aggregator: name.clone(), count: missing }));

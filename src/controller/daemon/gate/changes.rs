@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, Subject};
-use crate::report::catalog::daemon_settings::SetDeletionDeferred;
+use crate::report::catalog::daemon_settings::{SetDeletionAwaitsStore, SetDeletionDeferred};
 use crate::util::MonoTime;
 
 /// The needed changes in order, each with the first reason for which it waits.
@@ -94,8 +94,14 @@ impl Release {
 
     /// Returns the finding for a wait that only the operator can end.
     pub(in crate::controller) fn finding(&self) -> Option<Finding> {
-        self.waits_for(&Reason::RemoteCollectors)
-            .then(|| Finding::new(|all| SetDeletionDeferred { daemons: all.places }))
+        self.waiting.iter().find_map(|(_, wait)| match &wait.reason {
+            Reason::RemoteCollectors => Some(Finding::new(|all| SetDeletionDeferred { daemons: all.places })),
+            Reason::UnreachableStore(store) => {
+                let finding = Finding::new(|all| SetDeletionAwaitsStore { daemons: all.places, stores: all.objects });
+                Some(finding.with_objects([store.clone()].into_iter().collect()))
+            }
+            _ => None,
+        })
     }
 
     pub(in crate::controller) fn waits_for(&self, reason: &Reason) -> bool {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::desired::Subject;
-use crate::util::MonoTime;
+use crate::util::{MonoTime, Name};
 
 /// The reason why a change is not sent yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +25,8 @@ pub(in crate::controller) enum Reason {
     EndOfUpdates,
     /// A temporary updater downstream fetches the sets that the change deletes.
     Boost,
+    /// As above, but maestro cannot reach this store to remove the updater.
+    UnreachableStore(Name),
     /// A downstream aggregator may have looked the sets up on two paths, and cannot be disconnected yet.
     LookupRace,
     /// Another writer keeps reverting maestro's changes.
@@ -54,6 +56,7 @@ impl fmt::Display for Reason {
             Reason::WriterConflict => "the end of the backoff from another writer",
             Reason::Disconnection => "the downstream aggregators to disconnect",
             Reason::RemoteCollectors => "aggregators of another maestro instance to disconnect",
+            Reason::UnreachableStore(store) => return write!(f, "{store} to respond"),
             Reason::Change(subject) => return write!(f, "another change ({subject})"),
         })
     }

@@ -136,7 +136,10 @@ impl PendingHandover<'_> {
         if now >= self.deadline() && !is_split(self.context.group, &self.key.producer) {
             Step::Abandon
         } else {
-            Step::wait(Hold::NewOwner, self.deadline().max(now + Duration::from_micros(1)))
+            Step::wait(
+                Hold::NewOwner,
+                if now < self.deadline() { self.deadline() } else { now + MAX_OBSERVATION_DELAY },
+            )
         }
     }
 

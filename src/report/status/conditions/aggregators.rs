@@ -8,7 +8,7 @@ use crate::report::StatusReason;
 use crate::report::catalog::collection::HandoverInProgress;
 use crate::report::catalog::daemons::{
     AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
-    Failover, HandoversAwaitResume, SpareAggregatorPaused, StopsAwaitResume, StoredTwice,
+    Failover, HandoversAwaitResume, HandoversBlocked, SpareAggregatorPaused, StopsAwaitResume, StoredTwice,
 };
 use crate::report::status::exempted::terms_as_sentences;
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
@@ -83,6 +83,9 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     }
     conditions.extend(spare_paused(group, status));
     conditions.extend(leftovers_on_paused(group, status));
+    if !group.blocked_by.is_empty() {
+        conditions.push(HandoversBlocked { group: group.name.clone(), aggregators: group.blocked_by.clone() }.into());
+    }
     if !group.awaited_pauses.is_empty() {
         conditions
             .push(HandoversAwaitResume { group: group.name.clone(), paused: group.awaited_pauses.clone() }.into());
