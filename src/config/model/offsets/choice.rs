@@ -103,10 +103,14 @@ fn offset_after_sources(below: &BTreeSet<Ticks>, interval_us: u64, level: Level)
     let gap_us = level.gap_us(interval_us);
     let min_gap_us = LEVEL_DELAY_US.min(gap_us);
     let ticks = |offset_us| Ticks { offset_us, interval_us };
+    let alike = below.iter().filter(|source| source.interval_us == interval_us && source.offset_us < max_us);
+    let last_alike_us = alike.map(|source| source.offset_us).max();
     let after_sources = |levels: u64| {
         below.iter().rev().filter_map(move |source| {
             let source_us = source.offset_us % interval_us;
-            Some(source_us + gap_us.min(max_us.checked_sub(source_us)? / levels))
+            let offset_us = source_us + gap_us.min(max_us.checked_sub(source_us)? / levels);
+            // A slower source must not put this level ahead of its own sources, and so a whole interval behind.
+            (source.interval_us <= interval_us || Some(offset_us) > last_alike_us).then_some(offset_us)
         })
     };
     let is_clear =
