@@ -52,7 +52,7 @@ aggregators:
   - daemons: *first-level
     peers:
       - endpoints: *sampler-endpoints
-        reconnect: 1s                # Time between connection attempts
+        reconnect: 500ms             # Time between connection attempts. At most half of the interval
         type: active                 # The aggregator connects to the producer.
         updaters:
           - mode: pull               # pull, auto (use each metric set's own interval), push or onchange
@@ -65,7 +65,7 @@ aggregators:
   - daemons: *second-level
     peers:
       - endpoints: *first-level-endpoints
-        reconnect: 1s
+        reconnect: 500ms
         type: active
         updaters:
           - mode: pull

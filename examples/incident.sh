@@ -35,9 +35,9 @@ daemons:
     endpoints: [ { names: store-1-10201, ports: 10201, maestro_comm: true } ]
 aggregators:
   - daemons: *aggregators
-    peers: [ { endpoints: *node-endpoints, reconnect: 5s, updaters: [ { interval: 5s, offset: 500ms } ] } ]
+    peers: [ { endpoints: *node-endpoints, updaters: [ { interval: 5s, offset: 500ms } ] } ]
   - daemons: *store
-    peers: [ { endpoints: *aggregator-endpoints, reconnect: 5s, updaters: [ { interval: 5s, offset: 1500ms } ] } ]
+    peers: [ { endpoints: *aggregator-endpoints, updaters: [ { interval: 5s, offset: 1500ms } ] } ]
 samplers:
   - { daemons: *nodes, plugins: [ meminfo ] }
 plugins:
