@@ -175,3 +175,21 @@ fn failover_that_no_aggregator_can_complete_is_reported_once() {
     assert_eq!(world.verdict().0, Verdict::Critical);
     world.assert_converges();
 }
+
+#[test]
+fn return_that_cannot_begin_names_the_aggregator_that_blocks_it() {
+    use_variants(&[Variant::Peers]);
+    for blocker in ["agg-2", "mid-1"] {
+        let mut world = settled(Shape { aggregators: 2, levels: 3, interval_us: 5 * SECOND_US, ..SHAPE }, &[]);
+        world.kill(&name("agg-1"));
+        world.run_for(20 * SECOND_US);
+        world.cut(&name(blocker), false);
+        world.run_for(20 * SECOND_US);
+        world.restart(&name("agg-1"));
+        world.run_for(100 * SECOND_US);
+        let conditions = world.conditions_beside_bystanders();
+        let expected = format!("handovers in agg-[1-2] are waiting for {blocker}");
+        assert!(conditions.iter().any(|condition| condition.what == expected), "{conditions:#?}");
+        world.assert_converges();
+    }
+}

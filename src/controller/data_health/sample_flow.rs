@@ -234,13 +234,16 @@ mod tests {
             });
             let collected = Collected { sets: sets.collect(), ..Collected::default() };
             let progress = copies.record(collected, now.mono).remove(&producer).unwrap();
-            let watched: Vec<WatchedSet<'_>> = copies
-                .watched(&producer)
-                .map(|(_, copy)| WatchedSet { copy, arrival_interval: Some(SECOND), idle_time: Duration::ZERO })
-                .collect();
-            flow = next_flow(flow, &progress, &watched, Some(SECOND), copies.polled_at, now);
+            let watched: Vec<WatchedSet<'_>> =
+                copies.watched(&producer).map(|(_, copy)| fetched_every(copy, SECOND)).collect();
+            flow = next_flow(flow, &progress, &watched, copies.polled_at, now);
         }
         flow
+    }
+
+    fn fetched_every(copy: &SetCopy, interval: Duration) -> WatchedSet<'_> {
+        let timing = Some(SetTiming { interval, at_most: interval });
+        WatchedSet { copy, timing, fetch_interval: Some(interval), may_be_behind: true }
     }
 
     #[test]
@@ -263,10 +266,10 @@ mod tests {
     fn rarely_fetched_set_does_not_hide_that_another_set_hangs() {
         let slow = SetCopy::default();
         let fast = SetCopy { pending_polls: 3, ..SetCopy::default() };
-        let stuck_polls = |idle_time| {
-            let watched = [(&slow, idle_time), (&fast, SECOND)];
-            let watched = watched.map(|(copy, idle_time)| WatchedSet { copy, arrival_interval: None, idle_time });
-            next_flow(Flow::default(), &ProducerProgress::default(), &watched, Some(SECOND), None, at(2)).stuck_polls
+        let stuck_polls = |interval| {
+            let watched = [(&slow, interval), (&fast, SECOND)];
+            let watched = watched.map(|(copy, interval)| fetched_every(copy, interval));
+            next_flow(Flow::default(), &ProducerProgress::default(), &watched, None, at(2)).stuck_polls
         };
         assert_eq!(stuck_polls(5 * SECOND), 3);
         assert_eq!(stuck_polls(SECOND), 0);

@@ -17,6 +17,7 @@ fn part(producers: &[&str], sets: Option<&[&str]>) -> UpdaterWanted {
             mode: UpdaterMode::Pull,
             interval: Interval::from_us(1_000_000),
             offset: None,
+            has_default_offset: false,
             perm: None,
             producers: vec!["^node-.*$".into()],
             sets: Vec::new(),

@@ -1,5 +1,6 @@
 //! Drains and failures cost a busy cluster no more than the table in failover.md says.
 
+use crate::harness::bystanders::Bystander;
 use crate::harness::clusters::Layout;
 use crate::harness::costs::draw_costs;
 use crate::harness::faults::FaultKind;
@@ -15,8 +16,9 @@ fn draw(seed: u64) -> Timeline {
     let mut dice = Dice::new(seed);
     let interval_us = dice.pick(&[10, 20, 60]) * SECOND_US;
     let shape = Shape { interval_us, levels: dice.pick(&[1, 2, 2]), tops: 2, ..SHAPE };
-    let mut timeline = Draft::new(seed, VERSIONS[seed as usize % 3], Layout::Shape(shape)).timeline;
-    timeline.costs = draw_costs(&mut dice, shape);
+    let mut timeline = Draft::new(seed, VERSIONS[seed as usize % 3], Layout::Shape(shape)).timeline.among_bystanders();
+    let has_slow_plugin = timeline.bystanders.iter().any(|each| matches!(each, Bystander::SlowPlugin { .. }));
+    timeline.costs = draw_costs(&mut dice, shape, shape.nodes * (1 + usize::from(has_slow_plugin)));
     let at_us = 30 * SECOND_US + 4 * interval_us + dice.roll(0..interval_us);
     let until_us = at_us + 5 * interval_us + dice.roll(0..interval_us);
     let fault = dice.pick(&[FaultKind::Drained, FaultKind::Drained, FaultKind::Dead, FaultKind::Hanging]);
@@ -28,5 +30,5 @@ fn draw(seed: u64) -> Timeline {
 #[test]
 pub(crate) fn random_moves_in_a_busy_cluster_keep_the_loss_table() {
     use_variants(&[Variant::Sets, Variant::Peers, Variant::Advertise, Variant::Aliased]);
-    run_random_worlds(24, |seed| draw(seed).among_bystanders(), judge_timeline);
+    run_random_worlds(24, draw, judge_timeline);
 }

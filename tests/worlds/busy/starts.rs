@@ -68,7 +68,7 @@ fn draw(seed: u64) -> Start {
     // variants.
     let origins = [Origin::KilledMaestro, Origin::KilledLeader, Origin::GeneratedFiles, Origin::EarlierFiles];
     let origin = dice.pick(if variant == Variant::Peers { &origins[1..] } else { &origins[..2] });
-    let mut costs = draw_costs(&mut dice, shape);
+    let mut costs = draw_costs(&mut dice, shape, shape.nodes);
     if origin == Origin::EarlierFiles {
         // With these offsets, a level has only 150 ms.
         costs.values_mut().for_each(|costs| costs.fetch_us = costs.fetch_us.min(10 * MS_US));

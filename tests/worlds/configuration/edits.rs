@@ -13,7 +13,7 @@ use crate::harness::variants::{Variant, as_written, not_in, use_variants, use_ve
 use crate::harness::world::{SECOND_US, World};
 
 #[test]
-fn reconnect_or_quota_change_re_creates_only_that_producer() {
+fn quota_change_re_creates_only_that_producer() {
     use_variants(&[Variant::Sets]);
     use_versions(&[LdmsVersion::Main]);
     not_in(&Variant::ADVERTISING, "it changes attributes that an advertised producer does not have");
@@ -57,7 +57,7 @@ fn undeletable_producer_keeps_running_unchanged() {
     world.run_for(20 * SECOND_US);
     let mut cluster = (*world.cluster).clone();
     let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
-    group.producers.get_mut(&changed).unwrap().reconnect = Interval::from_us(3_000_000);
+    group.producers.get_mut(&changed).unwrap().quota = Some("1M".into());
     let begin_us = world.now_us();
     world.configure(cluster);
     world.run_for(60 * SECOND_US);
@@ -180,4 +180,39 @@ fn changed_value_of_any_updater_key_reaches_the_running_updater() {
             .collect();
         assert!(to_running.iter().any(|command| command.contains(expected)), "{key}: {to_running:?}");
     }
+}
+
+#[test]
+fn new_reconnect_applies_when_a_producer_is_next_unconnected() {
+    use_versions(&[LdmsVersion::V45]);
+    as_written("an advertised producer has no `reconnect`");
+    let mut world = converged_world(1, read(TREE));
+    let begin_us = world.now_us();
+    world.configure(read(&TREE.replace("reconnect: 1s, ", "")));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
+
+    world.kill(&name("node-1"));
+    world.run_for(10 * SECOND_US);
+    let found = world.producers_on(&name("agg-1"));
+    assert_eq!(
+        ["node-1-ep", "node-2-ep"].map(|each| found[&name(each)].reconnect_us),
+        [Some(500_000), Some(1_000_000)]
+    );
+    assert_eq!(world.sent_since(begin_us).len(), 2, "one stop and one start");
+    world.assert_converges();
+}
+
+#[test]
+fn running_auto_updater_gets_the_default_offset_only_when_it_is_re_created() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
+    let mut world = converged_world(1, read(&TREE.replace("offset: 200ms", "mode: auto, offset: 0s")));
+    world.configure(read(&TREE.replace("offset: 200ms", "mode: auto")));
+    world.kill(&name("agg-2"));
+    world.restart(&name("agg-2"));
+    world.run_for(40 * SECOND_US);
+    let offsets = ["agg-1", "agg-2"].map(|each| world.updaters_on(&name(each)).into_values().next().unwrap().offset_us);
+    assert_eq!(offsets, [Some(0), Some(100_000)]);
+    world.assert_converges();
 }

@@ -143,7 +143,9 @@ fn producer_changes_cause_the_predicted_loss() {
     // With shares, updaters name their producers, and keep fetching until these are stopped. That saves a sample.
     let lost = if Variant::choose(SEED) == Variant::Sets { 3 } else { 4 };
     let slower = [("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", reconnect: 2s")];
-    assert_eq!(assert_predicted_loss(YAML, &slower, true).lost, lost);
+    assert_eq!(assert_predicted_loss(YAML, &slower, true).lost, 0);
+    let restricted = [("node-[1-6]-ep\", reconnect: 1s", "node-[1-6]-ep\", perm: '0750', reconnect: 1s")];
+    assert_eq!(assert_predicted_loss(YAML, &restricted, true).lost, lost);
     assert_predicted_loss(YAML, &[("node-[1-6]-ep", "sampler-[1-6]")], true);
     assert_predicted_loss(
         YAML,

@@ -197,6 +197,16 @@ impl World {
         }
     }
 
+    /// Returns whether a producer is a broken bystander, or an aggregator that has been given no other producers.
+    pub(super) fn has_only_broken_sources(&mut self, producer: &Name) -> bool {
+        if is_broken(producer) {
+            return true;
+        }
+        let all = self.producers_on(&self.daemon_of(producer));
+        let mut started = all.values().filter(|found| found.state.is_started()).peekable();
+        started.peek().is_some() && started.all(|found| is_broken(&found.name))
+    }
+
     pub(super) fn break_second_tree(&mut self, bystander: Bystander) {
         let known_faults = self.history.fault_periods.len();
         if bystander == Bystander::OutOfReach {

@@ -16,8 +16,8 @@ pub(crate) type Costs = BTreeMap<Name, SetCosts>;
 
 /// Draws costs for all aggregators. The storing level takes up to a third of the interval for a tick, and any other
 /// level up to 8%.
-pub(crate) fn draw_costs(dice: &mut Dice, shape: Shape) -> Costs {
-    let mut up_to = |all_sets_us: u64| dice.roll(0..all_sets_us / shape.nodes as u64);
+pub(crate) fn draw_costs(dice: &mut Dice, shape: Shape, sets: usize) -> Costs {
+    let mut up_to = |all_sets_us: u64| dice.roll(0..all_sets_us / sets as u64);
     let upstream = SetCosts {
         lookup_us: up_to(shape.interval_us / 12),
         fetch_us: up_to(shape.interval_us / 12),

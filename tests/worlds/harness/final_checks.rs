@@ -5,13 +5,14 @@
 //! [`World::end`] or [`World::skip_convergence_check`].
 
 use maestro::ha::Role;
-use maestro::ldmsd::{Numbering, Verb};
+use maestro::ldmsd::{Attribute, Numbering, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
 use maestro::report::{Condition, Severity};
 use maestro::util::Name;
 
-use super::bystanders::is_own_condition;
+use super::bystanders::{is_broken, is_bystander, is_own_condition};
+use super::history::Sent;
 use super::judgement::{Judgement, Rule};
 use super::totals::Measure;
 use super::world::{SECOND_US, World};
@@ -174,15 +175,21 @@ impl World {
     /// Restarts all instances. The placement must not change, and the instances may resend only settings that daemons
     /// do not report.
     fn restart_all(&mut self) {
-        let (owners, begin_us) = (self.owners(), self.now_us());
+        let owners_in =
+            |world: &World| Vec::from_iter(world.owners().into_iter().filter(|((group, _), _)| !is_broken(group)));
+        let (owners, begin_us) = (owners_in(self), self.now_us());
         self.restart_maestro();
         self.run_for(WATCH_US);
         // Daemons do not report whether a sampler plugin is running, and starting a running plugin has no effect.
         let blind = [Verb::AuthAdd, Verb::Listen, Verb::Env, Verb::StreamEnable, Verb::MsgEnable, Verb::Start];
         let commands = self.history.commands_since(begin_us).filter(|sent| !blind.contains(&sent.command.verb));
+        // A new maestro fetches the sets that have no sample yet, and a slow plugin may not have taken one.
+        let has_slow_sets = self.history.routes.iter().any(|route| is_bystander(&route.set));
+        let is_boost = |sent: &Sent| sent.command.get(Attribute::Name).is_some_and(|name| name.starts_with("boost-"));
+        let commands = commands.filter(|sent| !(has_slow_sets && is_boost(sent)));
         let mut failed: Vec<String> =
             commands.map(|sent| format!("a new maestro sends {}: {}", sent.daemon, sent.command)).collect();
-        if self.owners() != owners {
+        if owners_in(self) != owners {
             failed.push("a new maestro sees another placement".into());
         }
         self.violations(Rule::RestartChanges, failed);

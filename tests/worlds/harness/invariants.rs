@@ -376,7 +376,7 @@ impl World {
                 if found.state.is_started() != at_home {
                     let state = found.state;
                     faults.push(format!("{producer} on {aggregator} is {state:?}, at home {at_home}"));
-                } else if at_home && fetches_all && !is_broken(producer) && !found.is_ready() {
+                } else if at_home && fetches_all && !found.is_ready() && !self.has_only_broken_sources(producer) {
                     faults.push(format!("{producer} on {aggregator} is not ready: {found:?}"));
                 }
             }

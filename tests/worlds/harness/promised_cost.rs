@@ -123,7 +123,9 @@ impl World {
             is_last && moves == 1 && matches!(fault.category, FaultCategory::Hangs | FaultCategory::Silent);
         let is_during_tick = !episode[0].is_move()
             && fault.since_us % route.step_us < route.last_offset_us + STORING_US + self.longest_tick_us();
-        let is_exact = is_in_table && is_one_event && is_prompt && route.is_in_step && !may_store_again;
+        // Without a store, no row can be doubled, and so a new copy does not wait for a slow tick.
+        let has_rows = route.storing_groups > 0 || route.step_us <= 2 * SECOND_US;
+        let is_exact = has_rows && is_in_table && is_one_event && is_prompt && route.is_in_step && !may_store_again;
         let doubled = is_exact.then_some(sum.doubled.max(u64::from(is_during_tick)));
         Some(Promise { lost: sum.lost + rare_us.div_ceil(route.step_us), doubled })
     }

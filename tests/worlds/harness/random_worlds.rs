@@ -150,7 +150,9 @@ impl Draft {
     /// a group.
     pub(crate) fn draw_silences(&mut self) {
         let groups: Vec<Vec<Name>> = self.cluster.groups.values().map(|group| group.aggregators.clone()).collect();
-        for _ in 0..self.dice.roll(1..5) {
+        // At long intervals, more outages would all overlap, and none would have a loss limit.
+        let most = if self.timeline.stretch.is_some() { 2 } else { 4 };
+        for _ in 0..self.dice.roll(1..most + 1) {
             let at_us = self.moment_us();
             let until_us = at_us + self.dice.roll(SECOND_US..60 * SECOND_US);
             let group = self.dice.pick(&groups);

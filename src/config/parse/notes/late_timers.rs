@@ -61,3 +61,41 @@ fn remedies(group: &AggregatorGroup, fetches: &BTreeMap<Name, Vec<Fetch>>) -> Ve
     }
     remedies
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::config::parse::{ClusterFile, Purpose};
+
+    /// Returns the `reconnect` of a group with ten nodes in milliseconds, and the help of each note on its timers.
+    fn checked(peers: &str) -> (i64, Vec<String>) {
+        let yaml = format!(
+            "daemons: [ {{ names: 'a,n[0-9]', hosts: 'a,n[0-9]', endpoints: [ {{ ports: 1, maestro_comm: true }} ] }} ]
+aggregators: [ {{ daemons: a, peers: [ {{ daemons: 'n[0-9]', {peers} }} ] }} ]
+samplers: [ {{ daemons: 'n[0-9]', plugins: [ meminfo, vmstat ] }} ]
+plugins: {{ meminfo: {{ interval: 10s }}, vmstat: {{ interval: 60s }} }}"
+        );
+        let file = ClusterFile::parse("site.yaml", yaml.into_bytes(), Purpose::Check(|_| Vec::new())).unwrap();
+        let producer = file.cluster.groups.values().flat_map(|group| group.producers.values()).next().unwrap();
+        let notes = file.warnings.iter().filter(|note| note.message.contains("timers"));
+        (producer.reconnect.us().unwrap() / 1_000, notes.filter_map(|note| note.help.clone()).collect())
+    }
+
+    #[test]
+    fn default_reconnect_follows_the_shortest_interval_and_needs_no_note() {
+        for (interval, reconnect_ms) in [("250ms", 500), ("1s", 500), ("3s", 1_500), ("10s", 2_000)] {
+            let peers = format!("updaters: [ {{ interval: 60s }}, {{ interval: {interval} }} ]");
+            assert_eq!(checked(&peers), (reconnect_ms, Vec::new()));
+        }
+    }
+
+    #[test]
+    fn risky_settings_share_one_note_and_a_written_reconnect_stays() {
+        let updaters = "{ interval: 10s, mode: auto }, { interval: 1s }, { interval: 2s }, { interval: 5s }";
+        let (reconnect_ms, notes) = checked(&format!("reconnect: 2s, updaters: [ {updaters} ]"));
+        assert_eq!((reconnect_ms, notes.len()), (2_000, 1));
+        assert!(
+            ["`reconnect`", "`mode: auto`", "three updaters"].iter().all(|edit| notes[0].contains(edit)),
+            "{notes:?}"
+        );
+    }
+}

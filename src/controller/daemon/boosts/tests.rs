@@ -19,6 +19,7 @@ fn updater(producers: &str, interval_us: u64, schemas: &[&str]) -> Updater {
         mode: UpdaterMode::Pull,
         interval: Interval::from_us(interval_us.try_into().unwrap()),
         offset: None,
+        has_default_offset: false,
         perm: None,
         producers: vec![producers.into()],
         sets: schemas.iter().map(by_schema).collect(),

@@ -99,6 +99,7 @@ mod tests {
             mode: UpdaterMode::Pull,
             interval: Interval::from_us(1_000_000),
             offset: Some(Interval::from_us(300_000)),
+            has_default_offset: false,
             perm: None,
             producers: vec![".*".into()],
             sets: Vec::new(),

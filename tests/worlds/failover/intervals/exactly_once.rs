@@ -16,7 +16,7 @@ use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{BEGIN_US, MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 12;
-/// The status may report a loss for this long after a fault has begun.
+/// The status may report a loss for this long after a fault or its failover has begun.
 const ALARM_US: u64 = 8 * SECOND_US;
 const INTERVALS_MS: [u64; 9] = [2_000, 5_000, 10_000, 2_000, 10_000, 20_000, 60_000, 1_000, 250];
 const EVENTS_PER_WORLD: usize = 3;
@@ -83,10 +83,13 @@ pub(crate) fn judge_lone_events(timeline: &Timeline) -> Judgement {
     let mut has_failed = false;
     let world = timeline.play(|world| {
         let latest = timeline.faults.iter().rfind(|incident| incident.at.wall_us() <= world.now_us());
-        let is_judged = latest.is_some_and(|incident| world.now_us() > incident.at.wall_us() + ALARM_US);
+        let mut events = world.history.events.iter();
+        let failover_us = events.rfind(|(_, event)| event.what.contains("is down")).map_or(0, |(at_us, _)| *at_us);
+        let is_judged =
+            latest.is_some_and(|incident| world.now_us() > incident.at.wall_us().max(failover_us) + ALARM_US);
         if is_judged && !has_failed {
             let (verdict, sentence) = world.verdict();
-            has_failed = verdict == Verdict::Critical || sentence.contains("not being collected");
+            has_failed = verdict == Verdict::Critical || sentence.replace(" being", "").contains("not collected");
             world.violations(Rule::FalseAlarm, has_failed.then(|| format!("the status is {verdict}: {sentence}")));
         }
     });

@@ -16,6 +16,7 @@ use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::replay::{Scenario, without_each};
 use crate::harness::scenarios::name;
 use crate::harness::seeds::{Dice, run_random_worlds};
+use crate::harness::shape::names;
 use crate::harness::timeline::VersionText;
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
@@ -129,7 +130,9 @@ pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     site.run(40 + 6 * interval_s);
     let cause = match strain {
         Strain::SlowStore(_) => MissedFetch::Skipped,
-        Strain::TightOffset => MissedFetch::Early,
+        Strain::TightOffset => {
+            MissedFetch::Early { upstream: names("agg", 3).into_iter().collect(), has_written_offset: true }
+        }
         Strain::Events => {
             // Every world fails if the condition appears unexpectedly.
             for event in [World::drain, World::undrain, World::kill, World::restart] {

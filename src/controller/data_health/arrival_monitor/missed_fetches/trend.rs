@@ -135,7 +135,9 @@ mod tests {
         let mut unconfirmed = None;
         (1..).zip(misses).any(|(number, &skipped)| {
             let (after, seen_at) = (at(100 * (number - 1)).mono, at(100 * number).mono);
-            if let Some(gap) = unconfirmed.replace(Gap { after, seen_at, misses: Misses { skipped, early: 0 } }) {
+            if let Some(gap) =
+                unconfirmed.replace(Gap { after, seen_at, misses: Misses { skipped, ..Misses::default() } })
+            {
                 trend.confirm(&gap, &name("s-1"));
             }
             trend.add(250_000, skipped, 0.01, seen_at);
