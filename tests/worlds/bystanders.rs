@@ -179,7 +179,7 @@ fn failover_that_no_aggregator_can_complete_is_reported_once() {
 #[test]
 fn return_that_cannot_begin_names_the_aggregator_that_blocks_it() {
     use_variants(&[Variant::Peers]);
-    for blocker in ["agg-2", "mid-1"] {
+    for blocker in ["agg-2", "mid-2"] {
         let mut world = settled(Shape { aggregators: 2, levels: 3, interval_us: 5 * SECOND_US, ..SHAPE }, &[]);
         world.kill(&name("agg-1"));
         world.run_for(20 * SECOND_US);

@@ -275,9 +275,10 @@ fn plugin_ticks<'c>(cluster: &'c Cluster, keys: impl IntoIterator<Item = &'c Nam
 }
 
 /// Returns how long after a tick the sources replace its sample. Faster and unknown sources count as sampling at each
-/// multiple of the interval.
+/// multiple of the interval. Of the others, only the fastest count, because a slower one keeps its sample for longer.
 fn on_offer_for(ticks: Ticks, below: &BTreeSet<Ticks>) -> Duration {
-    let sources = below.iter().filter(|source| source.interval_us >= ticks.interval_us);
+    let fastest_us = below.iter().map(|source| source.interval_us).filter(|us| *us >= ticks.interval_us).min();
+    let sources = below.iter().filter(|source| Some(source.interval_us) == fastest_us);
     let age_us = sources.map(|source| after_us(ticks, *source)).max().unwrap_or(ticks.offset_us);
     Duration::from_micros(ticks.interval_us - age_us)
 }

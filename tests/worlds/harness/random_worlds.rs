@@ -150,9 +150,7 @@ impl Draft {
     /// a group.
     pub(crate) fn draw_silences(&mut self) {
         let groups: Vec<Vec<Name>> = self.cluster.groups.values().map(|group| group.aggregators.clone()).collect();
-        // At long intervals, more outages would all overlap, and none would have a loss limit.
-        let most = if self.timeline.stretch.is_some() { 2 } else { 4 };
-        for _ in 0..self.dice.roll(1..most + 1) {
+        for _ in 0..self.dice.roll(1..5) {
             let at_us = self.moment_us();
             let until_us = at_us + self.dice.roll(SECOND_US..60 * SECOND_US);
             let group = self.dice.pick(&groups);
@@ -213,11 +211,14 @@ impl Draft {
     /// Draws up to two failovers of each recovered group, which show whether the faults have left the cluster able to
     /// keep the loss limits.
     pub(crate) fn finish(mut self) -> Timeline {
+        // At long intervals, a failure would otherwise overlap the one before it.
+        let rest_us = 3 * self.timeline.stretch.unwrap_or(0).unsigned_abs() * SECOND_US;
         for group in self.cluster.groups.values() {
             let mut working = group.aggregators.clone();
             for _ in 1..working.len().min(3) {
                 let on = working.remove(self.dice.roll(0..working.len() as u64) as usize);
-                let (fault, after) = (self.dice.pick(&FaultKind::FAILURES), Time { us: self.dice.roll(0..SECOND_US) });
+                let (fault, after) =
+                    (self.dice.pick(&FaultKind::FAILURES), Time { us: rest_us + self.dice.roll(0..SECOND_US) });
                 self.timeline.afterwards.push(LoneFailure { after, fault, on });
             }
         }
