@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::producers::SetState;
+use super::updaters::Updater;
 use super::{Daemon, Listing};
 
 /// The microseconds that each kind of work takes for one metric set. By default, a daemon works in no time.
@@ -56,5 +57,18 @@ impl Daemon {
             }
         });
         times.sum()
+    }
+
+    /// Returns the interval of a producer, if a response that takes `duration_us` keeps its connection full. The next tick
+    /// fetches each finished set again, and ldmsd reads one connection until it is empty.
+    pub(in crate::simulation) fn saturated_interval_us(
+        &self,
+        producer: &str,
+        duration_us: u64,
+        costs: SetCosts,
+    ) -> Option<u64> {
+        let fetching = self.updaters.values().filter(|updater| updater.producers.contains(producer));
+        let interval_us = fetching.map(Updater::interval_us).max()?;
+        (costs.store_us > 0 && duration_us > interval_us + costs.fetch_us + costs.store_us).then_some(interval_us)
     }
 }

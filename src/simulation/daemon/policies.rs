@@ -106,6 +106,14 @@ impl Daemon {
         self.policies.values().any(|policy| policy.running)
     }
 
+    /// Returns whether a policy is bound to other metrics than those of a set.
+    pub fn refuses(&self, policy: &str, set: &MetricSet) -> bool {
+        self.policies.get(policy).is_some_and(|policy| {
+            policy.digest.is_some_and(|digest| digest != set.digest())
+                || !has_metrics(&set.metric_names(), &policy.metrics)
+        })
+    }
+
     fn policy_mut(&mut self, attributes: &Attributes, verb: &str, missing: &str) -> Result<&mut Policy, Reply> {
         let name = attributes.require(Attribute::Name, format!("The attribute 'name' is required by {verb}."))?;
         self.policies.get_mut(name).ok_or_else(|| Reply::error(errno::ENOENT, missing))

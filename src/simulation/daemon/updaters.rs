@@ -98,6 +98,10 @@ impl Schedule {
 }
 
 impl Updater {
+    pub(super) fn interval_us(&self) -> u64 {
+        self.schedule.interval_us
+    }
+
     /// Returns whether the updater's match list selects the set.
     fn selects(&self, instance: &str, schema: &str) -> bool {
         self.matches.is_empty() || self.matches.iter().any(|entry| entry.selects(instance, schema))

@@ -3,6 +3,8 @@
 //! A daemon does one job at a time, in the order of arrival. A job is a producer's response, a deletion or a listing.
 //! Only a fetch by a downstream aggregator is served between two jobs, so it can find a tick half done. Updaters test
 //! their match lists on a thread of their own.
+//!
+//! While one producer brings more than the store can write, commands get no turn at all.
 
 use std::collections::VecDeque;
 
@@ -16,6 +18,8 @@ pub(super) struct Worker {
     job_ends_us: VecDeque<u64>,
     last_end_us: u64,
     total_us: u64,
+    /// Until when one connection keeps the daemon from reading commands.
+    starved_until_us: u64,
 }
 
 impl Worker {
@@ -49,6 +53,11 @@ impl VirtualCluster {
         self.work_ends_at_us(name).max(self.now_us)
     }
 
+    /// Returns when a daemon may read commands again, if a producer's connection keeps it from doing so now.
+    pub fn starved_until_us(&self, name: &str) -> Option<u64> {
+        Some(self.workers.get(name)?.starved_until_us).filter(|until_us| *until_us > self.now_us)
+    }
+
     /// Returns when the latest job of a daemon ends or has ended; 0 if it has had none.
     pub fn work_ends_at_us(&self, name: &str) -> u64 {
         self.workers.get(name).map_or(0, |worker| worker.last_end_us)
@@ -72,7 +81,15 @@ impl VirtualCluster {
                 let collector = self.daemons.get(&daemon).zip(self.links.get(link));
                 let duration_us = collector
                     .map(|(collector, link)| collector.time_for_listing(&link.producer, listing, worker.costs));
-                worker.accept(duration_us.unwrap_or(0), self.now_us)
+                let end_us = worker.accept(duration_us.unwrap_or(0), self.now_us);
+                let saturated_us = collector.and_then(|(collector, link)| {
+                    collector.saturated_interval_us(&link.producer, duration_us?, worker.costs)
+                });
+                if let Some(interval_us) = saturated_us {
+                    // The producer's next response begins by then.
+                    worker.starved_until_us = end_us + interval_us;
+                }
+                end_us
             }
             Packet::SetDeleted { .. } | Packet::Broken { .. } => worker.accept(0, self.now_us),
             _ => self.now_us,
@@ -116,6 +133,7 @@ impl VirtualCluster {
         if let Some(worker) = self.workers.get_mut(name) {
             worker.job_ends_us.clear();
             worker.last_end_us = 0;
+            worker.starved_until_us = 0;
             self.mail.retain(|_, mail| !matches!(mail, Packet::Queued { daemon, .. } if daemon == name));
         }
     }

@@ -59,6 +59,13 @@ impl World {
             self.held.entry(daemon).or_default().push(exchange);
             return;
         }
+        if let Some(until_us) = self.network.starved_until_us(&host) {
+            // A reset also discards what the daemon has not read.
+            if self.is_current(&daemon, connection) {
+                self.at(until_us, SimEvent::Arrival(exchange));
+            }
+            return;
+        }
         let idle_at_us = self.network.idle_at_us(&host);
         if idle_at_us > self.now_us() && !exchange.has_waited {
             return self.at(idle_at_us, SimEvent::Arrival(Exchange { has_waited: true, ..exchange }));
