@@ -57,7 +57,7 @@ pub struct Candidate {
     /// The aggregator fails to store data that another member of its group can store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cannot_store: bool,
-    /// The aggregator does not run a storage policy that another member runs.
+    /// A storage policy works on another member, but not on this aggregator.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_policies: bool,
     /// A downstream aggregator is not connected to this aggregator.

@@ -15,7 +15,7 @@ pub struct Readiness {
     pub is_unresponsive: bool,
     /// The aggregator fails to store what another member of its group can store.
     pub cannot_store: bool,
-    /// The aggregator does not run a storage policy that another member runs. If that lasts, it `cannot_store`.
+    /// A storage policy works on another member, but not on this aggregator. If that lasts, it `cannot_store`.
     pub lacks_policies: bool,
     /// A downstream aggregator is not connected to the aggregator, and would miss its samples.
     pub is_disconnected: bool,

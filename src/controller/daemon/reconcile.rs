@@ -202,10 +202,14 @@ impl Reconciler {
         Needs { changes: changes(config, &self.observed, &self.last_applied, self.numbering), restarts }
     }
 
+    pub(super) fn has_overdue_stops(&self) -> bool {
+        self.assignment.as_ref().is_some_and(|assignment| assignment.has_overdue_stops)
+    }
+
     fn order_of(&self, changes: Vec<Change>, config: &DaemonConfig) -> ApplyRequest {
         let scope = read_back::read_back_scope(&changes, config, &self.observed);
         // A deletion that is delayed on its way could run into the next tick.
-        let within = changes.iter().any(Change::deletes_sets).then_some(DELETION_WINDOW);
+        let within = (changes.iter().any(Change::deletes_sets) && !self.has_overdue_stops()).then_some(DELETION_WINDOW);
         ApplyRequest { session: self.session, changes: changes.into(), scope, within }
     }
 

@@ -15,7 +15,7 @@ use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
 use crate::report::catalog::storage::{
     StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, SuspectedPolicies, Suspicion,
 };
-use crate::util::{MonoTime, Name};
+use crate::util::{MonoTime, Name, NameSet};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
 const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);
@@ -34,6 +34,14 @@ pub(super) struct StoreState {
 }
 
 impl Reconciler {
+    /// Returns whether the policies that refuse all current metrics have changed.
+    pub(in crate::controller) fn set_refusing_policies(&mut self, policies: &NameSet, now: MonoTime) -> bool {
+        let known = &mut self.view.refusing_policies;
+        let current =
+            policies.iter().map(|policy| (policy.clone(), known.get(policy).copied().unwrap_or(now))).collect();
+        std::mem::replace(known, current) != *known
+    }
+
     pub(in crate::controller) fn columns(&self) -> &Columns {
         &self.stores.columns
     }

@@ -43,7 +43,7 @@ use crate::ldmsd::codec::MetricList;
 use crate::ldmsd::status::FetchStats;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
-use crate::util::{MonoTime, Name, Now};
+use crate::util::{MonoTime, Name, NameSet, Now};
 
 /// The time between two surveys (listings of all sets), for each metric set in the cluster. Listing 3,000 sets takes an
 /// aggregator 5 ms.
@@ -143,6 +143,8 @@ pub(in crate::controller) struct Evaluation {
     pub(in crate::controller) groups_to_replan: BTreeSet<Name>,
     /// The columns to record for each aggregator that has begun or ceased to write to a table.
     pub(in crate::controller) changed_columns: Vec<(Name, Columns)>,
+    /// The storage policies of each aggregator that refuse all current metrics.
+    pub(in crate::controller) refusing_policies: Vec<(Name, NameSet)>,
 }
 
 impl ArrivalMonitor {
@@ -308,7 +310,7 @@ impl ArrivalMonitor {
         let mut arrived = BTreeMap::new();
         let (mut intakes, mut findings) = (Vec::new(), BTreeMap::new());
         let mut missing_by_group = Vec::new();
-        let mut changed_columns = Vec::new();
+        let (mut changed_columns, mut refusing_policies) = (Vec::new(), Vec::new());
         for (group, planner) in planners {
             let mut here =
                 compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &unchecked);
@@ -318,6 +320,7 @@ impl ArrivalMonitor {
             intakes.extend(here.intakes);
             arrived.insert(group, here.arrived);
             changed_columns.extend(here.changed_columns);
+            refusing_policies.extend(here.refusing_policies);
             here.missing.extend(self.hidden_sets.find(state, group, now.mono));
             missing_by_group.push((group, planner, here.missing));
         }
@@ -374,6 +377,7 @@ impl ArrivalMonitor {
             stuck,
             groups_to_replan,
             changed_columns,
+            refusing_policies,
         }
     }
 

@@ -24,6 +24,8 @@ pub(in crate::controller) struct Responsiveness {
     pub(in crate::controller) stood_still_at: Option<MonoTime>,
     /// When maestro last connected, sent a change, or saw a boost running.
     pub(in crate::controller) given_work_at: MonoTime,
+    /// How often the process has ended a silence, or has kept a deletion waiting beyond its moment.
+    pub(in crate::controller) delays: u64,
     /// Each entry is newer and shorter than the one before it.
     silences: Vec<PastSilence>,
 }
@@ -40,6 +42,7 @@ impl Responsiveness {
     pub(in crate::controller) fn on_response(&mut self, silence: &Suspect, now: MonoTime) {
         let SilenceLimits { harmless, limit } = silence.limits;
         let has_recurred = self.recovered_at.replace(now).is_some_and(|time| now < time + MEMORY);
+        self.delays += 1;
         let duration = silence.duration(now);
         if duration <= limit && !silence.was_unreachable {
             let memory = if duration <= harmless || has_recurred { MEMORY } else { PROBATION };

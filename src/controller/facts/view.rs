@@ -29,6 +29,8 @@ pub(in crate::controller) struct DaemonView {
     /// Since when the daemon has been down, for operators. Unlike `since`, it outlasts this process, and no decision
     /// depends on it. While `contact` is unknown, it is the outage from the checkpoint.
     pub(in crate::controller) outage: Option<Outage>,
+    /// Why the latest attempt to connect has failed. `source` keeps the reason of an aggregator that hung and then exited.
+    pub(in crate::controller) latest_error: Option<DownReason>,
     /// The time up to which the stores had served all ticks for this aggregator's sets, at its latest failure; `None` if
     /// that is in doubt ([`crate::controller::first_fetch::served_ticks`]).
     pub(in crate::controller) served_until: Option<WallTime>,
@@ -42,6 +44,8 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) source: SourceView,
     /// The configured storage policies that were not running when the daemon last had all its changes, and since when.
     pub(in crate::controller) idle_policies: BTreeMap<Name, MonoTime>,
+    /// The running storage policies that refuse the metrics of all their sets in the group, and since when.
+    pub(in crate::controller) refusing_policies: BTreeMap<Name, MonoTime>,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
 }
@@ -55,6 +59,11 @@ impl DaemonView {
 
     pub(in crate::controller) fn is_silent(&self) -> bool {
         self.contact.silence().is_some()
+    }
+
+    /// Returns the storage policies for which the daemon stores nothing, and since when.
+    pub(in crate::controller) fn failing_policies(&self) -> impl Iterator<Item = (&Name, &MonoTime)> {
+        self.idle_policies.iter().chain(&self.refusing_policies)
     }
 
     /// Counts the metric sets that the started producers offer.

@@ -1,13 +1,15 @@
 //! Finds aggregators that cannot store while another aggregator of their group can.
 //!
-//! An aggregator cannot store if its disk is full, if a storage policy is not running, or if it refuses what a policy
-//! needs. Such an aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
+//! An aggregator cannot store if its disk is full, if it rejects what a storage policy needs, or if a policy is not
+//! running or refuses the current metrics.
+//! Such an aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::view::DaemonView;
 use crate::controller::state::ClusterState;
 use crate::util::{MonoTime, Name, NameSet, Now, WallTime};
 
@@ -61,9 +63,11 @@ impl StoreFailover {
         if self.full_disks.contains(aggregator) {
             return group.stores.keys().cloned().collect();
         }
-        let idle = state.daemons.up(aggregator).into_iter().flat_map(|view| &view.idle_policies);
-        let mut failed: NameSet =
-            idle.filter(|(_, since)| now.mono >= **since + REFUSAL_GRACE).map(|(policy, _)| policy.clone()).collect();
+        let failing = state.daemons.up(aggregator).into_iter().flat_map(DaemonView::failing_policies);
+        let mut failed: NameSet = failing
+            .filter(|(_, since)| now.mono >= **since + REFUSAL_GRACE)
+            .map(|(policy, _)| policy.clone())
+            .collect();
         for refusal in state.refusals_of(aggregator) {
             if now.wall >= WallTime::from_millis(refusal.since_ms) + REFUSAL_GRACE {
                 failed.extend(refusal.policies.iter().cloned());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::advertised::Roster;
 use super::handover::begins_with_boost;
 use super::state::{GroupState, HandoverKey};
-use super::{retirement, standbys};
+use super::{overdue_stops, retirement, standbys};
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
@@ -110,7 +110,7 @@ fn add_owned(
 fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: PlanContext<'_>) {
     let hands_over_at_ticks = context.exact_timing().hands_over_at_ticks(context.group)
         || (context.intervals().has_trailing() && !begins_with_boost(context));
-    for (HandoverKey { producer, from }, handover) in state.handovers() {
+    for (key @ HandoverKey { producer, from }, handover) in state.handovers() {
         if let Some(assignment) = assignments.get_mut(from) {
             if handover.is_stopping() || is_stopped_until_back(context, producer, from) {
                 assignment.stopped.insert(producer.clone());
@@ -118,6 +118,7 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
                 assignment.kept.insert(producer.clone());
             }
             assignment.awaited.insert(producer.clone());
+            assignment.has_overdue_stops |= handover.is_stopping() && overdue_stops::is_forced(state, context, key);
         }
         for (successor, owner) in state.successors(context.group, producer) {
             if let Some(assignment) = assignments.get_mut(owner) {

@@ -36,6 +36,7 @@ fn group_down_event(state: &GroupState, context: PlanContext<'_>, failure: &Fail
         producers: state.owners().keys().cloned().collect(),
         sources: state.owners().keys().filter_map(source_of).collect(),
         is_only_aggregator: context.group.aggregators.len() == 1,
+        has_stores: !context.group.stores.is_empty(),
     }
     .into()
 }

@@ -10,6 +10,7 @@ use self::pending::PendingHandover;
 use super::handover::needs_boost;
 use super::holds::Wait;
 use super::lookup_races::MAX_OBSERVATION_DELAY;
+use super::overdue_stops;
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
@@ -259,7 +260,8 @@ fn next_step(
     updaters: &[Option<Coverage>],
 ) -> Step {
     let Some(previous) = context.views.running(&key.from, &key.producer) else { return Step::Finish };
-    let is_unreachable = context.views.contact(&key.from).has_timed_out();
+    let is_forced = overdue_stops::is_forced(state, context, key);
+    let is_unreachable = context.views.contact(&key.from).has_timed_out() && !is_forced;
     let Phase::Overlapping { asked_downstream_at } = handover.phase else {
         return if is_unreachable { Step::Withdraw } else { Step::Wait(Wait::open_ended(Hold::Stop)) };
     };
@@ -272,6 +274,9 @@ fn next_step(
     }
     let pending =
         PendingHandover { state, context, key, handover, asked_downstream_at, previous, sets_per_tick, updaters };
+    if is_forced && pending.successors_ready_since().is_some() && !pending.has_silent_successor() {
+        return pending.last_step(&pending.contested_links());
+    }
     // Cheap queries do not show that sets have become ready, so a view from before the handover may be out of date. The
     // aggregator is being queried.
     if previous.seen_at < Some(handover.since) {

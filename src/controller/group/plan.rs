@@ -54,13 +54,12 @@ impl<'a> PlanContext<'a> {
         self.group.aggregators.iter().filter_map(move |name| Some((name, self.views.up(name)?)))
     }
 
-    /// Returns whether another member runs all storage policies that an aggregator runs, and more.
+    /// Returns whether all storage policies that work on an aggregator, and more, work on another member.
     pub(in crate::controller) fn lacks_policies(self, aggregator: &Name) -> bool {
-        let Some(own) = self.views.up(aggregator).map(|view| &view.idle_policies) else { return false };
-        let runs_more = |other: &DaemonView| {
-            other.idle_policies.len() < own.len() && other.idle_policies.keys().all(|policy| own.contains_key(policy))
-        };
-        !own.is_empty() && self.up().any(|(_, other)| other.source.is_configured && runs_more(other))
+        let failing = |view: &'a DaemonView| view.failing_policies().map(|(policy, _)| policy).collect::<BTreeSet<_>>();
+        let own = self.views.up(aggregator).map(failing).unwrap_or_default();
+        let mut others = self.up().filter(|(_, other)| other.source.is_configured).map(|(_, other)| failing(other));
+        !own.is_empty() && others.any(|other| other.len() < own.len() && other.is_subset(&own))
     }
 
     /// Returns the subset of `daemons` that is paused.

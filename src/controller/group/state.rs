@@ -15,6 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::holds::Holds;
+use super::overdue_stops::Overlaps;
 use crate::config::model::{AggregatorGroup, Producer, share_name};
 use crate::report::Moving;
 use crate::report::catalog::events::balancing::HandoverCause;
@@ -29,6 +30,7 @@ pub(super) struct GroupState {
     pub(super) homes: BTreeMap<Name, Name>,
     /// The producers that still run on an aggregator other than their owner.
     handovers: BTreeMap<HandoverKey, Handover>,
+    pub(super) overlaps: Overlaps,
     /// The aggregator on which each producer stands by.
     pub(super) standbys: BTreeMap<Name, Name>,
     /// The producers whose handover has failed, and until when they stay where they are.
@@ -185,10 +187,11 @@ impl GroupState {
 
     /// Forgets the producers that have been removed or split, and the aggregators that have left the group.
     pub(super) fn retain_configured(&mut self, group: &AggregatorGroup) {
-        let GroupState { owners, homes, handovers, standbys, pinned, returned, .. } = self;
+        let GroupState { owners, homes, handovers, overlaps, standbys, pinned, returned, .. } = self;
         let is_member = |aggregator: &Name| group.aggregators.binary_search(aggregator).is_ok();
         let exists = |producer: &Name| group.producers.contains_key(producer);
         returned.retain(is_member);
+        overlaps.retain(|aggregator, _| is_member(aggregator));
         for places in [owners, homes, standbys] {
             places
                 .retain(|producer, aggregator| exists(producer) && !is_split(group, producer) && is_member(aggregator));

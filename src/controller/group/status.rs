@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use super::state::Moves;
-use super::{GroupPlanner, balancer, blockers, uncollected};
+use super::{GroupPlanner, balancer, blockers, overdue_stops, uncollected};
 use crate::config::model::Exemption;
 use crate::controller::facts::contact::{Health, Suspect};
 use crate::controller::facts::drains::DrainCause;
@@ -57,6 +57,7 @@ impl GroupPlanner {
             awaited_pauses: self.state.holds.awaited_pauses().clone(),
             blocked_by: blockers::of(&self.state, context),
             collected_twice: self.collected_twice(context),
+            unstopped: overdue_stops::unstopped(&self.state, context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && !can_verify_stores,
@@ -125,7 +126,11 @@ impl GroupPlanner {
 
     fn daemon_state(&self, context: PlanContext<'_>, aggregator: &Name) -> DaemonState {
         let remaining_delay = self.eligibility.remaining_delay(aggregator, context.now.mono);
-        match context.views.of(aggregator).map(|view| (view.contact.health(), &view.source.down)) {
+        match context
+            .views
+            .of(aggregator)
+            .map(|view| (view.contact.health(), view.latest_error.as_ref().or(view.source.down.as_ref())))
+        {
             Some((Health::Up, _)) if !remaining_delay.is_zero() && !context.drains.is_paused(aggregator) => {
                 DaemonState::Returning { in_s: micros(remaining_delay).div_ceil(1_000_000) }
             }

@@ -66,7 +66,14 @@ enum Progress {
 impl Takeovers {
     /// Starts to follow the producers of a failed aggregator. Call this before they get new owners.
     pub(super) fn begin(&mut self, state: &GroupState, context: PlanContext<'_>, aggregator: &Name) {
-        let leaving = state.pending_handovers(context.group, aggregator).map(|(producer, _)| producer);
+        let is_stored = |(producer, owner): &(&Name, &Name)| {
+            context.site.relations.collected_by(aggregator).is_empty()
+                && context.views.running(owner, producer).is_some_and(|view| view.flow.age.is_some())
+        };
+        let leaving = state
+            .pending_handovers(context.group, aggregator)
+            .filter(|moving| !is_stored(moving))
+            .map(|(producer, _)| producer);
         self.follow(context, aggregator, state.owned_by(aggregator).chain(leaving));
     }
 
@@ -235,10 +242,7 @@ impl Takeover {
                 aggregator: self.aggregator.clone(),
                 failed_at: self.failed_at,
                 may_have_worked: self.resumed_at(context).is_some()
-                    && context
-                        .views
-                        .of(&self.aggregator)
-                        .is_some_and(|view| view.responsiveness.stood_still_at < Some(self.failed_at))
+                    && !self.has_stood_still(context)
                     && ready_at.keys().all(|producer| state.owners().get(producer) == Some(&self.aggregator)),
                 ready_at,
                 is_complete,
@@ -265,6 +269,13 @@ impl Takeover {
         } else {
             view.ready_since + context.first_lookup_after(owner, producer).saturating_sub(SETTLING_TIME)
         }
+    }
+
+    /// An aggregator that ignores a new connection does no work, unless a slow store takes all its time.
+    fn has_stood_still(&self, context: PlanContext<'_>) -> bool {
+        let view = context.views.of(&self.aggregator);
+        context.group.stores.is_empty()
+            && view.is_none_or(|view| view.responsiveness.stood_still_at >= Some(self.failed_at))
     }
 
     /// Returns when the failed aggregator responded again, if it is still the same process.

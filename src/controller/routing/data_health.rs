@@ -83,6 +83,16 @@ impl Controller {
                 self.checkpoint.record_daemon(&self.state.site, &self.state.daemons, &aggregator, Activity::Busy);
             }
         }
+        for (aggregator, policies) in evaluation.refusing_policies {
+            if self
+                .state
+                .daemons
+                .get_mut(&aggregator)
+                .is_some_and(|daemon| daemon.set_refusing_policies(&policies, now.mono))
+            {
+                self.plan_group_soon(&aggregator, "refuses the current metrics, or no longer does", now);
+            }
+        }
         let repairs = self.connection_repair.on_stuck_sets(&self.state, evaluation.stuck, now.mono);
         self.apply_repairs(repairs, now);
         for group in &evaluation.groups_to_replan {

@@ -81,7 +81,10 @@ impl Controller {
     pub(super) fn end_of_silence(&self, daemon: &Name, now: Now) -> Option<ClusterEvent> {
         let contact = self.state.daemons.contact(daemon);
         let silence = contact.silence().filter(|_| contact.has_timed_out())?;
-        let may_have_lost = silence.proof.is_none()
+        let has_own_producers =
+            self.state.planner_of(daemon).is_some_and(|planner| !planner.owned_by(daemon).is_empty());
+        let may_have_lost = has_own_producers
+            && silence.proof.is_none()
             && SilentAggregator::new(&self.state, daemon, silence.since, now)
                 .is_some_and(|silent| silent.may_have_lost_samples());
         let group = silence.warned_group().or(self.state.site.relations.group_of(daemon).filter(|_| may_have_lost))?;

@@ -12,6 +12,9 @@ use crate::util::time::millis;
 use crate::util::words::{are, capitalize, format_elapsed, pluralize};
 use crate::util::{Name, NameSet};
 
+pub(super) const SILENT_STORE_ADVICE: &str =
+    "A slow store can cause this, so check its file system first. Restart the ldmsd if no rows arrive.";
+
 /// A service on maestro's own host that its connections need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LocalService {
@@ -102,6 +105,10 @@ pub(super) fn resume_command(daemons: &NameSet) -> String {
     format!("`maestro_ctrl resume {quote}{}{quote}`", daemons.folded())
 }
 
+fn stop_ldmsd(aggregators: &NameSet) -> String {
+    format!("stop the ldmsd of {}", list(aggregators))
+}
+
 fn still_running(paused: &NameSet, producers: &NameSet) -> String {
     let (verb, count) = (are(paused.len()), pluralize(producers.len(), "producer"));
     format!("{} {verb} paused, and still running {count} that other aggregators have taken over", list(paused))
@@ -117,6 +124,10 @@ conditions! {
         failover: Failover,
         /// Whether all storing aggregators of the cluster are down.
         is_last_store: bool,
+        /// Those that may still store what others have taken over.
+        unstopped: NameSet,
+        /// Whether they store, and may only be blocked by their store.
+        may_be_storing: bool,
         /// Whether the group can survive another failure.
         has_spare: bool,
         now_ms: u64,
@@ -130,13 +141,24 @@ conditions! {
         let down = count_daemons(aggregators);
         let mut reasons: Vec<String> = reasons.iter().map(StatusReason::explain).collect();
         reasons.dedup();
-        let action = if *failover == Failover::Withheld {
+        let action = if *failover == Failover::Withheld && *may_be_storing {
+            "Check for a slow store, the load on the host, and the network between it and maestro."
+        } else if *failover == Failover::Withheld {
             "Check the load on the host, and the network between it and maestro."
+        } else if *may_be_storing {
+            SILENT_STORE_ADVICE
         } else {
             plural(down, "Check the host and restart its ldmsd.", "Check the hosts and restart their ldmsds.")
         };
+        let effect = match failover {
+            Failover::Impossible { .. } | Failover::Withheld if *may_be_storing => {
+                "There is no failover, and it is unknown what is stored.".to_owned()
+            }
+            _ if unstopped.is_empty() => failover.describe(down),
+            _ => format!("{} Rows may be stored twice until you {}.", failover.describe(down), stop_ldmsd(unstopped)),
+        };
         Condition::per_daemon(impact, aggregators_of(group, "{are} down", "{are} up again"), aggregators, *now_ms)
-            .advice(format!("{}. {} {action}", capitalize(&reasons.join("; ")), failover.describe(down)))
+            .advice(format!("{}. {effect} {action}", capitalize(&reasons.join("; "))))
             .in_group(group)
             .object(group)
     }
@@ -291,6 +313,20 @@ conditions! {
             .affecting(producers)
             .in_group(group)
             .object(group)
+    }
+
+    /// Storing aggregators respond too slowly to stop the producers that others have taken over.
+    STORED_TWICE = StopsOverdue { group: Name, aggregators: NameSet } => {
+        Condition::warning(format!("data may be stored twice: maestro has not been able to stop {}", list(aggregators)))
+            .advice(format!(
+                "Other aggregators have taken over, and maestro keeps trying. Check for a slow store. To end the \
+                 duplicates now, {}.",
+                stop_ldmsd(aggregators)
+            ))
+            .resolution(format!("group {group} no longer stores data twice"))
+            .affecting(aggregators)
+            .in_group(group)
+            .object(format!("{group} overdue"))
     }
 
     /// An operator has paused all daemons.

@@ -4,6 +4,9 @@ use humantime::format_duration;
 
 use crate::report::{DownCause, DownReason, Rejection, StatusReason};
 
+const NO_HANDSHAKE: &str = "ldmsd accepts connections but is not responding";
+const NO_RESPONSE: &str = "no response within";
+
 impl DownReason {
     /// Returns the reason as a short phrase in lower case, such as `connection refused`.
     pub(crate) fn explain(&self) -> String {
@@ -14,9 +17,9 @@ impl DownReason {
                 format!("host name lookup timed out after {}", format_duration(*within))
             }
             DownCause::ConnectTimeout { within } => format!("connection timed out after {}", format_duration(*within)),
-            DownCause::HandshakeTimeout => "ldmsd accepts connections but is not responding".to_owned(),
-            DownCause::NoAnswer { within, .. } => format!("no response within {}", format_duration(*within)),
-            DownCause::NoAnswerOrSamples => "no response within 1s".to_owned(),
+            DownCause::HandshakeTimeout => NO_HANDSHAKE.to_owned(),
+            DownCause::NoAnswer { within, .. } => format!("{NO_RESPONSE} {}", format_duration(*within)),
+            DownCause::NoAnswerOrSamples => format!("{NO_RESPONSE} 1s"),
             DownCause::Closed => "connection closed".to_owned(),
             DownCause::WrongSecret { .. } => {
                 "authentication failed because the daemon has a different secret".to_owned()
@@ -31,6 +34,13 @@ impl DownReason {
 }
 
 impl StatusReason {
+    /// Returns whether the daemon has accepted the connection, and is silent on it.
+    pub(crate) fn may_be_busy(&self) -> bool {
+        // The status publishes some reasons only in words.
+        let words = self.explain();
+        words.starts_with(NO_HANDSHAKE) || words.starts_with(NO_RESPONSE)
+    }
+
     /// Like [`DownReason::explain`].
     pub(crate) fn explain(&self) -> String {
         match self {

@@ -69,6 +69,7 @@ fn of_daemons(condition: &Condition) -> Option<String> {
         daemons::SpareAggregatorPaused { group } => format!("no spare {group}"),
         daemons::HandoversAwaitResume { group } => format!("handovers wait {group}"),
         daemons::StopsAwaitResume { group } => format!("stops wait {group}"),
+        daemons::StopsOverdue { group } => format!("stops overdue {group}"),
         daemons::StoredTwice { group } => format!("stored twice {group}"),
         daemons::ClusterPaused {} => "all paused",
         daemons::ClockSkew { daemons, is_ahead } =>

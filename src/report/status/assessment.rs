@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{conditions, is_lost, lost_stores};
-use super::{CodeSummary, Group, Status, Uncollected, UncollectedReason};
+use super::{Aggregator, CodeSummary, Group, Status, Uncollected, UncollectedReason};
 use crate::report::{Condition, Severity};
 use crate::util::words::{NAMES_WIDTH, are, plural, pluralize, truncated_hostlist};
-use crate::util::{NameSet, serde_hostlist};
+use crate::util::{Name, NameSet, serde_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Assessment {
@@ -64,6 +64,12 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     let collected = || describe_collection(&first, status);
     let alarm = conditions.iter().find(|condition| condition.tone == Severity::Alarm);
     let stores = lost_stores(status);
+    let is_silent = |name: &&Name| status.aggregator(name).is_some_and(Aggregator::may_be_busy);
+    let silent: NameSet = stores.iter().filter(is_silent).cloned().collect();
+    if !silent.is_empty() {
+        let (names, verb) = (truncated_hostlist(&silent, Some(NAMES_WIDTH)), plural(silent.len(), "does", "do"));
+        return format!("{names} {verb} not respond: it is unknown what is stored");
+    }
     if !stores.is_empty() {
         let is_planned = alarm.is_none()
             && stores.iter().all(|name| status.aggregator(name).is_some_and(|one| one.drained.is_some()));

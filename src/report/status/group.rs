@@ -35,7 +35,7 @@ pub struct Group {
     /// The aggregators that are up, and to which a downstream aggregator is not connected.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub disconnected: NameSet,
-    /// The aggregators that get no producers, because they do not run a storage policy that another member runs.
+    /// The aggregators that get no producers, because a storage policy works on another member but not on them.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub lacking_policies: NameSet,
     /// The paused downstream aggregators for which handovers in the group are waiting.
@@ -47,6 +47,9 @@ pub struct Group {
     /// The producers that both their aggregator and a paused one are collecting.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub collected_twice: NameSet,
+    /// The slow or unresponsive aggregators that may still store what others have taken over.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub unstopped: NameSet,
     /// The age of each producer's newest sample. Only used between instances: [`Status::join`] moves it to
     /// [`Status::ages`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -147,6 +150,11 @@ pub struct Aggregator {
 }
 
 impl Aggregator {
+    /// Returns whether the aggregator counts as down only because it does not respond.
+    pub(crate) fn may_be_busy(&self) -> bool {
+        matches!(&self.state, DaemonState::Down { reason } if reason.may_be_busy())
+    }
+
     /// Creates an aggregator without producers, with defaults for all other fields.
     pub fn new(name: Name, state: DaemonState) -> Aggregator {
         Aggregator {

@@ -79,6 +79,8 @@ impl Examples {
                 reasons,
                 failover,
                 is_last_store: false,
+                unstopped: NameSet::default(),
+                may_be_storing: false,
                 has_spare: true,
                 now_ms,
             },
@@ -113,6 +115,7 @@ impl Examples {
             StopsAwaitResume { group: group(), paused: only("agg-1"), producers: nodes() },
             "stops wait agg-[1-3]",
         );
+        self.add(StopsOverdue { group: group(), aggregators: only("agg-1") }, "stops overdue agg-[1-3]");
         self.add(StoredTwice { group: group(), paused: only("agg-1"), producers: nodes() }, "stored twice agg-[1-3]");
         self.add(
             AggregatorAwaitsDownstream { group: group(), aggregators: agg_1(), now_ms },

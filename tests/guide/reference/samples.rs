@@ -143,6 +143,7 @@ fn group() -> Group {
         lacking_policies: names(),
         awaited_pauses: names(),
         blocked_by: names(),
+        unstopped: names(),
         collected_twice: names(),
         ages: vec![AgeBucket { age_s: 1, producers: names() }],
         stores: names(),

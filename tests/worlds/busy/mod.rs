@@ -6,6 +6,7 @@ pub(crate) mod moves;
 mod offsets;
 mod silences;
 pub(crate) mod starts;
+mod troubled_stores;
 
 use std::collections::BTreeMap;
 

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use maestro::config::model::{AggregatorGroup, MatchField, Producer, SetMatch, Updater};
-use maestro::report::catalog::storage::{SchemaMismatch, SpareStoreMismatch};
 use maestro::report::status::{DaemonState, Verdict};
 use maestro::simulation::PosixRegex;
 use maestro::simulation::daemon::MetricSet;
@@ -158,17 +157,15 @@ impl World {
         let (mut before, alarms, begin_us) = (self.flow(), self.reported_losses(), self.now_us());
         let stranded = self.stranded_samplers(aggregator);
         before.sets.retain(|_, (sampler, _)| !stranded.contains(sampler));
-        // Only the operator can give a policy another container, so the status must have asked for that.
-        let findings = self.joined_status().findings;
-        let outdated = findings.iter().filter(|condition| condition.code == SpareStoreMismatch::CODE);
-        before.stored.retain(|(policy, _)| outdated.clone().all(|condition| condition.object != *policy));
-        let refusing = findings.iter().filter_map(|condition| Some(&condition.details.get::<SchemaMismatch>()?.site));
-        for site in refusing.filter(|site| {
-            site.aggregator != *aggregator
-                && self.group_of(aggregator).is_some_and(|(_, group)| group.aggregators.contains(&site.aggregator))
-        }) {
-            before.stored.retain(|(policy, _)| site.store != policy.as_str());
-        }
+        // Rows are due as long as one remaining member would store them.
+        let members = self.group_of(aggregator).into_iter().flat_map(|(_, group)| group.aggregators.clone());
+        let others: Vec<_> = members
+            .filter(|member| member != aggregator)
+            .filter_map(|member| self.network.daemon(&self.hosts[&member]))
+            .collect();
+        before.stored.retain(|(policy, set)| {
+            before.sets.get(set).is_none_or(|(_, set)| others.iter().any(|other| !other.refuses(policy, set)))
+        });
         self.begin_fault(aggregator, fault);
         self.run_for(FAILOVER_US + 2 * self.slowest_us());
         let deadline_us = begin_us + DEADLINE_US + 5 * self.slowest_us();

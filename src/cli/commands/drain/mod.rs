@@ -29,6 +29,7 @@ use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::config_store::StateKind;
 use crate::dry_run::Scenario;
 use crate::placement::PlacementInput;
+use crate::report::status::Status;
 use crate::report::utc;
 use crate::util::{Name, NameSet, hostlist, serde_hostlist};
 
@@ -244,6 +245,14 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
     let names = aggregators_of(&target.cluster, &names);
     if let Some(cost) = costs::of_buffered_samples(&target.cluster, &names) {
         errln!("warning: {cost}");
+    }
+    if !names.is_empty()
+        && let Ok(status) = target.maestro.query::<Status>("/status").await
+    {
+        for name in status.groups.iter().flat_map(|group| &group.lacking_policies).filter(|name| names.contains(*name))
+        {
+            errln!("warning: {name} gets no producers until all its storage policies work");
+        }
     }
     if arguments.wait && !names.is_empty() {
         poll_until_done("undrain", async || {

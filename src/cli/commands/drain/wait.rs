@@ -50,7 +50,7 @@ impl fmt::Display for Awaited {
             Awaited::Change(names) => write!(f, "waiting for maestro to apply the change to {}", names.folded()),
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
-            Awaited::Policies(name) => write!(f, "waiting for {name} to run all its storage policies"),
+            Awaited::Policies(name) => write!(f, "waiting for all storage policies of {name} to work"),
             Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
             Awaited::Resume(paused) => write!(
                 f,
@@ -170,6 +170,9 @@ pub(super) fn pending_return(
     let mut pinned = Vec::new();
     for name in names {
         let Some((group, aggregator)) = find_aggregator(status, name) else { continue };
+        if aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable) {
+            bail!("{name} gets no producers, because it cannot store data. For the cause, run `maestro_ctrl status`");
+        }
         let is_applied = aggregator.drained.is_none() && !group.awaits_plan();
         let situation = if is_applied { placement.get(&group.name) } else { None };
         let Some(situation) = situation else { return Ok(Some(change_not_applied(names))) };

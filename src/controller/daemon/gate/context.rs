@@ -19,6 +19,7 @@ pub(in crate::controller::daemon) struct GateContext<'a> {
     pub(in crate::controller::daemon) sampling: &'a SamplingTracker,
     pub(in crate::controller::daemon) boosts: &'a Boosts,
     pub(in crate::controller::daemon) up_since: MonoTime,
+    pub(in crate::controller::daemon) has_overdue_stops: bool,
     /// Since when all regular updaters are known to have been running.
     pub(in crate::controller::daemon) updaters_running_since: WallTime,
     pub(in crate::controller::daemon) site: &'a IndexedCluster,

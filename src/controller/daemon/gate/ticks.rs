@@ -8,7 +8,7 @@
 //! again after it.
 //!
 //! A stuck producer is the exception: its fetch hangs, so none of its samples is on the way to a store, and every moment
-//! of waiting loses samples.
+//! of waiting loses samples. An overdue stop does not wait either, because its slow store has no gaps.
 
 use std::cell::LazyCell;
 use std::time::Duration;
@@ -58,6 +58,7 @@ impl StopPriority {
             let (reason, delay) = match &change.subject {
                 _ if !change.deletes_sets() => return None,
                 Subject::ProducerStopped(producer) if is_stuck(producer, context) => return None,
+                Subject::ProducerStopped(_) if context.has_overdue_stops => (Reason::TickGap, catch_up(context)),
                 Subject::ProducerStopped(producer) if is_storing(producer, context) => {
                     (Reason::EndOfUpdates, *while_storing)
                 }
@@ -81,11 +82,15 @@ impl StopPriority {
 /// `sets` of them.
 fn until_gap(sets: usize, context: GateContext<'_>) -> Duration {
     let GateContext { site, schedule, now, .. } = context;
-    // A process that was suspended first serves the fetches that have queued up meanwhile.
-    let catch_up = context.up_since + TICK_MARGIN - now.mono;
+    let catch_up = catch_up(context);
     let mut ticks = schedule.ticks_affecting(&site.relations, context.daemon);
     ticks.extend(&schedule.outdated);
     catch_up + until_deletion_is_safe(now.wall + catch_up, &ticks, sets)
+}
+
+/// A process that was suspended first serves the fetches that have queued up meanwhile.
+fn catch_up(context: GateContext<'_>) -> Duration {
+    context.up_since + TICK_MARGIN - context.now.mono
 }
 
 fn is_stuck(producer: &Name, context: GateContext<'_>) -> bool {

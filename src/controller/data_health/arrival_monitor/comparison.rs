@@ -9,6 +9,7 @@ use super::responses::Unchecked;
 use crate::config::model::{Routes, SetCoverage, SetIdentity, StoragePolicy};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::PluginFault;
+use crate::controller::data_health::spare_stores::refusing_policies;
 use crate::controller::data_health::{
     Arrived, Cause, Demand, Intake, Level, ListOrigin, Missing, MissingSets, Shape, current_columns, find_missing_sets,
     group_by_cause, memory_warning, mismatched_spares,
@@ -18,7 +19,7 @@ use crate::controller::facts::finding::Finding;
 use crate::controller::state::{ClusterState, Connection};
 use crate::desired::is_made_by_maestro;
 use crate::ldmsd::observation::ObservedUpdater;
-use crate::util::Name;
+use crate::util::{Name, NameSet};
 
 /// The metric sets that have reached a group, by set name.
 pub(in crate::controller) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
@@ -29,6 +30,7 @@ pub(super) struct Comparison {
     pub(super) arrived: ArrivedSets,
     pub(super) intakes: Vec<Intake>,
     pub(super) findings: Vec<Finding>,
+    pub(super) refusing_policies: Vec<(Name, NameSet)>,
     /// The columns of each aggregator's store tables, if they differ from the recorded ones.
     pub(super) changed_columns: Vec<(Name, Columns)>,
 }
@@ -97,7 +99,9 @@ pub(super) fn compare_with_upstream(
         (columns != *state.daemons.get(aggregator)?.columns()).then(|| (aggregator.clone(), columns))
     });
     let findings = mismatched_spares(&level, &intakes);
-    Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes, findings }
+    let refusing_policies =
+        group.aggregators.iter().map(|name| (name.clone(), refusing_policies(&level, &intakes, name))).collect();
+    Comparison { changed_columns: changed_columns.collect(), missing, arrived, intakes, findings, refusing_policies }
 }
 
 fn foreign_updaters<'a>(

@@ -59,6 +59,8 @@ struct Account {
     /// The time between the last two readings.
     period: Duration,
 
+    /// When the aggregator last ended a silence, as known at the previous reading.
+    recovered_at: Option<MonoTime>,
     sets: HashMap<Arc<str>, Ledger>,
     all: Trend,
     /// Only the producers that have recently missed a fetch.
@@ -139,7 +141,8 @@ impl MissedFetches {
                 let sets = judged_sets(state, &name, arrived, &stats, account.read_at, now);
                 let upstream =
                     |producer: &Name| self.aggregators.get(state.site.cluster.daemon_behind(group, producer)?);
-                account.record(&sets, upstream, read_at, now);
+                let is_blocked = account.note_silences(state, &name);
+                account.record(&sets, upstream, read_at, is_blocked, now);
             }
             account.forget_idle(now.mono);
             endings.extend(account.review(state, group, &name, unseen_until, now).map(Loss::end));
@@ -150,12 +153,25 @@ impl MissedFetches {
 }
 
 impl Account {
-    /// Takes in a reading. `upstream` returns the account of the aggregator behind a producer.
+    /// Returns whether a store has blocked its aggregator both shortly before the previous reading and since then.
+    fn note_silences(&mut self, state: &ClusterState, aggregator: &Name) -> bool {
+        let Some((group, view)) = state.site.group_of(aggregator).zip(state.daemons.of(aggregator)) else {
+            return false;
+        };
+        let earlier = std::mem::replace(&mut self.recovered_at, view.responsiveness.recovered_at);
+        !group.stores.is_empty()
+            && self.recovered_at > earlier
+            && earlier.is_some_and(|time| self.read_at < time + self.all.interval)
+    }
+
+    /// Takes in a reading. `upstream` returns the account of the aggregator behind a producer. If the aggregator
+    /// `is_blocked`, readings are rare and its silences show the recurrence, so the skips of one reading are enough.
     fn record<'a>(
         &mut self,
         sets: &[JudgedSet<'_>],
         upstream: impl Fn(&Name) -> Option<&'a Account>,
         read_at: MonoTime,
+        is_blocked: bool,
         now: Now,
     ) {
         let mut previous = std::mem::take(&mut self.sets);
@@ -165,6 +181,7 @@ impl Account {
         }
 
         let mut by_producer: BTreeMap<&Name, (u64, u64, Duration)> = BTreeMap::new();
+        let mut of_blocked_ticks = Vec::new();
         for set in sets {
             let CountedSet { producer, counts, .. } = set.counted;
             let is_comparable = |known: &Ledger| {
@@ -178,10 +195,14 @@ impl Account {
                 .filter(is_comparable)
                 .map(|ledger| ledger.expecting_each_tick(set.has_each_tick));
             let recorded = known.and_then(|mut ledger| Some((ledger.record(*counts, elapsed, now.mono)?, ledger)));
-            let Some((entry, ledger)) = recorded else {
+            let Some((entry, mut ledger)) = recorded else {
                 self.sets.insert(Arc::clone(set.name), Ledger::new(producer.clone(), set.interval, *counts, now.mono));
                 continue;
             };
+            if is_blocked && let Some(gap) = ledger.take_skips().filter(|gap| begins_here(gap, set, upstream(producer)))
+            {
+                of_blocked_ticks.push((gap, set));
+            }
             self.sets.insert(Arc::clone(set.name), ledger);
             let (due, suspected, interval) = by_producer.entry(producer).or_insert((0, 0, set.interval));
             *interval = set.interval.min(*interval);
@@ -200,8 +221,14 @@ impl Account {
                 trend.add(due, suspected, SHARE_OF_PRODUCER, now.mono);
             }
         }
+        for (gap, set) in &of_blocked_ticks {
+            self.confirm(gap, set, now);
+        }
         self.all.interval = sets.iter().map(|set| set.interval).min().unwrap_or(self.all.interval);
         let was_lasting = self.all.is_lasting();
+        if !of_blocked_ticks.is_empty() {
+            self.all.assume_recurrence();
+        }
         self.all.review(SHARE_OF_AGGREGATOR, now.mono);
         if was_lasting && !self.all.is_lasting() {
             // With its fewer samples, each producer would take longer to show the same end.

@@ -164,8 +164,7 @@ impl PendingHandover<'_> {
                 return Step::wait(Hold::Report, now.mono + MAX_OBSERVATION_DELAY);
             }
             // If the new owner has failed, the producer stays here without a loss.
-            let is_silent = |owner: &Name| context.views.of(owner).is_some_and(DaemonView::is_silent);
-            if now.mono < self.deadline() && successors.iter().any(|(_, owner)| is_silent(owner)) {
+            if now.mono < self.deadline() && self.has_silent_successor() {
                 return Step::wait(Hold::NewOwner, now.mono + TICK_MARGIN);
             }
             if now.mono < self.deadline() && successors.iter().any(|(_, owner)| self.would_fetch_early(owner)) {
@@ -195,6 +194,12 @@ impl PendingHandover<'_> {
         } else {
             self.last_step(&links)
         }
+    }
+
+    pub(super) fn has_silent_successor(&self) -> bool {
+        let successors = self.state.successors(self.context.group, &self.key.producer);
+        let mut others = successors.iter().filter(|(_, owner)| **owner != self.key.from);
+        others.any(|(_, owner)| self.context.views.of(owner).is_some_and(DaemonView::is_silent))
     }
 
     /// Returns whether the previous owner has got the sets while a whole group downstream was out of reach. That group

@@ -78,7 +78,7 @@ impl Refill {
                 format!("{aggregator} will get its producers back.{}", describe_paused_owners(paused_owners))
             }
             Refill::Paused => format!("{aggregator} is still paused, so no producers move to it {UNTIL_RESUMED}."),
-            Refill::LacksPolicies => format!("{aggregator} gets no producers until it runs all its storage policies."),
+            Refill::LacksPolicies => format!("{aggregator} gets no producers until all its storage policies work."),
             Refill::Down => format!("{aggregator} will get its producers back after it is up again."),
         }
     }

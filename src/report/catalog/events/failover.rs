@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::report::DownReason;
+use crate::report::catalog::daemons::SILENT_STORE_ADVICE;
 use crate::report::catalog::declare::events;
 use crate::report::catalog::wording::{list, plural};
 use crate::report::{ClusterEvent, MetricUpdate, Moving};
@@ -165,6 +166,7 @@ events! {
         /// The daemons behind the producers.
         sources: NameSet,
         is_only_aggregator: bool,
+        has_stores: bool,
     } => {
         let cause = if *is_only_aggregator {
             "The group has no other aggregator".to_owned()
@@ -175,8 +177,13 @@ events! {
             0 => String::new(),
             count => format!(", so data from {} ({}) is not being collected", pluralize(count, "producer"), list(sources)),
         };
+        let advice = if *has_stores && reason.cause().is_unanswered() {
+            format!("{cause}, and it is unknown what is stored. {SILENT_STORE_ADVICE}")
+        } else {
+            format!("{cause}{effect}. Check the host and restart its ldmsd.")
+        };
         ClusterEvent { uncollected: producers.clone(), ..ClusterEvent::warning(describe_down(aggregator, reason)) }
-            .advice(format!("{cause}{effect}. Check the host and restart its ldmsd."))
+            .advice(advice)
             .of([aggregator])
             .in_group(group)
     }

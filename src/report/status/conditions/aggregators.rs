@@ -8,7 +8,8 @@ use crate::report::StatusReason;
 use crate::report::catalog::collection::HandoverInProgress;
 use crate::report::catalog::daemons::{
     AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
-    Failover, HandoversAwaitResume, HandoversBlocked, SpareAggregatorPaused, StopsAwaitResume, StoredTwice,
+    Failover, HandoversAwaitResume, HandoversBlocked, SpareAggregatorPaused, StopsAwaitResume, StopsOverdue,
+    StoredTwice,
 };
 use crate::report::status::exempted::terms_as_sentences;
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
@@ -83,6 +84,12 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     }
     conditions.extend(spare_paused(group, status));
     conditions.extend(leftovers_on_paused(group, status));
+    let is_unexplained =
+        |name: &&Name| status.pause_of(name).is_none() && members.down.iter().all(|down| down.name != **name);
+    let unstopped: NameSet = group.unstopped.iter().filter(is_unexplained).cloned().collect();
+    if !unstopped.is_empty() {
+        conditions.push(StopsOverdue { group: group.name.clone(), aggregators: unstopped }.into());
+    }
     if !group.blocked_by.is_empty() {
         conditions.push(HandoversBlocked { group: group.name.clone(), aggregators: group.blocked_by.clone() }.into());
     }
@@ -155,6 +162,14 @@ fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Cond
         reasons: members.reasons.iter().copied().cloned().collect(),
         failover,
         is_last_store,
+        unstopped: members
+            .down
+            .iter()
+            .map(|down| &down.name)
+            .filter(|name| group.unstopped.contains(name))
+            .cloned()
+            .collect(),
+        may_be_storing: !group.stores.is_empty() && members.down.iter().any(|down| down.may_be_busy()),
         has_spare: count_spares(group, status) > 1,
         now_ms,
     })

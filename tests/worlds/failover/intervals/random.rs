@@ -94,15 +94,23 @@ fn draw(seed: u64) -> Timeline {
 
 /// Describes the reported loss if it is off by more than one sample for each sampler and failure.
 fn miscount(world: &World, shape: Shape, episodes: &[Episode], during_us: Range<u64>) -> Option<String> {
-    let lost: usize = shape.lost(world, during_us).values().map(Vec::len).sum();
+    let lost_us: Vec<u64> = shape.lost(world, during_us).into_values().flatten().collect();
+    let lost = lost_us.len();
     let reported: u64 = world.history.events.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
     let tolerance = shape.nodes * episodes.iter().filter(|episode| episode.is_failure()).count();
-    // Beside a loss that is reported as unknown, the others are a lower bound.
-    let is_partial = world.history.events.iter().any(|(_, event)| event.is_loss_unknown);
+    // A loss that is reported as unknown stands for the samples between its daemon's fault and the report.
+    let unknown = world.history.events.iter().filter(|(_, event)| event.is_loss_unknown);
+    let unknown: Vec<Range<u64>> = unknown
+        .filter_map(|(at_us, event)| {
+            let own = episodes.iter().find(|episode| event.daemons.contains(&episode.daemon))?;
+            Some(own.begin_us - shape.interval_us..*at_us)
+        })
+        .collect();
+    let countable = lost_us.iter().filter(|time_us| !unknown.iter().any(|period| period.contains(time_us))).count();
     // A slow plugin has at most one sample in these outages.
     let slow_sets = world.history.routes.iter().filter(|route| is_bystander(&route.set)).count();
     let excess = (reported as usize).saturating_sub(lost + slow_sets);
-    let error = if is_partial { excess } else { excess.max(lost.saturating_sub(reported as usize)) };
+    let error = excess.max(countable.saturating_sub(reported as usize));
     // The losses of handovers at short intervals are not reported.
     let is_wrong = shape.interval_us >= SECOND_US && error > tolerance;
     is_wrong.then(|| format!("{lost} samples were lost, and {reported} reported"))

@@ -151,16 +151,17 @@ pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     let begin_us = site.world.now_us() - interval_s * SECOND_US;
     // The first sample is lost up to two intervals after the strain has begun.
     site.run_under(strain, 2 + (40 / interval_s).max(5));
-    if site.world.history.events.iter().any(|(_, event)| event.code == AggregatorDown::CODE) {
-        // That was the report in time. The counters of a blocked aggregator can be read only between its ticks.
-        site.run_under(strain, 8);
-    }
     let (reported, verdict) = (site.missed(), site.world.verdict().0);
     if !matches!(&reported[..], [one] if one.aggregator == "top" && one.cause == cause) || verdict == Verdict::Ok {
         site.world.violation(Rule::MissedAlarm, format!("the status is {verdict}, with {reported:?}"));
     }
     let failures = site.world.history.count::<AggregatorDown>();
-    site.run_under(strain, 20);
+    for _ in 0..10 {
+        site.run_under(strain, 2);
+        if site.world.verdict().0 == Verdict::Ok {
+            site.world.violation(Rule::MissedAlarm, "the status is OK again, while the loss continues".to_owned());
+        }
+    }
     if site.world.history.count::<AggregatorDown>() > failures {
         site.world.violation(Rule::FalseAlarm, "the slow aggregator still counts as failed".to_owned());
     }

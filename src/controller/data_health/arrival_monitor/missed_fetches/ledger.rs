@@ -142,6 +142,11 @@ impl Ledger {
         Some(entry)
     }
 
+    /// Confirms the latest gap without another reading, if the set has both skipped fetches and had a new sample.
+    pub(super) fn take_skips(&mut self) -> Option<Gap> {
+        self.unconfirmed.take_if(|gap| gap.misses.skipped > 0 && self.stalled == 0)
+    }
+
     /// Returns whether this copy had a new sample at each tick while a downstream copy had a `gap`; `None` if the
     /// readings do not cover that time.
     pub(super) fn was_complete_during(&self, gap: &Gap) -> Option<bool> {

@@ -94,7 +94,15 @@ pub(super) fn judged_sets<'a>(
         })
     };
     let selected_once = |set: &&CountedSet| selections[&*set.instance] == 1 && !with_set_groups.contains(&set.producer);
-    stats.0.iter().filter(selected_once).filter_map(judge).collect()
+    // The new owner of a producer fetches what the previous one misses.
+    let is_own = |set: &&CountedSet| {
+        state
+            .planners
+            .get(group)
+            .and_then(|planner| planner.owners().get(&set.producer))
+            .is_none_or(|owner| owner == aggregator)
+    };
+    stats.0.iter().filter(is_own).filter(selected_once).filter_map(judge).collect()
 }
 
 /// Returns the configuration of a daemon's plugin. LDMS 4.4 names an instance after its library.

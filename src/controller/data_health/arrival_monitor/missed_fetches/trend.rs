@@ -26,6 +26,8 @@ pub(super) struct Occasion {
     reading: usize,
     rises: u64,
     due: u64,
+    /// The fetches that were due in this reading alone.
+    own_due: u64,
     pub(super) lost: Misses,
     pub(super) samplers: NameSet,
 }
@@ -60,8 +62,17 @@ impl Trend {
                 self.occasions.pop_front();
             }
             let (lost, samplers) = (Misses::default(), NameSet::default());
-            let (reading, rises, due) = (self.readings, self.rises, self.due);
-            self.occasions.push_back(Occasion { after: now, seen_at: now, reading, rises, due, lost, samplers });
+            let (reading, rises, own_due, due) = (self.readings, self.rises, due, self.due);
+            self.occasions.push_back(Occasion {
+                after: now,
+                seen_at: now,
+                reading,
+                rises,
+                due,
+                own_due,
+                lost,
+                samplers,
+            });
         }
     }
 
@@ -71,6 +82,11 @@ impl Trend {
             occasion.lost += gap.misses;
             occasion.samplers.insert(sampler.clone());
         }
+    }
+
+    /// Lets the next review judge only the size of the loss.
+    pub(super) fn assume_recurrence(&mut self) {
+        self.is_lasting = true;
     }
 
     /// Updates whether the loss is lasting. It begins at a share of `threshold`, and ends below half of that.
@@ -108,6 +124,9 @@ impl Trend {
     #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     pub(super) fn share(&self) -> f64 {
         let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return 0.0 };
+        if self.is_lasting && newest.reading == oldest.reading {
+            return (newest.lost.total() as f64 / newest.own_due.max(1) as f64).min(1.0);
+        }
         let lost = self.recent().map(|occasion| occasion.lost.total()).sum::<u64>() - oldest.lost.total();
         (lost as f64 / (newest.due - oldest.due).max(1) as f64).min(1.0)
     }
@@ -119,7 +138,7 @@ impl Trend {
         let usual = (newest.rises - oldest.rises) as f64 / (self.recent().count() - 1).max(1) as f64;
         // A gap that is not confirmed yet is no sign of an end.
         let last = self.occasions.back().unwrap_or(newest);
-        (self.rises - last.rises) as f64 > usual * OCCASIONS as f64
+        (self.rises - last.rises) as f64 > usual.max(1.0) * OCCASIONS as f64
             && (self.due - last.due) as f64 * self.share() >= MIN_SPARED_SAMPLES
     }
 }

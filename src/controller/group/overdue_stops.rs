@@ -1,0 +1,93 @@
+//! Finds the storing aggregators that keep missing the moment for a stop, and so store rows a second time.
+//!
+//! A slow store always has a request outstanding, so no stop reaches it between two ticks. A released LDMS survives a
+//! stop at any time, but the development branch may crash ([`crate::ldmsd::operations::deadly`]).
+
+use std::collections::BTreeMap;
+
+use super::plan::PlanContext;
+use super::state::{GroupState, HandoverKey};
+use crate::controller::facts::contact::Contact;
+use crate::ldmsd::timing::SETTLING_TIME;
+use crate::util::{MonoTime, Name, NameSet};
+
+/// After this many missed moments, a stop is overdue. A single hang misses one, so a daemon that wakes keeps its rest.
+const MAX_MISSES: u32 = 3;
+
+/// The storing aggregators that run producers of other owners. Unlike a handover, an entry outlasts a failover.
+pub(super) type Overlaps = BTreeMap<Name, Overlap>;
+
+#[derive(Debug)]
+pub(super) struct Overlap {
+    since: MonoTime,
+    /// The aggregator's count of delays at that time.
+    earlier_delays: u64,
+}
+
+pub(super) fn track(state: &mut GroupState, context: PlanContext<'_>) {
+    for name in &context.group.aggregators {
+        let Some(view) = context.views.of(name).filter(|view| !view.contact.is_hung()) else { continue };
+        if !context.group.stores.is_empty() && state.handovers().keys().any(|key| key.from == *name) {
+            let overlap = Overlap { since: context.now.mono, earlier_delays: view.responsiveness.delays };
+            state.overlaps.entry(name.clone()).or_insert(overlap);
+        } else {
+            state.overlaps.remove(name);
+        }
+    }
+}
+
+/// Returns whether the stop that ends a handover goes out regardless of the ticks.
+pub(super) fn is_forced(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
+    let has_fragile_store = || {
+        let groups = context.site.groups_downstream_of([&key.from]).into_iter();
+        let downstream =
+            groups.filter_map(|name| context.site.cluster.groups.get(name)).flat_map(|group| &group.aggregators);
+        let mut path = downstream.chain([&key.from]).filter_map(|name| context.views.observed(name));
+        path.any(|found| found.is_development_branch && !found.policies.is_empty())
+    };
+    is_overdue(state, context, key) && !has_fragile_store()
+}
+
+/// Each interval has one moment, so several delays within a long tick are only one miss.
+fn is_overdue(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
+    let Some((overlap, view)) = state.overlaps.get(&key.from).zip(context.views.of(&key.from)) else { return false };
+    let patience = MAX_MISSES * context.schedule.handover_interval(context.name).max(SETTLING_TIME);
+    let has_long_been_ready = |(producer, owner): (&Name, &Name)| {
+        let ready = context.views.running(owner, producer).filter(|view| view.ready > 0);
+        *owner == key.from
+            || ready.is_some_and(|view| context.now.mono >= view.ready_since.max(overlap.since) + patience)
+    };
+    view.responsiveness.delays >= overlap.earlier_delays + u64::from(MAX_MISSES)
+        && state.successors(context.group, &key.producer).into_iter().all(has_long_been_ready)
+}
+
+/// Returns the aggregators that may still store what others have taken over, and that maestro has failed to stop.
+pub(super) fn unstopped(state: &GroupState, context: PlanContext<'_>) -> NameSet {
+    let is_taken_over = |from: &Name, producer: &Name| {
+        let mut successors = state.successors(context.group, producer).into_iter();
+        successors.any(|(producer, owner)| {
+            owner != from && context.views.running(owner, producer).is_some_and(|view| view.ready > 0)
+        })
+    };
+    let is_unstopped = |name: &&Name| {
+        let Some(view) = context.views.of(name) else { return false };
+        let last_report = context.views.observed(name).filter(|found| !found.producers.is_empty());
+        match (&view.contact, last_report) {
+            (Contact::Hung(Some(_)), Some(found)) => found
+                .producers
+                .values()
+                .any(|producer| producer.ready_sets().next().is_some() && is_taken_over(name, &producer.name)),
+            // This maestro instance has never had a response.
+            (Contact::Hung(_), None) => {
+                view.latest_error.as_ref().is_some_and(|error| error.cause().is_unanswered())
+                    && state.substitute_owners(name).next().is_some()
+            }
+            (contact, _) => state.handovers().iter().filter(|(key, _)| key.from == **name).any(|(key, handover)| {
+                let is_slow = !handover.is_planned() && contact.has_timed_out();
+                is_overdue(state, context, key) || (is_slow && is_taken_over(name, &key.producer))
+            }),
+        }
+    };
+    let storing = context.group.aggregators.iter().filter(|_| !context.group.stores.is_empty());
+    storing.filter(is_unstopped).cloned().collect()
+}

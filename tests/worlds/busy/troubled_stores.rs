@@ -1,0 +1,149 @@
+//! A store in trouble is described truly, and is not made worse.
+
+use maestro::report::catalog::daemons::{AggregatorDown, StoredTwice};
+use maestro::report::catalog::metric_sets::SamplesMissed;
+use maestro::report::catalog::storage::SpareStoreMismatch;
+use maestro::report::status::Verdict;
+use maestro::simulation::daemon::{Conditions, LdmsVersion, NodeImage, SetCosts};
+
+use crate::harness::clusters::read;
+use crate::harness::scenarios::name;
+use crate::harness::shape::{SHAPE, Shape, names};
+use crate::harness::variants::Variant;
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+const TWO_STORES: Shape = Shape { nodes: 8, aggregators: 2, tops: 2, interval_us: 2 * SECOND_US, ..SHAPE };
+
+fn settled(shape: Shape, version: LdmsVersion) -> World {
+    let mut world = World::in_variant(1, version, Variant::Peers, read(&shape.yaml()));
+    world.history.expected_findings.extend([SamplesMissed::CODE, SpareStoreMismatch::CODE]);
+    world.skip_convergence_check();
+    shape.settle(&mut world, 0);
+    world
+}
+
+fn set_row_time(world: &mut World, row_ms: u64) {
+    world.set_costs(&[(name("top-1"), SetCosts { store_us: row_ms * MS_US, ..SetCosts::default() })].into());
+}
+
+fn conditions(world: &mut World) -> String {
+    world
+        .conditions_beside_bystanders()
+        .iter()
+        .map(|each| format!("{} {} {}\n", each.code, each.what, each.doing))
+        .collect::<Vec<_>>()
+        .concat()
+}
+
+/// Returns a world in which top-1 was drained two minutes ago, and answers three intervals late. Its first delays
+/// decide at which point of the interval.
+fn drained_while_slow(version: LdmsVersion, first_delay_ms: u64) -> World {
+    let mut world = settled(TWO_STORES, version);
+    world.slow.insert(name("top-1"), first_delay_ms * MS_US);
+    world.run_for(2 * SECOND_US);
+    world.slow.insert(name("top-1"), 6 * SECOND_US);
+    world.run_for(30 * SECOND_US);
+    world.drain(&name("top-1"));
+    world.run_for(120 * SECOND_US);
+    world
+}
+
+#[test]
+fn store_that_always_answers_late_is_stopped() {
+    for delay_ms in (1_200..2_900).step_by(200) {
+        let mut world = drained_while_slow(LdmsVersion::V45, delay_ms);
+        let begin_us = world.now_us();
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.inexact_samples(begin_us), [""; 0], "{delay_ms} ms late");
+        assert_eq!(world.reported_losses_since(begin_us - 100 * SECOND_US), [""; 0]);
+    }
+}
+
+#[test]
+fn late_store_of_the_development_branch_is_only_reported() {
+    let mut world = drained_while_slow(LdmsVersion::Main, 6_000);
+    assert!(!world.samples_doubled(world.now_us() - 20 * SECOND_US).is_empty());
+    let told = conditions(&mut world);
+    assert!(told.contains(&StoredTwice::CODE.to_string()) && told.contains("stop the ldmsd"), "{told}");
+}
+
+#[test]
+fn starved_store_is_said_to_double_rows_until_it_is_stopped() {
+    for is_drained in [false, true] {
+        let mut world = settled(TWO_STORES, LdmsVersion::V45);
+        set_row_time(&mut world, 750);
+        world.run_for(20 * SECOND_US);
+        if is_drained {
+            world.drain(&name("top-1"));
+        }
+        let begin_us = world.now_us();
+        world.run_for(60 * SECOND_US);
+        assert!(!world.samples_doubled(begin_us).is_empty());
+        assert!(conditions(&mut world).contains("stored twice"), "{}", conditions(&mut world));
+        world.kill(&name("top-1"));
+        world.run_for(20 * SECOND_US);
+        assert!(!conditions(&mut world).contains("stored twice"), "{}", conditions(&mut world));
+        assert_eq!(world.reported_losses_since(begin_us), [""; 0]);
+    }
+}
+
+#[test]
+fn silence_of_the_only_store_is_no_proof_of_a_total_loss() {
+    let mut world = settled(Shape { aggregators: 1, tops: 1, ..TWO_STORES }, LdmsVersion::V45);
+    set_row_time(&mut world, 300);
+    let alarms = world.watch_for_alarms(200 * SECOND_US);
+    assert_eq!(alarms, ["top-1 does not respond: it is unknown what is stored"]);
+    let told = conditions(&mut world);
+    assert!(told.starts_with(&AggregatorDown::CODE.to_string()) && told.contains("slow store"), "{told}");
+
+    set_row_time(&mut world, 0);
+    world.run_for(40 * SECOND_US);
+    let events = || world.history.events.iter().map(|(_, event)| event);
+    assert!(events().any(|event| event.is_loss_unknown) && events().all(|event| event.gap.is_none()));
+
+    world.hang(&name("top-1"));
+    world.run_for(100 * SECOND_US);
+    world.kill(&name("top-1"));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.verdict(), (Verdict::Critical, "nothing is stored: top-1 is down".to_owned()));
+}
+
+/// Gives the first `count` nodes other metrics, and restarts top-1, which then accepts those.
+fn change_metrics(world: &mut World, count: usize) {
+    for node in names("node", count) {
+        let image = NodeImage { added_metrics: 1, revision: 0 };
+        world.set_conditions(&node, Conditions { image, ..Conditions::default() });
+        world.kill(&node);
+        world.restart(&node);
+    }
+    world.run_for(20 * SECOND_US);
+    world.kill(&name("top-1"));
+    world.restart(&name("top-1"));
+    world.run_for(100 * SECOND_US);
+}
+
+#[test]
+fn store_that_refuses_the_current_metrics_gets_no_producers() {
+    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    change_metrics(&mut world, TWO_STORES.nodes);
+    let begin_us = world.now_us();
+    for step in [World::drain, World::undrain] {
+        step(&mut world, &name("top-2"));
+        world.run_for(70 * SECOND_US);
+        assert_eq!(world.status().groups[1].lacking_policies.folded(), "top-2");
+    }
+    assert_eq!(world.inexact_samples(begin_us), [""; 0]);
+
+    world.kill(&name("top-2"));
+    world.restart(&name("top-2"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!((world.sets_on(&name("top-2")).len(), world.verdict().0), (4, Verdict::Ok));
+}
+
+#[test]
+fn stores_that_each_refuse_some_sets_keep_their_producers() {
+    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    change_metrics(&mut world, 6);
+    world.run_for(100 * SECOND_US);
+    assert_eq!(["top-1", "top-2"].map(|top| world.sets_on(&name(top)).len()), [4, 4]);
+}
