@@ -179,8 +179,8 @@ fn failover_that_no_aggregator_can_complete_is_reported_once() {
 #[test]
 fn return_that_cannot_begin_names_the_aggregator_that_blocks_it() {
     use_variants(&[Variant::Peers]);
-    for blocker in ["agg-2", "mid-2"] {
-        let mut world = settled(Shape { aggregators: 2, levels: 3, interval_us: 5 * SECOND_US, ..SHAPE }, &[]);
+    for (aggregators, blocker) in [(2, "agg-2"), (3, "mid-1")] {
+        let mut world = settled(Shape { aggregators, levels: 3, interval_us: 5 * SECOND_US, ..SHAPE }, &[]);
         world.kill(&name("agg-1"));
         world.run_for(20 * SECOND_US);
         world.cut(&name(blocker), false);
@@ -188,7 +188,7 @@ fn return_that_cannot_begin_names_the_aggregator_that_blocks_it() {
         world.restart(&name("agg-1"));
         world.run_for(100 * SECOND_US);
         let conditions = world.conditions_beside_bystanders();
-        let expected = format!("handovers in agg-[1-2] are waiting for {blocker}");
+        let expected = format!("handovers in agg-[1-{aggregators}] are waiting for {blocker}");
         assert!(conditions.iter().any(|condition| condition.what == expected), "{conditions:#?}");
         world.assert_converges();
     }

@@ -19,6 +19,10 @@ pub(in crate::controller) struct Responsiveness {
     pub(in crate::controller) heard_at: MonoTime,
     /// When the process last ended a silence, however long that was.
     pub(in crate::controller) recovered_at: Option<MonoTime>,
+    /// How long the latest silence lasted, unless the host was out of reach.
+    last_silence: Duration,
+    /// How long the process responded between its last two silences.
+    pub(in crate::controller) between_silences: Option<Duration>,
     /// When the host last accepted a connection on which the process did not respond at all. It was then not merely
     /// out of reach, or behind with its requests.
     pub(in crate::controller) stood_still_at: Option<MonoTime>,
@@ -41,14 +45,30 @@ impl Responsiveness {
     /// of the whole host.
     pub(in crate::controller) fn on_response(&mut self, silence: &Suspect, now: MonoTime) {
         let SilenceLimits { harmless, limit } = silence.limits;
+        self.between_silences = self.recovered_at.map(|time| silence.since - time);
         let has_recurred = self.recovered_at.replace(now).is_some_and(|time| now < time + MEMORY);
         self.delays += 1;
         let duration = silence.duration(now);
+        self.last_silence = if silence.was_unreachable { Duration::ZERO } else { duration };
         if duration <= limit && !silence.was_unreachable {
             let memory = if duration <= harmless || has_recurred { MEMORY } else { PROBATION };
             let expires_at = now + memory.max(limit.saturating_mul(MIN_REMEMBERED_LIMITS));
             self.silences.retain(|past| past.duration > duration && now < past.expires_at);
             self.silences.push(PastSilence { duration, expires_at });
+        }
+    }
+
+    /// Returns whether the latest silence has outlasted `interval`, and another lies within that time before or after it.
+    pub(in crate::controller) fn keeps_overrunning(
+        &self,
+        interval: Duration,
+        current: Option<&Suspect>,
+        now: MonoTime,
+    ) -> bool {
+        let Some(recovered_at) = self.recovered_at.filter(|_| self.last_silence > interval) else { return false };
+        match current {
+            Some(silence) => silence.since < recovered_at + interval,
+            None => now < recovered_at + interval && self.between_silences.is_some_and(|time| time < interval),
         }
     }
 

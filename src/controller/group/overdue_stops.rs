@@ -3,26 +3,14 @@
 //! A slow store always has a request outstanding, so no stop reaches it between two ticks. A released LDMS survives a
 //! stop at any time, but the development branch may crash ([`crate::ldmsd::operations::deadly`]).
 
-use std::collections::BTreeMap;
-
 use super::plan::PlanContext;
-use super::state::{GroupState, HandoverKey};
+use super::state::{GroupState, HandoverKey, Overlap};
 use crate::controller::facts::contact::Contact;
 use crate::ldmsd::timing::SETTLING_TIME;
-use crate::util::{MonoTime, Name, NameSet};
+use crate::util::{Name, NameSet};
 
 /// After this many missed moments, a stop is overdue. A single hang misses one, so a daemon that wakes keeps its rest.
 const MAX_MISSES: u32 = 3;
-
-/// The storing aggregators that run producers of other owners. Unlike a handover, an entry outlasts a failover.
-pub(super) type Overlaps = BTreeMap<Name, Overlap>;
-
-#[derive(Debug)]
-pub(super) struct Overlap {
-    since: MonoTime,
-    /// The aggregator's count of delays at that time.
-    earlier_delays: u64,
-}
 
 pub(super) fn track(state: &mut GroupState, context: PlanContext<'_>) {
     for name in &context.group.aggregators {

@@ -15,7 +15,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::holds::Holds;
-use super::overdue_stops::Overlaps;
 use crate::config::model::{AggregatorGroup, Producer, share_name};
 use crate::report::Moving;
 use crate::report::catalog::events::balancing::HandoverCause;
@@ -30,7 +29,7 @@ pub(super) struct GroupState {
     pub(super) homes: BTreeMap<Name, Name>,
     /// The producers that still run on an aggregator other than their owner.
     handovers: BTreeMap<HandoverKey, Handover>,
-    pub(super) overlaps: Overlaps,
+    pub(super) overlaps: BTreeMap<Name, Overlap>,
     /// The aggregator on which each producer stands by.
     pub(super) standbys: BTreeMap<Name, Name>,
     /// The producers whose handover has failed, and until when they stay where they are.
@@ -50,6 +49,14 @@ pub(super) struct GroupState {
     /// Whether the group has finished starting: every producer has delivered a sample since the group was placed. One
     /// producer is enough if the group was already collecting.
     pub(super) has_delivered: bool,
+}
+
+/// A storing aggregator runs producers of other owners. Unlike a handover, this outlasts a failover.
+#[derive(Debug)]
+pub(super) struct Overlap {
+    pub(super) since: MonoTime,
+    /// The aggregator's count of delays at that time.
+    pub(super) earlier_delays: u64,
 }
 
 /// Identifies a handover. A producer that runs on several aggregators has several handovers, which sort next to each

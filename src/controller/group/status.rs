@@ -58,6 +58,7 @@ impl GroupPlanner {
             blocked_by: blockers::of(&self.state, context),
             collected_twice: self.collected_twice(context),
             unstopped: overdue_stops::unstopped(&self.state, context),
+            slow_stores: self.slow_stores(context),
             ages: self.producers_by_age(context),
             stores: context.group.stores.keys().cloned().collect(),
             stores_unseen: !context.group.stores.is_empty() && !can_verify_stores,
@@ -182,6 +183,15 @@ impl GroupPlanner {
             handovers.filter(|key| context.drains.is_paused(&key.from) && collects(&key.from, &key.producer));
         let successors = on_paused.flat_map(|key| self.state.successors(context.group, &key.producer));
         successors.filter(|(producer, owner)| collects(owner, producer)).map(|(producer, _)| producer.clone()).collect()
+    }
+
+    fn slow_stores(&self, context: PlanContext<'_>) -> NameSet {
+        let interval = context.intervals().first_loss_after().max(context.settings.agents.probe_deadline);
+        let storing = context.up().filter(|_| !context.group.stores.is_empty());
+        let slow = storing.filter(|(_, view)| {
+            view.responsiveness.keeps_overrunning(interval, view.contact.silence(), context.now.mono)
+        });
+        slow.map(|(name, _)| name).filter(|name| self.state.owned_by(name).next().is_some()).cloned().collect()
     }
 
     fn moves_in_progress(&self, context: PlanContext<'_>) -> Vec<Moving> {

@@ -50,6 +50,9 @@ pub struct Group {
     /// The slow or unresponsive aggregators that may still store what others have taken over.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub unstopped: NameSet,
+    /// The storing aggregators that keep falling silent for longer than an interval.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub slow_stores: NameSet,
     /// The age of each producer's newest sample. Only used between instances: [`Status::join`] moves it to
     /// [`Status::ages`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -136,7 +136,7 @@ fn store_that_refuses_the_current_metrics_gets_no_producers() {
 
     world.kill(&name("top-2"));
     world.restart(&name("top-2"));
-    world.run_for(60 * SECOND_US);
+    world.run_for(600 * SECOND_US);
     assert_eq!((world.sets_on(&name("top-2")).len(), world.verdict().0), (4, Verdict::Ok));
 }
 

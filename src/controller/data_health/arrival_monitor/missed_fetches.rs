@@ -59,8 +59,6 @@ struct Account {
     /// The time between the last two readings.
     period: Duration,
 
-    /// When the aggregator last ended a silence, as known at the previous reading.
-    recovered_at: Option<MonoTime>,
     sets: HashMap<Arc<str>, Ledger>,
     all: Trend,
     /// Only the producers that have recently missed a fetch.
@@ -141,7 +139,7 @@ impl MissedFetches {
                 let sets = judged_sets(state, &name, arrived, &stats, account.read_at, now);
                 let upstream =
                     |producer: &Name| self.aggregators.get(state.site.cluster.daemon_behind(group, producer)?);
-                let is_blocked = account.note_silences(state, &name);
+                let is_blocked = is_blocked_by_store(state, group, &name, account.read_at);
                 account.record(&sets, upstream, read_at, is_blocked, now);
             }
             account.forget_idle(now.mono);
@@ -153,17 +151,6 @@ impl MissedFetches {
 }
 
 impl Account {
-    /// Returns whether a store has blocked its aggregator both shortly before the previous reading and since then.
-    fn note_silences(&mut self, state: &ClusterState, aggregator: &Name) -> bool {
-        let Some((group, view)) = state.site.group_of(aggregator).zip(state.daemons.of(aggregator)) else {
-            return false;
-        };
-        let earlier = std::mem::replace(&mut self.recovered_at, view.responsiveness.recovered_at);
-        !group.stores.is_empty()
-            && self.recovered_at > earlier
-            && earlier.is_some_and(|time| self.read_at < time + self.all.interval)
-    }
-
     /// Takes in a reading. `upstream` returns the account of the aggregator behind a producer. If the aggregator
     /// `is_blocked`, readings are rare and its silences show the recurrence, so the skips of one reading are enough.
     fn record<'a>(
@@ -313,6 +300,14 @@ impl Loss {
         let condition = self.alert.condition;
         (condition.id(), condition.resolved().with(Some(self.gap)).with_unknown_loss(self.began_unseen))
     }
+}
+
+/// Returns whether a storing aggregator has been silent after `since`, and at the tick before that too.
+fn is_blocked_by_store(state: &ClusterState, group: &Name, aggregator: &Name, since: MonoTime) -> bool {
+    let Some(responsiveness) = state.daemons.of(aggregator).map(|view| &view.responsiveness) else { return false };
+    state.group(group).is_some_and(|group| !group.stores.is_empty())
+        && responsiveness.recovered_at > Some(since)
+        && responsiveness.between_silences.is_some_and(|time| time < state.schedule.intervals(group).first_loss_after())
 }
 
 /// Explains most of an aggregator's misses from `producers`, or from all its producers if that is empty.

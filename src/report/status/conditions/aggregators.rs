@@ -11,6 +11,7 @@ use crate::report::catalog::daemons::{
     Failover, HandoversAwaitResume, HandoversBlocked, SpareAggregatorPaused, StopsAwaitResume, StopsOverdue,
     StoredTwice,
 };
+use crate::report::catalog::metric_sets::SlowStore;
 use crate::report::status::exempted::terms_as_sentences;
 use crate::report::status::{Aggregator, DaemonState, Group, Status, Uncollected, UncollectedReason};
 use crate::report::{Cases, Condition, Moving};
@@ -89,6 +90,12 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     let unstopped: NameSet = group.unstopped.iter().filter(is_unexplained).cloned().collect();
     if !unstopped.is_empty() {
         conditions.push(StopsOverdue { group: group.name.clone(), aggregators: unstopped }.into());
+    }
+    let is_counted = |name: &Name| {
+        status.findings.iter().any(|found| found.code == SlowStore::CODE && found.object == name.as_str())
+    };
+    for aggregator in group.slow_stores.iter().filter(is_unexplained).filter(|name| !is_counted(name)) {
+        conditions.push(SlowStore { group: group.name.clone(), aggregator: aggregator.clone() }.into());
     }
     if !group.blocked_by.is_empty() {
         conditions.push(HandoversBlocked { group: group.name.clone(), aggregators: group.blocked_by.clone() }.into());

@@ -152,7 +152,13 @@ pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     // The first sample is lost up to two intervals after the strain has begun.
     site.run_under(strain, 2 + (40 / interval_s).max(5));
     let (reported, verdict) = (site.missed(), site.world.verdict().0);
-    if !matches!(&reported[..], [one] if one.aggregator == "top" && one.cause == cause) || verdict == Verdict::Ok {
+    let is_named = match &reported[..] {
+        // The counters of a blocked aggregator may come later. They are checked below.
+        [] => cause == MissedFetch::Skipped && site.world.status().groups[1].slow_stores.folded() == "top",
+        [one] => one.aggregator == "top" && one.cause == cause,
+        _ => false,
+    };
+    if !is_named || verdict == Verdict::Ok {
         site.world.violation(Rule::MissedAlarm, format!("the status is {verdict}, with {reported:?}"));
     }
     let failures = site.world.history.count::<AggregatorDown>();
@@ -167,7 +173,7 @@ pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     }
     let (taken, lost) = site.taken_and_lost(begin_us..site.world.now_us() - 3 * interval_s * SECOND_US);
     let (share, reported) = (lost as f64 / taken as f64, site.missed());
-    if !matches!(&reported[..], [one] if (share / 2.5..share * 2.5).contains(&one.share)) {
+    if !matches!(&reported[..], [one] if one.cause == cause && (share / 2.5..share * 2.5).contains(&one.share)) {
         site.world.violation(Rule::WrongEstimate, format!("{lost} of {taken} samples are lost, with {reported:?}"));
     }
 

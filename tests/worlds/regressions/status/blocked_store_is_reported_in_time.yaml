@@ -1,5 +1,3 @@
-# The store answers one batch every 15 s, so the readings of its counters take 150 s to confirm the loss. Each answer
-# ends its silence, and the status is OK in between.
 judge: steady_loss
 version: V45
 variant: Aliased
