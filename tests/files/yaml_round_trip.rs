@@ -157,7 +157,7 @@ aggregators:
 - daemons: *orion-agg
   peers:
   - endpoints: *orion-10001
-    reconnect: 1s
+    reconnect: 500ms
     type: active
     updaters:
     - mode: pull

@@ -144,9 +144,9 @@ fn no_part_of_a_quoted_secret_is_shown() {
 #[test]
 fn producers_and_updaters() {
     let mut seen = Transcript::default();
-    let reconnect = [("reconnect: 1s                #", "reconnect: 5s #")];
-    let changed = seen.check(ORION, &reconnect, &[(ProducerChanged, "orion-[1-8]-10001", Loss::Samples(3), &[])]);
-    assert_eq!(changed[0].options, [option("reconnect", "1s", "5s")]);
+    let reconnect = [("reconnect: 500ms             #", "reconnect: 5s #")];
+    let changed = seen.check(ORION, &reconnect, &[(ProducerChanged, "orion-[1-8]-10001", Loss::Nothing, &[])]);
+    assert_eq!(changed[0].options, [option("reconnect", "500ms", "5s")]);
     assert_eq!((changed[0].daemons.len(), changed[0].producers.len()), (0, 8));
 
     let names = [("orion-[1-8]-10001", "node-[1-8]")];

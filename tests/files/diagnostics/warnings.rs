@@ -9,8 +9,8 @@ fn implausible_durations() {
         ("interval: 1s }", "interval: 1000 }", "25:40: warning", &["`interval: 1000`", "`1s`", "1000 microseconds"]),
         ("reconnect: 1s", "reconnect: 5", "18:20: warning", &["`reconnect: 5`", "`5s`", "5 microseconds"]),
         ("- interval: 1s", "- interval: 1s\n            offset: 200", "21:21: warning", &["`offset: 200`", "`200ms`", "200 microseconds"]),
-        ("reconnect: 1s", "reconnect: 10ms", "18:20: warning", &["`reconnect`", "`1s`"]),
-        ("reconnect: 1s", "reconnect: 10m", "18:20: warning", &["`reconnect`", "`5s`"]),
+        ("reconnect: 1s", "reconnect: 10ms", "18:20: warning", &["remove `reconnect`"]),
+        ("reconnect: 1s", "reconnect: 10m", "18:20: warning", &["remove `reconnect`"]),
     ]);
 }
 

@@ -89,7 +89,7 @@ aggregators:
     assert_eq!((environment["LDMS_COMPONENT_ID"].as_str(), environment["RACK"].as_str()), ("13", "r1"));
     let producers = &cluster.groups[&Name::from("agg")].producers;
     assert_eq!(names(producers.keys()), ["n1-411", "n2-411", "n3-411", "n4-411"]);
-    assert_eq!(producers[&Name::from("n1-411")].reconnect.us(), Some(2_000_000));
+    assert_eq!(producers[&Name::from("n1-411")].reconnect.us(), Some(500_000));
 }
 
 #[test]
