@@ -48,7 +48,7 @@ groups:
         for: 10s
         labels: { severity: page, code: AGGREGATOR_DOWN }
         annotations:
-          summary: "All aggregators of {{ $labels.group }} are down (producers not being collected: {{ $value }})"
+          summary: "All aggregators of {{ $labels.group }} are down, so no data of its nodes arrives"
           runbook_url: "file:///usr/share/doc/maestro/html/src/guide/conditions.html#aggregator_down"
           description: >-
             The group has no aggregator left. The samples of all its producers are being lost.

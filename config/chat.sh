@@ -9,7 +9,7 @@ message=$(jq --compact-output '
     # must come last, because a cut can turn a name such as @allan into a mention.
     def fit($limit): (if length > $limit then .[:$limit] + "… (truncated)" else . end | escape) as $text
         | if ($text | length) > 790 then fit($limit / 2 | floor) else $text end;
-    (if .event == "ends" then "OVER" else .tone | ascii_upcase end) as $word
+    (if .event == "ends" then "OVER" elif .tone == "alarm" then "CRITICAL" else "WARNING" end) as $word
     | [ "\($word): \(.what) (\(.cluster))", .doing, (select(.names != "") | .names),
         (select((.over // "") != "") | "Recovered: \(.over)"), (select(.code) | "Code: \(.code)") ]
     | {text: (map(. // "" | fit(700)) | join("\n"))}') || exit

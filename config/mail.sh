@@ -7,14 +7,14 @@
 #    "doing": "Connection refused. …", "since": "2026-03-01T03:00:00Z", "names": "orion-[3-4]", "count": 2, "over": "",
 #    "key": "samplers"}
 #
-# The service lets no program gain rights, but the sendmail of Postfix and Exim needs them. Install one that hands mails
-# to a server, such as msmtp-mta, and name it in SENDMAIL if it is not the only one.
+# The service lets no program gain rights, but the sendmail of Postfix and Exim needs them. Beside these, the mail goes
+# to 127.0.0.1 by SMTP, which requires curl. SMTP_URL selects another server, and SENDMAIL another program.
 mail=$(jq --raw-output --arg to "${MAIL_TO:-root}" '
     # A control character could add a header, or act on the terminal of the reader.
     def printable: explode | map(if . < 32 or (. >= 127 and . < 160) then 32 else . end) | implode;
     # A mail line may have 998 bytes, and a character takes up to 4. Break after a space or comma if there is one.
     def fold: if length <= 200 then . else scan(".{1,200}$|.{1,199}[ ,]|.{1,200}") end;
-    (if .event == "ends" then "OVER" else .tone | ascii_upcase end) as $word
+    (if .event == "ends" then "OVER" elif .tone == "alarm" then "CRITICAL" else "WARNING" end) as $word
     | ("To: \($to)",
        ("Subject: \($word): \(.what)" | if length > 200 then .[:197] + "..." else . end),
        "Content-Type: text/plain; charset=UTF-8"
@@ -32,4 +32,15 @@ mail=$(jq --raw-output --arg to "${MAIL_TO:-root}" '
     | fold
     # sendmail ends the message at a line with a single dot.
     | if . == "." then " ." else . end)') || exit
-printf '%s\n' "$mail" | "${SENDMAIL:-/usr/sbin/sendmail}" -t
+if [ -z "${SENDMAIL:-}" ] && { [ -n "${SMTP_URL:-}" ] || [ -g /usr/sbin/postdrop ] || [ -u /usr/sbin/sendmail ]; }; then
+    from="maestro@$(uname -n)"
+    set -f --
+    for to in $(printf '%s' "${MAIL_TO:-root}" | tr , ' '); do
+        case $to in *@*) ;; *) to=$to@localhost ;; esac
+        set -- "$@" --mail-rcpt "$to"
+    done
+    printf 'From: %s\n%s\n' "$from" "$mail" | curl --silent --show-error --max-time 15 --noproxy '*' --crlf \
+        --mail-from "$from" "$@" --upload-file - "${SMTP_URL:-smtp://127.0.0.1}"
+else
+    printf '%s\n' "$mail" | "${SENDMAIL:-/usr/sbin/sendmail}" -t
+fi

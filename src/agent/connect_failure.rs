@@ -42,6 +42,7 @@ impl ConnectFailure {
     fn kind(&self) -> FailureKind {
         match self {
             Self::AuthConfig(AuthConfigError::Munge(error)) if is_munge_unavailable(error) => FailureKind::LocalFault,
+            Self::AuthConfig(AuthConfigError::Secret(_)) => FailureKind::LocalFault,
             Self::AuthConfig(_) => FailureKind::Other,
             Self::Client(error) => classify(error),
         }
@@ -171,6 +172,11 @@ mod tests {
     }
 
     #[test]
+    fn missing_secret_is_a_local_fault() {
+        assert!(unreadable_secret(libc::ENOENT).kind().is_local_fault());
+    }
+
+    #[test]
     fn remaining_failures_are_neither_local_faults_nor_rejections() {
         for failure in [
             connect_error(libc::ECONNREFUSED),
@@ -179,7 +185,6 @@ mod tests {
             handshake_error(SessionError::ClosedDuringAuthentication { domain: "cluster".into(), plugin: "ovis" }),
             handshake_error(SessionError::OutOfTurn),
             ClientError::Closed(CloseReason::Network(io::ErrorKind::ConnectionReset)).into(),
-            unreadable_secret(libc::ENOENT),
             AuthConfigError::Plugin("kerberos".into()).into(),
             AuthConfigError::Munge(MungeError::Socket).into(),
         ] {

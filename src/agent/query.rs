@@ -257,7 +257,12 @@ fn parse_json<T: DeserializeOwned + Default>(response: &Response) -> Option<T> {
 }
 
 fn parse_version(response: &Response) -> Option<String> {
-    response.is_ok().then(|| DaemonVersion::parse(&response.text()).ldmsd.unwrap_or_default())
+    let text = response.text();
+    // LDMS 4.5.1 replies in text form, with the version of its plugin interface.
+    let is_release = text.trim_start().starts_with('{');
+    response
+        .is_ok()
+        .then(|| if is_release { DaemonVersion::parse(&text).ldmsd.unwrap_or_default() } else { "UNKNOWN".to_owned() })
 }
 
 /// Parses the response to `prdcr_status name=`. Returns `Some(None)` if there is no such producer.

@@ -7,13 +7,15 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use super::maestro::cluster_of_process;
-use crate::cli::commands::Selection;
+use crate::cli::commands::{LocalCluster, LocalSource, Selection};
 use crate::cli::output::errln;
 use crate::http::DEFAULT_ADDRESS;
 use crate::runtime::ProcessOwner;
 use crate::util::address::host_and_port;
 use crate::util::printable;
 use crate::util::printable::shell_quoted;
+
+const SERVICE_OPTIONS: &str = "/etc/maestro/options";
 
 /// Adds the clusters that maestro runs on this host to a selection. Several instances of one cluster count once.
 ///
@@ -45,8 +47,19 @@ pub(super) async fn discover(selection: &mut Selection) {
             errln!("note: ignoring the maestro of {owner}. To select it, add --address {address}");
         }
     }
+    if clusters.is_empty() && ignored.is_empty() && selection.address.is_none() && selection.prefix.is_none() {
+        clusters.extend(cluster_of_service(&fs::read_to_string(SERVICE_OPTIONS).unwrap_or_default()).await);
+    }
     let port = |address| host_and_port(address).map(|(_, port)| port);
     selection.avoids_default_address = ignored.iter().any(|(_, address)| port(address) == port(DEFAULT_ADDRESS));
+}
+
+/// Returns the cluster in etcd that the stopped service would run. An instance on another host may have taken it over.
+async fn cluster_of_service(options: &str) -> Option<LocalCluster> {
+    let line = options.lines().rev().find_map(|line| line.trim().strip_prefix("MAESTRO_OPTIONS="))?;
+    let words = ["maestro"].into_iter().chain(line.trim_matches(['"', '\'']).split_whitespace());
+    let found = cluster_of_process(words.map(OsString::from).collect(), Path::new("/")).await?;
+    matches!(found.source, LocalSource::Etcd { .. }).then_some(found)
 }
 
 fn owner_of(process: &Path) -> Option<ProcessOwner> {
@@ -67,4 +80,20 @@ fn command_line(process: &Path) -> Option<Vec<OsString>> {
     let line = fs::read(process.join("cmdline")).ok()?;
     let words = line.strip_suffix(b"\0")?.split(|byte| *byte == 0);
     Some(words.map(|word| OsString::from_vec(word.to_vec())).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn stopped_service_names_its_etcd() {
+        let installed = include_str!("../../config/options");
+        assert!(cluster_of_service(installed).await.is_none());
+        let found = cluster_of_service(&installed.replace("# MAESTRO_OPTIONS", "MAESTRO_OPTIONS")).await.unwrap();
+        assert_eq!(
+            found.source,
+            LocalSource::Etcd { etcd_file: Some("/etc/maestro/etcd.yaml".into()), prefix: Some("orion".into()) }
+        );
+    }
 }

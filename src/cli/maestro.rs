@@ -15,7 +15,7 @@ use crate::config_store::{EtcdStore, LocalCopies};
 use crate::http::{DEFAULT_ADDRESS, parse_allowed_host};
 use crate::placement::Tolerance;
 use crate::push::Notify;
-use crate::report::catalog::events::service::MaestroStopping;
+use crate::report::catalog::events::service::{MaestroStarting, MaestroStopping};
 use crate::report::{ClusterEvent, EventRecorder};
 use crate::runtime::{EtcdSource, EtcdStart, EventLogWriter, FileStart, Outputs, RunOptions};
 use crate::supervisor::{ThisHost, find_ldmsd, supervise_aggregators};
@@ -227,7 +227,10 @@ pub fn maestro(version: &'static str) -> ExitCode {
     let level = if arguments.debug { LogLevel::Debug } else { arguments.log_level };
     let logging = Logging { level, format: arguments.log_format.unwrap_or_else(LogFormat::for_stderr) };
     let recorder = EventRecorder::default();
-    cli::run_daemon(logging, Some(recorder.clone()), || start(arguments, recorder).context("maestro"))
+    cli::run_daemon(logging, Some(recorder.clone()), || {
+        ClusterEvent::from(MaestroStarting { version }).log_only();
+        start(arguments, recorder).context("maestro")
+    })
 }
 
 /// Derives the cluster and the listen address of a maestro process from its arguments and its working directory.

@@ -56,6 +56,11 @@ pub async fn read_file(path: &Path) -> FileEvent {
     let bytes = spawn_blocking(move || input::read_file(&file, SizeLimit::CONFIGURATION)).await;
     match bytes.map_err(io::Error::other).flatten() {
         Ok(bytes) => FileEvent::Changed(bytes),
+        Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => FileEvent::Unreadable(format!(
+            "cannot read {}: {error}. Even as root, maestro.service cannot read home directories or the private files \
+             of other users",
+            path.display()
+        )),
         Err(error) => FileEvent::Unreadable(format!("cannot read {}: {error}", path.display())),
     }
 }

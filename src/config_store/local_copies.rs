@@ -22,6 +22,8 @@ const COPY_EXTENSION: &str = "json";
 
 /// The extension of the checkpoint files of clusters without etcd.
 const CHECKPOINT_EXTENSION: &str = "checkpoint";
+/// The extension of the files with the events of clusters without etcd.
+const EVENTS_EXTENSION: &str = "events";
 const DAMAGED_CHECKPOINT_EXTENSION: &str = "damaged";
 
 /// The extension of the files that list the etcd endpoints of a cluster. Earlier releases did not write these files.
@@ -192,6 +194,10 @@ impl LocalCopies {
 
     pub(crate) fn write_save_revision(&self, cluster: &str, revision: i64) -> io::Result<()> {
         self.replace(&self.path(cluster, SAVE_EXTENSION), revision.to_string().as_bytes())
+    }
+
+    pub(crate) fn events_path(&self, cluster: &str) -> PathBuf {
+        self.path(cluster, EVENTS_EXTENSION)
     }
 
     pub(crate) fn has_checkpoint(&self, cluster: &str) -> bool {

@@ -346,6 +346,10 @@ pub struct DaemonRecord {
     /// The plugins that run with options that maestro did not send.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub found_plugins: BTreeSet<Name>,
+    /// For each plugin that the daemon loads from a file, a digest of the configured options when maestro first found it.
+    /// The digest is empty once they have changed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub file_plugins: BTreeMap<Name, String>,
     /// The other objects that the daemon may have.
     #[serde(flatten)]
     pub has: Shared<Inventory>,

@@ -45,7 +45,7 @@ impl Claim {
         let cluster = &self.cluster;
         let may_begin = is_overdue && self.state == ClaimState::Starting;
         let unregistered_reason = match seen {
-            Presence::Absent(Absence::Occupied(other)) => {
+            Presence::Absent(Absence::Occupied { holder: other, .. }) => {
                 match self.state {
                     ClaimState::Starting => self.recorder.emit(ClusterInUse { holder: other.clone() }),
                     ClaimState::Managing => self.recorder.emit(ClusterTakenOver { holder: other.clone() }),
@@ -84,7 +84,10 @@ mod tests {
     }
 
     fn occupied() -> Presence {
-        Presence::Absent(Absence::Occupied("another maestro manages orion (process 4711 on node-1)".into()))
+        Presence::Absent(Absence::Occupied {
+            holder: "another maestro manages orion (process 4711 on node-1)".into(),
+            address: None,
+        })
     }
 
     fn unknown() -> Presence {

@@ -49,8 +49,8 @@ pub enum QueryError {
         /// The cluster that the instance manages.
         found: String,
     },
-    /// The instance has no data, because it is waiting to take over from another one.
-    #[error("the maestro at {address} is a spare that is waiting to take over. Query the working instance instead")]
+    /// The instance has no data, because it is a spare and cannot reach the working one.
+    #[error("the maestro at {address} is a spare, and cannot reach the working instance. Check its --listen option")]
     Waiting { address: String },
     /// The response is not from maestro, or is from an incompatible version.
     #[error("{address} is not a maestro of a compatible version: {reason}")]
@@ -112,7 +112,11 @@ pub(super) async fn get_json_with_headers<T: DeserializeOwned>(
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-async fn get_with_retries(address: &str, path: &str, headers: &HeaderMap) -> Result<(Parts, Bytes), BoxError> {
+pub(super) async fn get_with_retries(
+    address: &str,
+    path: &str,
+    headers: &HeaderMap,
+) -> Result<(Parts, Bytes), BoxError> {
     let mut delays = RETRY_DELAYS.into_iter();
     loop {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;

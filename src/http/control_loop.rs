@@ -59,6 +59,8 @@ pub struct Overview {
     pub is_starting: bool,
     /// The other live maestro instances, each with its HTTP address, or `None` if it has none.
     pub others: Vec<(Name, Option<String>)>,
+    /// For a spare, the HTTP address of the working instance, if this host can reach it.
+    pub working_address: Option<String>,
     /// The losses that the instances which are not running have recorded.
     pub gaps_of_absent: Gaps,
 }

@@ -14,6 +14,7 @@ mod metrics;
 mod other_instances;
 mod page;
 mod paths;
+mod relay;
 mod server;
 
 pub(crate) use cache::Freshness;

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Bytes;
-use axum::extract::{Query, RawQuery, State};
+use axum::extract::{Query, RawQuery, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::middleware::{Next, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
@@ -24,7 +24,7 @@ use super::control_loop::{ControlLoop, ControlLoopUnavailable, ControlQuery, Ove
 use super::host::AllowedHosts;
 use super::other_instances::{OWN_DATA_QUERY, merged_placement_inputs, merged_status};
 use super::{
-    CLUSTER_HEADER, ConfigSource, FRESH_HEADER, Identity, Metrics, WAITING_HEADER, host, page, resolve_addresses,
+    CLUSTER_HEADER, ConfigSource, FRESH_HEADER, Identity, Metrics, WAITING_HEADER, host, page, relay, resolve_addresses,
 };
 use crate::config::model::{Cluster, Relations, UnknownNames};
 use crate::report::status::text::overview;
@@ -75,7 +75,7 @@ pub(super) fn router(
     metrics: Metrics,
     recorder: EventRecorder,
 ) -> Router {
-    let sources = Sources {
+    let sources = Arc::new(Sources {
         config,
         control_loop: ControlLoop::new(queries),
         metrics,
@@ -85,30 +85,44 @@ pub(super) fn router(
         merged_json: TtlCache::default(),
         events_refresh: TtlCache::default(),
         relations: Arc::default(),
-    };
+    });
     Router::new()
-        .route("/", get(index))
-        .route("/livez", get(live))
-        .route("/readyz", get(ready))
-        .route("/metrics", get(serve_metrics))
         .route("/status", get(status))
         .route("/nodes", get(nodes))
         .route("/story", get(story))
         .route("/events", get(events))
         .route("/placement", get(placement))
+        .route_layer(from_fn_with_state(Arc::clone(&sources), relay_if_spare))
+        .route("/", get(index))
+        .route("/livez", get(live))
+        .route("/readyz", get(ready))
+        .route("/metrics", get(serve_metrics))
         .route("/identity", get(identity))
         .merge(page::files())
         .fallback(|| async { (StatusCode::NOT_FOUND, USAGE) })
         .method_not_allowed_fallback(|| async { (StatusCode::METHOD_NOT_ALLOWED, USAGE) })
         .layer(from_fn_with_state(Arc::new(AllowedHosts::of(hosts)), host::reject_foreign_requests))
         .layer(map_response(page::add_security_headers))
-        .with_state(Arc::new(sources))
+        .with_state(sources)
 }
 
 impl IntoResponse for ControlLoopUnavailable {
     fn into_response(self) -> Response {
         error_response(StatusCode::SERVICE_UNAVAILABLE, &self)
     }
+}
+
+async fn relay_if_spare(
+    State(sources): Shared,
+    request: Request,
+    next: Next,
+) -> Result<Response, ControlLoopUnavailable> {
+    let overview = sources.control_loop.overview().await?;
+    let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
+    Ok(match relay::response(&overview, path, request.headers()).await {
+        Some(response) => response,
+        None => next.run(request).await,
+    })
 }
 
 /// Reports whether the control loop responds.
@@ -130,14 +144,17 @@ async fn index(State(sources): Shared, headers: HeaderMap) -> Result<Response, C
     if accepted.is_some_and(|accepted| accepted.contains("text/html")) {
         return Ok(page::page());
     }
-    let (_, status) = sources.cluster_status().await?;
+    let (_, status) = sources.relayed_status().await?;
+    if status.is_spare {
+        return Ok(format!("{}: {}\n", status.words.verdict, status.words.sentence).into_response());
+    }
     let text =
         spawn_blocking(move || overview(&status, None, status.verdict(0))).await.map_err(|_| ControlLoopUnavailable)?;
     Ok(text.into_response())
 }
 
 async fn serve_metrics(State(sources): Shared) -> Result<Response, ControlLoopUnavailable> {
-    let (overview, status) = sources.cluster_status().await?;
+    let (overview, status) = sources.relayed_status().await?;
     let text = sources.metrics.render(&overview, &status);
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response())
 }
@@ -269,6 +286,13 @@ impl Sources {
     /// Returns the overview of this instance, and the status merged from all instances.
     async fn cluster_status(&self) -> Result<(Arc<Overview>, Arc<Status>), ControlLoopUnavailable> {
         self.cluster_status_with(Freshness::Cached).await
+    }
+
+    /// Like [`Self::cluster_status`], but a spare returns the status of the working instance if it can.
+    async fn relayed_status(&self) -> Result<(Arc<Overview>, Arc<Status>), ControlLoopUnavailable> {
+        let (overview, own) = self.cluster_status().await?;
+        let status = relay::status(&overview).await.map_or(own, Arc::new);
+        Ok((overview, status))
     }
 
     async fn cluster_status_with(

@@ -178,6 +178,7 @@ mod tests {
                         status,
                         cluster,
                         unready,
+                        working_address: None,
                         gaps_of_absent: Gaps::default(),
                         is_starting: true,
                         others: Vec::new(),

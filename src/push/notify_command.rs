@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{env, io};
 
@@ -12,16 +13,17 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde::Serialize;
 use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::config::model::Cluster;
 use crate::http::ControlLoop;
 use crate::http::Freshness;
 use crate::http::merged_status;
 use crate::report::catalog::events::notifier::NotificationsEnabled;
 use crate::report::catalog::notifier::{NotificationFailed, NotifierError};
 use crate::report::status::Status;
-use crate::report::status::notifications::{Notification, NotificationState, Snapshot};
+use crate::report::status::notifications::{Extent, Notification, NotificationState, Snapshot};
 use crate::report::{EventRecorder, now_ms};
 use crate::supervisor::find_program;
 use crate::util::Name;
@@ -66,7 +68,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
     loop {
         sleep(interval).await;
         let Ok(overview) = control_loop.overview().await else { continue };
-        let me = overview.me.clone();
+        let (me, cluster) = (overview.me.clone(), Arc::clone(&overview.cluster));
         notifier.check_program(&me);
         // A maestro instance that is waiting to take over knows nothing about the cluster.
         if overview.status.is_spare || (notifier.state.is_none() && overview.unready.is_some()) {
@@ -76,7 +78,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         }
         let Ok(status) = merged_status(overview, Freshness::Cached).await else { continue };
         if notifier.may_notify(&status, &me) {
-            notifier.notify(&status, &me).await;
+            notifier.notify(&status, &cluster, &me).await;
         }
     }
 }
@@ -128,17 +130,19 @@ impl Notifier {
         leader.name == *me
     }
 
-    async fn notify(&mut self, status: &Status, me: &Name) {
+    async fn notify(&mut self, status: &Status, cluster: &Cluster, me: &Name) {
         let snapshot = Snapshot::of(status);
         let mut state = match self.state.take() {
             Some(state) => state,
-            None => self.load_state(&snapshot).await,
+            None => self.load_state().await,
         };
         let mut due = state.poll(&snapshot, self.options.after);
         if self.is_program_missing {
             due.clear();
         }
-        for pending in due {
+        let extent = LazyLock::new(|| Extent::of(status, cluster));
+        for mut pending in due {
+            extent.add_to(&mut pending.notification);
             let _in_progress = self.recorder.lock_notifications().await;
             let input = ProgramInput { cluster: &status.cluster, notification: &pending.notification };
             if let Err(error) = self.options.run_command(&input).await {
@@ -155,11 +159,11 @@ impl Notifier {
         self.state = Some(state);
     }
 
-    async fn load_state(&self, snapshot: &Snapshot<'_>) -> NotificationState {
+    async fn load_state(&self) -> NotificationState {
         self.recorder.refresh_peer_events().await;
         let stored = self.recorder.notification_state().and_then(|json| serde_json::from_str(&json).ok());
         self.recorder.emit(NotificationsEnabled { program: self.options.command.clone() });
-        stored.unwrap_or_else(|| NotificationState::assuming_notified(snapshot))
+        stored.unwrap_or_default()
     }
 
     fn save(&self, state: &NotificationState) {
@@ -180,29 +184,33 @@ impl Notify {
         let mut json = serde_json::to_vec(input).map_err(|error| cannot_start(error.into()))?;
         json.push(b'\n');
         let mut command = Command::new(&self.command);
-        // Standard error goes to the log. In its own process group, the program can be killed with all its children,
-        // and it can finish sending a mail if maestro exits.
+        // Standard error goes to the log. In its own process group, the program can be killed with all its children.
         command.stdin(Stdio::piped()).stdout(Stdio::null()).process_group(0);
-        let mut child = command.spawn().map_err(cannot_start)?;
-        let stdin = child.stdin.take();
+        let mut program = Program(command.spawn().map_err(cannot_start)?);
+        let stdin = program.0.stdin.take();
         let exit = async {
             if let Some(mut stdin) = stdin {
                 // The program does not have to read its input.
                 let _ = stdin.write_all(&json).await;
             }
-            child.wait().await
+            program.0.wait().await
         };
         match timeout(PROGRAM_TIMEOUT, exit).await {
             Ok(Ok(status)) if status.success() => Ok(()),
             Ok(Ok(status)) => Err(NotifierError::Failed(status.to_string())),
             Ok(Err(error)) => Err(cannot_start(error)),
-            Err(_) => {
-                if let Some(group) = child.id().and_then(|id| i32::try_from(id).ok()) {
-                    let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
-                }
-                let _ = child.wait().await;
-                Err(NotifierError::TimedOut(PROGRAM_TIMEOUT))
-            }
+            Err(_) => Err(NotifierError::TimedOut(PROGRAM_TIMEOUT)),
+        }
+    }
+}
+
+/// Kills a program that is still running when it times out or maestro exits. Its notification is sent again.
+struct Program(Child);
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        if let Some(group) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
+            let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
         }
     }
 }

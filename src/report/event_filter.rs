@@ -1,13 +1,14 @@
 //! Filters events by time, by code, or by the daemons, producers and hosts that an operator names.
 
 use std::collections::BTreeSet;
+use std::iter::successors;
 use std::time::Duration;
 
 use super::catalog::{condition_codes, event_codes};
 use super::code::Code;
 use super::logged_event::{LoggedEvent, now_ms};
-use crate::config::model::parse_share_name;
 use crate::config::model::{Cluster, UnknownNames, find_daemons};
+use crate::config::model::{Relations, parse_share_name};
 use crate::util::time::millis;
 use crate::util::{Name, excerpt};
 
@@ -39,9 +40,16 @@ impl LoggedEvent {
     }
 }
 
-/// Selects the events about certain daemons. Holds the names of those daemons and of their producers.
+/// Selects the events about certain daemons.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EventFilter(BTreeSet<Name>);
+pub struct EventFilter {
+    /// The daemons and their producers.
+    names: BTreeSet<Name>,
+    /// The aggregators that may collect from the daemons.
+    collectors: BTreeSet<Name>,
+    /// The aggregators of the later levels. The log does not say through which of them a daemon's samples went.
+    downstream: BTreeSet<Name>,
+}
 
 impl EventFilter {
     /// Creates a filter for the daemons that the hostlists match. A hostlist may name daemons, producers or hosts.
@@ -62,10 +70,22 @@ impl EventFilter {
         let own: Vec<&Name> =
             producers.filter(|producer| names.contains(&producer.daemon)).map(|producer| &producer.name).collect();
         names.extend(own.into_iter().cloned());
-        Ok(EventFilter(names))
+        let relations = Relations::of(cluster);
+        let above = |daemons: &BTreeSet<Name>| -> BTreeSet<Name> {
+            let groups: BTreeSet<&Name> = daemons.iter().flat_map(|daemon| relations.groups_above(daemon)).collect();
+            groups
+                .into_iter()
+                .filter_map(|name| cluster.groups.get(name))
+                .flat_map(|group| group.aggregators.clone())
+                .collect()
+        };
+        let collectors = above(&names.iter().filter(|name| relations.group_of(name).is_none()).cloned().collect());
+        // The limit ends the iteration if groups collect from each other in a cycle.
+        let levels = successors(Some(above(&collectors)), |level| Some(above(level))).take(cluster.groups.len());
+        Ok(EventFilter { downstream: levels.flatten().collect(), names, collectors })
     }
 
-    /// Returns whether an event is about any of the selected daemons.
+    /// Returns whether an event is about any of the selected daemons, or about the path of a selected sampler.
     pub fn concerns(&self, event: &LoggedEvent) -> bool {
         let samplers = event.gap.iter().flat_map(|gap| &gap.samplers);
         event.daemons.iter().chain(&event.uncollected).chain(samplers).any(|name| self.contains(name))
@@ -74,15 +94,23 @@ impl EventFilter {
                     || self.contains(&moving.to)
                     || moving.producers.iter().any(|name| self.contains(name))
             })
+|| self.is_incident_on_path(event)
             // Some events have only their log message.
             || event.text.split_whitespace().any(|word| {
                 self.contains(&Name::from(word.trim_matches([',', ';', ':', '.', '(', ')'])))
             })
     }
 
+    /// An event that lists its victims, with a counted loss or a failover on the first level, concerns only those.
+    fn is_incident_on_path(&self, event: &LoggedEvent) -> bool {
+        let is_on = |aggregators: &BTreeSet<Name>| event.daemons.iter().any(|daemon| aggregators.contains(daemon));
+        let is_trouble = event.is_loss_unknown || (event.is_warning && event.gap.is_none());
+        is_trouble && (is_on(&self.downstream) || (is_on(&self.collectors) && event.moves.is_empty()))
+    }
+
     /// Returns whether a name is selected, or is that of a share (one part of a split producer) of a selected producer.
     fn contains(&self, name: &Name) -> bool {
-        self.0.contains(name) || parse_share_name(name).is_some_and(|(whole, _)| self.0.contains(&whole))
+        self.names.contains(name) || parse_share_name(name).is_some_and(|(whole, _)| self.names.contains(&whole))
     }
 }
 

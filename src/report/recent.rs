@@ -113,6 +113,14 @@ impl RecentEvents {
         self.entries.push_back(Entry { number, ..entry });
     }
 
+    /// Counts how often the newest event has occurred in a row for its daemons, within `period_ms`.
+    pub(super) fn repetitions(&self, recorded: EntryRef, period_ms: u64) -> usize {
+        let Some(newest) = self.entries.back().filter(|entry| entry.serial == recorded.serial) else { return 0 };
+        let recent = self.entries.iter().rev().take_while(|entry| newest.at_ms().abs_diff(entry.at_ms()) < period_ms);
+        let same_daemons = recent.filter(|entry| entry.merged.event.daemons == newest.merged.event.daemons);
+        same_daemons.take_while(|entry| entry.kind == newest.kind).count()
+    }
+
     pub(super) fn get(&self, recorded: EntryRef) -> Option<LoggedEvent> {
         self.entries.iter().find(|entry| entry.serial == recorded.serial).map(|entry| entry.merged.to_event())
     }

@@ -11,13 +11,17 @@ use tracing::debug;
 use super::event_filter::predicate;
 use super::logged_event::now_ms;
 use super::recent::{EntryRef, MergedEvent, RecentEvents};
-use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
-use crate::util::Name;
+use super::{ClusterEvent, Code, Condition, ConditionId, EventFilter, LoggedEvent};
+use crate::util::time::millis;
+use crate::util::words::pluralize;
+use crate::util::{Name, NameSet};
 
 /// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
 const MAX_LOGGED_INDIVIDUALLY: usize = 5;
 /// The delay before the summary line is logged.
 const SUMMARY_DELAY: Duration = Duration::from_secs(10);
+/// An event that keeps repeating for the same daemons gets one line in this period.
+const FOLDING_PERIOD: Duration = Duration::from_secs(300);
 /// How long a query waits for the events of other maestro instances.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -32,6 +36,8 @@ struct Shared {
     /// The conditions of the cluster, which the controller replaces all at once.
     in_cluster: Mutex<BTreeMap<ConditionId, Condition>>,
     recent: Mutex<RecentEvents>,
+    /// How many repetitions of an event await their line in the log.
+    folded: Mutex<BTreeMap<(Code, NameSet), usize>>,
     /// The serialized notification state, and whether it has unwritten changes.
     notification_state: Mutex<(Option<String>, bool)>,
     /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
@@ -93,6 +99,10 @@ impl EventRecorder {
             return event.log_only();
         }
         let recorded = self.record(LoggedEvent::from(&event));
+        let may_fold = !event.daemons.is_empty() && event.gap.is_none();
+        if may_fold && lock(&self.0.recent).repetitions(recorded, millis(FOLDING_PERIOD)) > MAX_LOGGED_INDIVIDUALLY {
+            return self.fold(event);
+        }
         match recorded.joined {
             0..MAX_LOGGED_INDIVIDUALLY => event.log_only(),
             MAX_LOGGED_INDIVIDUALLY => {
@@ -108,6 +118,20 @@ impl EventRecorder {
             }
             _ => {}
         }
+    }
+
+    fn fold(&self, event: ClusterEvent) {
+        let key = (event.code.clone(), event.daemons.clone());
+        if *lock(&self.0.folded).entry(key.clone()).and_modify(|count| *count += 1).or_insert(1) > 1 {
+            return;
+        }
+        let recorder = self.clone();
+        tokio::spawn(async move {
+            sleep(FOLDING_PERIOD).await;
+            let count = pluralize(lock(&recorder.0.folded).remove(&key).unwrap_or(1), "more event");
+            let what = format!("{count} like this in the last {} min: {}", FOLDING_PERIOD.as_secs() / 60, event.what);
+            ClusterEvent { what, doing: String::new(), ..event }.log_only();
+        });
     }
 
     /// Records an event without logging it.
@@ -254,6 +278,19 @@ mod tests {
         let events = recorder.since(Duration::MAX, None);
         assert!(events.iter().all(|event| event.code == ConflictingWriter::CODE));
         events.iter().map(|event| (event.daemons.len(), event.is_resolved)).collect()
+    }
+
+    #[tokio::test]
+    async fn event_is_folded_only_while_it_repeats_without_a_break() {
+        let recorder = EventRecorder::default();
+        let folded = || lock(&recorder.0.folded).values().sum::<usize>();
+        for _ in 0..20 {
+            recorder.raise(conflict(&["a"]));
+            recorder.clear(ConflictingWriter::CODE);
+        }
+        assert_eq!(folded(), 0);
+        (0..20).for_each(|_| recorder.emit(conflict(&["a"]).started()));
+        assert_eq!(folded(), 15);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use tokio::task::spawn_blocking;
 
 use super::CheckpointWriter;
 use super::checkpoint_writer::{Receipt, WriteQueue, parse_entries};
+use super::event_file::EventFile;
 use super::event_log_writer::take_notification_entry;
 use crate::config_store::{LocalCopies, StateKey, StateKind, layout};
 use crate::controller::CheckpointEntries;
@@ -27,13 +28,14 @@ pub(super) fn open(
     recorder: EventRecorder,
 ) -> (CheckpointEntries, CheckpointWriter) {
     let Some(copies) = copies else { return (CheckpointEntries::default(), CheckpointWriter::none()) };
+    let events = EventFile::open(copies.clone(), &cluster, &recorder);
     report_damage(&copies, &cluster, &recorder);
     let mut written = copies.read_checkpoint(&cluster);
     if !copies.has_checkpoint(&cluster) {
         written = first_checkpoint(&copies, &cluster);
     }
     let entries = parse_entries(&mut written);
-    (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, queue, recorder)))
+    (entries, CheckpointWriter::spawn(|queue| write_behind(copies, cluster, written, events, queue, recorder)))
 }
 
 /// Creates the checkpoint for an early state directory, which has only a copy of the configuration. Returns
@@ -62,6 +64,7 @@ async fn write_behind(
     copies: LocalCopies,
     cluster: String,
     written: BTreeMap<StateKey, String>,
+    mut events: EventFile,
     queue: Arc<WriteQueue>,
     recorder: EventRecorder,
 ) {
@@ -77,6 +80,8 @@ async fn write_behind(
                 queue.batch(min_delay).await;
             } => {}
         }
+        // The write of the checkpoint reports a directory that is full or read-only.
+        is_written &= events.write_changes(&recorder).await.is_ok();
         let current = Arc::make_mut(&mut entries);
         let notification_entry = take_notification_entry(&recorder);
         if is_written && notification_entry.is_none() && queue.is_empty() && !is_closing {

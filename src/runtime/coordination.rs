@@ -96,6 +96,13 @@ impl Coordination {
         matches!(self, Coordination::Single(single) if single.is_waiting())
     }
 
+    pub(super) fn working_address(&self) -> Option<String> {
+        match self {
+            Coordination::Single(single) if single.is_waiting() => single.working_address.clone(),
+            _ => None,
+        }
+    }
+
     pub(super) fn is_registering(&self) -> bool {
         match self {
             Coordination::None => false,

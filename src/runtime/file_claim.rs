@@ -11,7 +11,9 @@ use std::time::Duration;
 use anyhow::anyhow;
 use nix::unistd::Uid;
 use sha2::{Digest, Sha256};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::ProcessOwner;
@@ -22,12 +24,15 @@ use crate::util::encoding::hex;
 
 /// The delay between two attempts to claim a file.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+const MAX_ADDRESS_BYTES: usize = 512;
 
 /// The right to manage the cluster of a file. The kernel releases it when the process exits.
 #[derive(Debug)]
 pub(crate) struct FileClaim {
     path: PathBuf,
     state: State,
+    /// The HTTP address of the process that has the claim, which it sends to each connection.
+    pub(super) working_address: watch::Sender<Option<String>>,
 }
 
 #[derive(Debug)]
@@ -48,7 +53,8 @@ struct Peer {
 impl FileClaim {
     /// Tries to claim a file.
     pub(crate) async fn on(path: &Path) -> FileClaim {
-        let mut claim = FileClaim { path: path.to_owned(), state: State::Taken(None) };
+        let mut claim =
+            FileClaim { path: path.to_owned(), state: State::Taken(None), working_address: watch::Sender::default() };
         claim.attempt().await;
         claim
     }
@@ -85,7 +91,7 @@ impl FileClaim {
     }
 
     /// Keeps the right to manage the cluster. Returns when another process has the better right.
-    pub(crate) async fn keep(&mut self, recorder: &EventRecorder) -> anyhow::Error {
+    pub(crate) async fn keep(&mut self, address: Option<&str>, recorder: &EventRecorder) -> anyhow::Error {
         let me = ProcessOwner::own();
         let listener = loop {
             match &self.state {
@@ -101,10 +107,12 @@ impl FileClaim {
         };
         recorder.clear(FileUsedByOtherUser::CODE);
         loop {
-            let Ok((connection, _)) = listener.accept().await else {
+            let Ok((mut connection, _)) = listener.accept().await else {
                 sleep(RETRY_DELAY).await;
                 continue;
             };
+            // The peer may have left already.
+            let _ = connection.write_all(address.unwrap_or_default().as_bytes()).await;
             if !me.is_service
                 && let Some(peer) = Peer::of(connection)
                 && peer.owner.outranks(me)
@@ -117,8 +125,11 @@ impl FileClaim {
     async fn retry(&mut self) {
         // Releases up to 0.4.0 accept no connection, and further ones would fill their backlog. The connection ends
         // with their process.
-        if let State::Taken(Some(peer)) = &self.state {
-            let _ = peer.connection.readable().await;
+        if let State::Taken(Some(peer)) = &mut self.state {
+            let mut buffer = [0; MAX_ADDRESS_BYTES];
+            let length = peer.connection.read(&mut buffer).await.unwrap_or(0);
+            self.working_address
+                .send_replace((length > 0).then(|| String::from_utf8_lossy(&buffer[..length]).into_owned()));
         }
         sleep(RETRY_DELAY).await;
         self.attempt().await;

@@ -13,6 +13,7 @@ use crate::report::{Condition, now_ms};
 use crate::util::Name;
 
 const GAP_WINDOW: Duration = Duration::from_secs(86_400);
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 const NO_CONFIGURATION: &str = "there is no configuration yet";
 
 /// Returns the current overview of this instance.
@@ -39,7 +40,16 @@ pub(super) fn build(
     let cluster = cluster.to_owned();
     let findings = source_conditions.other_conditions();
     let is_spare = coordination.is_spare();
-    let status = Status { cluster, maestros, is_spare, configuration, findings, gaps, ..status };
+    let status = Status {
+        cluster,
+        maestro_version: VERSION.to_owned(),
+        maestros,
+        is_spare,
+        configuration,
+        findings,
+        gaps,
+        ..status
+    };
     let joining = || coordination.awaits_daemons().then(|| "the instance is taking over its daemons".to_owned());
     // An instance that waits for another one to exit is working as intended.
     let unready = if is_spare { None } else { unready_reason(&status, &me).or_else(joining) };
@@ -49,7 +59,16 @@ pub(super) fn build(
     let is_absent = |instance: &Name| others.iter().all(|(other, _)| other != instance);
     let gaps_of_absent = Gaps::of(source_conditions.0.of_peers_since(GAP_WINDOW, is_absent).iter().map(Arc::as_ref));
     let cluster = controller.cluster().clone();
-    Overview { me, status, cluster, unready, is_starting, others, gaps_of_absent }
+    Overview {
+        me,
+        status,
+        cluster,
+        unready,
+        is_starting,
+        others,
+        working_address: coordination.working_address(),
+        gaps_of_absent,
+    }
 }
 
 /// Returns the overview of an instance `me` that has no configuration yet. `reason` is shown to operators.
@@ -59,6 +78,7 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
     let status = Status {
         cluster: cluster.unwrap_or_default().to_owned(),
         at_ms: now_ms(),
+        maestro_version: VERSION.to_owned(),
         maestros: vec![maestro],
         configuration: Configuration { trouble: reason.clone(), ..Configuration::default() },
         ..Status::default()
@@ -70,6 +90,7 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
         unready: reason,
         is_starting: false,
         others: Vec::new(),
+        working_address: None,
         gaps_of_absent: Gaps::default(),
     }
 }

@@ -20,6 +20,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct SingleMaestro {
     pub(super) claim: Claim,
+    /// Where the instance listens for which this one last waited. It stays known while etcd is down.
+    pub(super) working_address: Option<String>,
     key: LiveKey,
     presence: watch::Receiver<Presence>,
     /// When this instance starts managing the cluster even if etcd has not responded.
@@ -45,6 +47,7 @@ impl SingleMaestro {
             claim: Claim::on(prefix, recorder.clone()),
             presence: key.presence(),
             key,
+            working_address: None,
             start_deadline: Instant::now() + START_TIMEOUT,
             checkpoint: CheckpointReader::new(store, prefix),
             checkpoint_read: Task::default(),
@@ -54,7 +57,7 @@ impl SingleMaestro {
     /// Returns the event that the controller must handle before any other. Until etcd responds, the controller only
     /// connects to the daemons and observes them, so that it can act without delay afterwards.
     pub(super) fn initial_event(&mut self) -> Event {
-        self.claim.review(&self.presence.borrow_and_update(), false);
+        self.review(false);
         match self.claim.state() {
             ClaimState::Starting => Event::Sharded(Shard { daemons: None, is_suspended: true }),
             ClaimState::Managing => managing_event(),
@@ -75,7 +78,7 @@ impl SingleMaestro {
     /// Describes the other instance that has claimed the cluster, if there is one.
     pub(super) fn describe_other_instance(&self) -> Option<String> {
         match &*self.presence.borrow() {
-            Presence::Absent(absence @ Absence::Occupied(_)) => Some(absence.to_string()),
+            Presence::Absent(absence @ Absence::Occupied { .. }) => Some(absence.to_string()),
             _ => None,
         }
     }
@@ -88,7 +91,7 @@ impl SingleMaestro {
             () = sleep_until(self.start_deadline), if before == ClaimState::Starting => {}
             entries = self.checkpoint_read.result() => return vec![Event::CheckpointRead(entries), managing_event()],
         }
-        self.claim.review(&self.presence.borrow_and_update(), Instant::now() >= self.start_deadline);
+        self.review(Instant::now() >= self.start_deadline);
         match (before, self.claim.state()) {
             (before, now) if before == now => Vec::new(),
             (ClaimState::Waiting, _) => {
@@ -101,6 +104,14 @@ impl SingleMaestro {
             }
             _ => vec![managing_event()],
         }
+    }
+
+    fn review(&mut self, is_overdue: bool) {
+        let presence = self.presence.borrow_and_update();
+        if let Presence::Absent(Absence::Occupied { address, .. }) = &*presence {
+            self.working_address.clone_from(address);
+        }
+        self.claim.review(&presence, is_overdue);
     }
 
     /// Releases the claim, so that another instance can take over immediately.

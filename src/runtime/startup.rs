@@ -78,10 +78,11 @@ pub(crate) async fn serve_from_file(
         Some(event) => {
             let reason = event.line().trim_end_matches('.').to_owned();
             recorder.emit(event);
+            let working_address = claim.working_address.subscribe();
             let waiting = || {
                 let mut overview = unconfigured_overview(Some(&cluster), &job.host, &reason);
                 overview.status.is_spare = true;
-                Overview { unready: None, ..overview }
+                Overview { unready: None, working_address: working_address.borrow().clone(), ..overview }
             };
             let (mut port, pushing) = open();
             tokio::select! {
@@ -95,11 +96,13 @@ pub(crate) async fn serve_from_file(
     let stop = async {
         tokio::select! {
             () = stop => Ok(()),
-            error = claim.keep(recorder) => Err(error),
+            error = claim.keep(outputs.address.as_deref(), recorder) => Err(error),
         }
     };
-    let (mut port, _pushing) = opened.unwrap_or_else(open);
-    run(&job, &mut port, source, Coordination::None, stop).await
+    let (mut port, mut pushing) = opened.unwrap_or_else(open);
+    let outcome = run(&job, &mut port, source, Coordination::None, stop).await;
+    pushing.shutdown().await;
+    outcome
 }
 
 /// Manages a cluster in etcd until `stop` resolves.
@@ -115,7 +118,7 @@ pub(crate) async fn serve_from_etcd(
         () = &mut *stop => return Ok(()),
         first = etcd.follow() => first,
     };
-    let (mut port, _pushing) = outputs.open(ConfigSource::Etcd(store.clone()), &job.recorder);
+    let (mut port, mut pushing) = outputs.open(ConfigSource::Etcd(store.clone()), &job.recorder);
     tokio::spawn(watch_etcd_health(store.clone(), port.metrics(), job.recorder.clone()));
     let source = match first {
         Ok(source) => source,
@@ -154,5 +157,6 @@ pub(crate) async fn serve_from_etcd(
         }
     };
     run(job, &mut port, source, coordination, stop).await;
+    pushing.shutdown().await;
     Ok(())
 }

@@ -95,7 +95,7 @@ async fn supervise_each(aggregators: Vec<Aggregator>, directory: &Path, recorder
         }
         // The sender is dropped, so no stop request ever arrives.
         let stop_requests = watch::channel(0).1;
-        supervise_claimed(vec![claimed], stop_requests, recorder, || ()).await;
+        supervise_claimed(vec![claimed], stop_requests, recorder, || (), async |_| None).await;
     }))
     .await;
 }

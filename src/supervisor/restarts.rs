@@ -122,7 +122,8 @@ pub(super) struct ClaimedDaemon {
 
 /// Starts the daemons and restarts those that exit. `stop_requests` counts the operator's stop requests: the first
 /// stops the daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns.
-/// `started` is called after each daemon has been started once.
+/// `started` is called after each daemon has been started once. `current` describes a daemon anew before each
+/// restart; with `None`, the daemon starts as it last did.
 ///
 /// If maestro is killed or the future is dropped, the daemons keep running. The next run finds them by their pid files,
 /// adopts those whose configuration is unchanged, and replaces the others.
@@ -135,9 +136,10 @@ pub(crate) async fn supervise(
     stop_requests: watch::Receiver<u32>,
     recorder: &EventRecorder,
     started: impl FnOnce(),
+    current: impl AsyncFn(Name) -> Option<LocalDaemon>,
 ) -> anyhow::Result<()> {
     let claimed = daemons.into_iter().map(LocalDaemon::claim).collect::<anyhow::Result<_>>()?;
-    supervise_claimed(claimed, stop_requests, recorder, started).await;
+    supervise_claimed(claimed, stop_requests, recorder, started, current).await;
     Ok(())
 }
 
@@ -147,12 +149,13 @@ pub(super) async fn supervise_claimed(
     stop_requests: watch::Receiver<u32>,
     recorder: &EventRecorder,
     started: impl FnOnce(),
+    current: impl AsyncFn(Name) -> Option<LocalDaemon>,
 ) {
     let (daemons, pid_files): (Vec<_>, Vec<_>) = claimed.into_iter().map(|one| (one.daemon, one.pid_file)).unzip();
     let mut supervisors = Vec::new();
     for (daemon, pid_file) in daemons.iter().zip(pid_files) {
         supervisors.push(Supervisor {
-            daemon,
+            daemon: daemon.clone(),
             pid_file,
             stop_requests: &stop_requests,
             recorder,
@@ -163,7 +166,7 @@ pub(super) async fn supervise_claimed(
     raise_open_file_limit();
     let running = join_all(supervisors.into_iter().map(|mut supervisor| {
         let first = supervisor.adopt().map_or_else(|| supervisor.start(), Ok);
-        supervisor.run(first)
+        supervisor.run(first, &current)
     }));
     started();
     let stopping = async {
@@ -199,7 +202,7 @@ async fn rotate_logs(daemons: &[LocalDaemon]) {
 
 /// Supervises one daemon.
 struct Supervisor<'a> {
-    daemon: &'a LocalDaemon,
+    daemon: LocalDaemon,
     pid_file: PidFile,
     stop_requests: &'a watch::Receiver<u32>,
     recorder: &'a EventRecorder,
@@ -209,7 +212,7 @@ struct Supervisor<'a> {
 }
 
 impl Supervisor<'_> {
-    async fn run(mut self, mut process: anyhow::Result<Process>) {
+    async fn run(mut self, mut process: anyhow::Result<Process>, current: &impl AsyncFn(Name) -> Option<LocalDaemon>) {
         let stop_requests = self.stop_requests;
         loop {
             let restart_delay = match process {
@@ -221,6 +224,10 @@ impl Supervisor<'_> {
             };
             if timeout(restart_delay, stop_requested(stop_requests, 1)).await.is_ok() {
                 return;
+            }
+            tokio::select! {
+                daemon = current(self.name()) => self.daemon = daemon.unwrap_or(self.daemon),
+                () = stop_requested(stop_requests, 1) => return,
             }
             process = self.start();
         }
@@ -235,7 +242,7 @@ impl Supervisor<'_> {
     }
 
     fn start(&mut self) -> anyhow::Result<Process> {
-        let LocalDaemon { launch, paths, conf, .. } = self.daemon;
+        let LocalDaemon { launch, paths, conf, .. } = &self.daemon;
         let cannot = |what: &str, path: &Path, error| anyhow!("cannot {what} {}: {error}", path.display());
         if let Some(conf) = conf {
             // The file is written just before the start, so that it always matches what the process has read.
@@ -274,8 +281,8 @@ impl Supervisor<'_> {
 
     /// Records that the process has exited or could not be started. Returns the delay before the next start.
     fn record_failure(&mut self, exit: Exit, uptime: Option<Duration>) -> Duration {
-        let LocalDaemon { name, paths, .. } = self.daemon;
         self.write_pid(None);
+        let LocalDaemon { name, paths, .. } = &self.daemon;
         // After a long uptime, the tail of the log does not explain the exit.
         let log_tail = if uptime.is_some_and(|uptime| uptime < STABLE_UPTIME) {
             last_lines(&paths.log, self.log_start_offset)

@@ -37,6 +37,7 @@ mod notifiers;
 mod notifying;
 mod other_users;
 mod page;
+mod past_incidents;
 mod real_many_sets;
 mod real_plugins;
 mod refused_files;

@@ -76,7 +76,7 @@ fn critical_result_without_a_configuration_has_a_critical_condition() {
 
 #[tokio::test]
 #[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
-async fn spare_instance_is_ok_in_every_view_and_raises_no_alert() {
+async fn healthy_pair_raises_no_alert() {
     let site = Site::start().await;
     let _etcd = site.start_etcd().await;
     site.load();
@@ -91,6 +91,7 @@ async fn spare_instance_is_ok_in_every_view_and_raises_no_alert() {
         assert_eq!((&*status.words.verdict, status.assessment.tone), ("OK", Severity::Well), "{arguments:?}");
         let metrics = get(&spare.address, "/metrics", "").1;
         assert!(metrics.contains("\nmaestro_result 0.0\n"), "{metrics}");
+        assert!(metrics.contains("\nmaestro_instances 1.0\n"), "{metrics}");
         let with_leader = metrics + r#"maestro_leader{instance="working"} 1"#;
         assert_alerts(&with_leader, condition_codes().iter().map(|code| (code.as_str(), None)));
     }

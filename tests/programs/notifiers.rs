@@ -113,7 +113,7 @@ fn chat_message_with_long_non_ascii_or_escaped_text_is_short_with_code() {
 fn chat_message_has_no_mentions_or_links() {
     let message: Value = serde_json::from_str(&deliver("chat.sh", "<!channel> <x|y> a&b @here root@allan")).unwrap();
     let text = "&lt;!channel&gt; &lt;x|y&gt; a&amp;b @\u{200b}here root@allan";
-    assert_eq!(message["text"], format!("ALARM: {text} ({text})\n{text}\n{text}"));
+    assert_eq!(message["text"], format!("CRITICAL: {text} ({text})\n{text}\n{text}"));
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn mail_has_no_control_characters_or_added_headers() {
     assert_no_control_characters(&mail);
     let (headers, body) = mail.split_once("\n\n").unwrap();
     assert_eq!(headers.lines().count(), 3, "{mail}");
-    assert!(headers.contains("Subject: ALARM: né [2J") && body.lines().all(|line| line != "."), "{mail}");
+    assert!(headers.contains("Subject: CRITICAL: né [2J") && body.lines().all(|line| line != "."), "{mail}");
 }
 
 #[test]
@@ -133,4 +133,15 @@ fn chat_url_is_not_an_argument_of_curl() {
     let outcome = sandbox.run("CHAT_URL=http://chat/hunter2 $REPOSITORY/config/chat.sh < notification");
     assert!(!outcome.stdout.contains("hunter2"), "{}", outcome.stdout);
     outcome.assert(0, &[r#"url = "http://chat/hunter2""#]);
+}
+
+#[test]
+fn mail_goes_to_each_recipient_by_smtp() {
+    let sandbox = Sandbox::new();
+    sandbox.stub("curl", r#"echo "$@"; cat"#);
+    sandbox.write("notification", change("top is down", "", "").to_string());
+    let sent =
+        sandbox.run("SMTP_URL=smtp://mail MAIL_TO='root, ops@site' $REPOSITORY/config/mail.sh < notification").stdout;
+    assert!(sent.contains("--mail-rcpt root@localhost --mail-rcpt ops@site --upload-file - smtp://mail\n"), "{sent}");
+    assert!(sent.contains("\nSubject: CRITICAL: top is down\n"), "{sent}");
 }

@@ -185,3 +185,28 @@ async fn sampler_drained_after_notification_stays_muted_until_up() {
     assert_eq!(received[0]["since"], received[1]["since"]);
     assert_eq!(site.notifications(), received);
 }
+
+#[tokio::test]
+async fn loss_of_the_store_before_the_first_start_is_notified_with_its_nodes() {
+    let site = Site::start().await;
+    site.write_command(RECORDING_SCRIPT);
+    site.sim_command("kill", &["top"]);
+    let _maestro = site.notifying_maestro().await;
+    let received = site.until_notified("down top", &["begins"]).await;
+    assert_eq!(received[0]["what"], "top is down, and nothing is stored for 8 nodes");
+}
+
+#[tokio::test]
+async fn hung_command_does_not_outlive_maestro() {
+    let site = Site::start().await;
+    site.write_command("sleep 1000 & echo $! > sleeping; wait");
+    let maestro = site.notifying_maestro().await;
+    site.sim_command("kill", &["agg-2"]);
+    let started = async || read_to_string(site.path("sleeping")).ok().filter(|pid| pid.ends_with('\n'));
+    let command_line = format!("/proc/{}/cmdline", eventually("the command hangs", TIMEOUT, started).await.trim_end());
+    assert_eq!(maestro.end("TERM").await, Some(0));
+    eventually("it is ended", TIMEOUT, async || {
+        std::fs::read(&command_line).unwrap_or_default().is_empty().then_some(())
+    })
+    .await;
+}

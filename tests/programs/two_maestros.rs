@@ -1,8 +1,9 @@
 //! Tests two standalone maestro instances on the same cluster, with etcd and with a file.
 
-use maestro::simulation::testbed::Proxy;
+use maestro::simulation::testbed::{Proxy, eventually};
 
-use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITHOUT_SECOND, store};
+use crate::http::get;
+use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, store};
 
 #[tokio::test]
 async fn second_maestro_waits_for_first_to_exit_not_for_its_lease() {
@@ -16,8 +17,8 @@ async fn second_maestro_waits_for_first_to_exit_not_for_its_lease() {
     let mut second = site.maestro(&arguments);
     second.until_waiting().await;
     let finished = site.maestro_ctrl(&["status", "--address", &second.address]);
-    assert!(finished.code == Some(0) && finished.stdout.contains(&second.address), "{finished:?}");
-    assert_eq!(site.maestro_ctrl(&["status", "--json", "--address", &second.address]).code, Some(3));
+    assert!(finished.code == Some(0) && finished.stdout.starts_with("OK: All 8 producers"), "{finished:?}");
+    assert_eq!(site.maestro_ctrl(&["status", "--json", "--address", &second.address]).code, Some(0));
     let counters = site.until_stable().await;
     let address = Some(first.address.clone());
     assert_eq!(first.end("TERM").await, Some(0));
@@ -78,4 +79,32 @@ async fn maestro_runs_and_reports_why_it_cannot_write_to_etcd() {
     site.until_placed(DEFAULT_PLACEMENT).await;
     etcd.set_out_of_space(false).await;
     maestro.until_resolved("INSTANCE_NOT_REGISTERED").await;
+}
+
+#[tokio::test]
+async fn spare_gives_the_state_of_the_cluster() {
+    let site = Site::start().await;
+    let _etcd = site.start_etcd().await;
+    site.load();
+    let mut working = site.maestro(&WITH_ETCD);
+    working.until_healthy().await;
+    let mut spare = site.maestro(&WITH_ETCD);
+    spare.until_waiting().await;
+    site.sim_command("kill", &["top"]);
+    spare.until("nothing is stored", |status| status.words.verdict == "CRITICAL").await;
+    assert_eq!(site.maestro_ctrl(&["status", "--address", &spare.address]).code, Some(2));
+    assert!(get(&spare.address, "/metrics", "").1.contains("\nmaestro_result 2.0\n"));
+    assert_eq!(get(&spare.address, "/readyz", "").1, "maestro is ready\n");
+}
+
+#[tokio::test]
+async fn spare_that_cannot_reach_the_working_instance_says_unknown() {
+    let (site, working) = Site::with_maestro().await;
+    let spare = site.maestro(&WITH_FILE);
+    spare.until_waiting().await;
+    working.process.signal("STOP");
+    // The threads of a process do not all stop at once.
+    let is_unknown = async || get(&spare.address, "/", "").1.starts_with("UNKNOWN: ").then_some(());
+    eventually("the spare says UNKNOWN", TIMEOUT, is_unknown).await;
+    assert_eq!(site.maestro_ctrl(&["status", "--address", &spare.address]).code, Some(3));
 }

@@ -14,7 +14,7 @@ use crate::cli::target::name_query::query_by_names;
 use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::http::QueryError;
-use crate::report::{Code, EventFilter, Gap, LoggedEvent, now_ms, select, utc};
+use crate::report::{Code, EventFilter, Gap, LoggedEvent, incidents, now_ms, select, utc};
 use crate::runtime::{cluster_name, read_event_log, read_from_etcd};
 use crate::util::printable::printable_lines;
 use crate::util::time::millis;
@@ -40,7 +40,7 @@ pub struct EventsArguments {
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_time_ago)]
     since: Duration,
 
-    /// Show only events before this time, in the format of --since
+    /// Show only events before this time, in the format of --since, and the incidents that overlap the period
     #[arg(long, value_name = "TIME", value_parser = parse_time_ago, conflicts_with = "follow")]
     until: Option<Duration>,
 
@@ -74,24 +74,17 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     } else {
         Vec::new()
     };
-    let mut events = match query(maestro, arguments.since, &arguments.names).await {
-        Err(error) if !matches!(error.downcast_ref(), Some(QueryError::Refused(_))) => {
-            let events = match read_saved_events(maestro, arguments).await {
-                Ok(events) => events,
-                Err(unknown) if unknown.is::<UnknownNames>() => return Err(unknown),
-                Err(other) => return Err(other.context(format!("{error:#}\ncannot read the events from etcd either"))),
-            };
-            errln!("{error:#}\nShowing the events that the maestro instances have saved in etcd.");
-            events
-        }
-        answer => answer?,
-    };
-    let until_ms = arguments.until.map_or(u64::MAX, |ago| now_ms().saturating_sub(millis(ago)));
+    let before_now = |ago| now_ms().saturating_sub(millis(ago));
+    let period_ms = before_now(arguments.since)..arguments.until.map_or(u64::MAX, before_now);
+    let (mut events, all) = read_record(maestro, &arguments.names).await?;
+    if arguments.until.is_some() {
+        events = incidents::overlapping(&events, &all, &period_ms);
+    } else {
+        events.retain(|event| period_ms.contains(&event.at_ms));
+    }
     // The codes are not sent with the request, because earlier releases of maestro ignore them.
     let is_shown = |event: &LoggedEvent| {
-        event.at_ms < until_ms
-            && (event.is_warning || event.reports_loss() || !arguments.warnings)
-            && event.matches_codes(&arguments.codes)
+        (event.is_warning || event.reports_loss() || !arguments.warnings) && event.matches_codes(&arguments.codes)
     };
     if !arguments.codes.is_empty() && !events.is_empty() && events.iter().all(|event| event.code.is_empty()) {
         errln!("warning: --code cannot match events that an earlier release of maestro recorded without codes");
@@ -104,10 +97,11 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     let lines =
         |events: &[LoggedEvent]| events.iter().map(|event| format_event(event, &utc(event.at_ms))).collect::<String>();
     if events.is_empty() && !arguments.follow {
-        outln!(
-            "no matching events in the last {}",
-            humantime::format_duration(Duration::from_secs(arguments.since.as_secs()))
-        );
+        outln!("no matching events between {} and {}", utc(period_ms.start), utc(period_ms.end.min(now_ms())));
+        match all.first() {
+            Some(first) => outln!("The record begins at {}. Times without a zone are in UTC.", utc(first.at_ms)),
+            None => outln!("The record is empty."),
+        }
     }
     let mut is_pipe_open = print(&lines(&events))?;
     seen.append(&mut events);
@@ -143,19 +137,35 @@ pub(super) async fn query(maestro: &Finder, since: Duration, names: &[String]) -
     Ok(events)
 }
 
-/// Reads the events that the maestro instances have saved in etcd.
-async fn read_saved_events(maestro: &Finder, arguments: &EventsArguments) -> anyhow::Result<Vec<LoggedEvent>> {
+/// Returns the recorded events about `names`, and all of them. They come from etcd if no maestro responds.
+async fn read_record(maestro: &Finder, names: &[String]) -> anyhow::Result<(Vec<LoggedEvent>, Vec<LoggedEvent>)> {
+    let error = match query(maestro, Duration::MAX, names).await {
+        Ok(all) if names.is_empty() => return Ok((all.clone(), all)),
+        Ok(selected) => return Ok((selected, query(maestro, Duration::MAX, &[]).await?)),
+        Err(error) if matches!(error.downcast_ref(), Some(QueryError::Refused(_))) => return Err(error),
+        Err(error) => error,
+    };
+    let record = match read_saved_events(maestro, names).await {
+        Ok(record) => record,
+        Err(unknown) if unknown.is::<UnknownNames>() => return Err(unknown),
+        Err(other) => return Err(other.context(format!("{error:#}\ncannot read the events from etcd either"))),
+    };
+    errln!("{error:#}\nShowing the events that the maestro instances have saved in etcd.");
+    Ok(record)
+}
+
+async fn read_saved_events(maestro: &Finder, names: &[String]) -> anyhow::Result<(Vec<LoggedEvent>, Vec<LoggedEvent>)> {
     let store = maestro.store()?;
     let prefix = maestro.prefix.clone();
-    let filter = match arguments.names.as_slice() {
+    let filter = match names {
         [] => None,
         names => {
             let cluster = read_from_etcd(&store, &cluster_name(&store, prefix.clone()).await?).await?;
             Some(EventFilter::of(&cluster, names)?)
         }
     };
-    let events = read_event_log(&store, prefix).await?;
-    Ok(select(events, arguments.since, filter.as_ref()))
+    let all = read_event_log(&store, prefix).await?;
+    Ok((select(all.clone(), Duration::MAX, filter.as_ref()), all))
 }
 
 /// Formats an event: its message and code, followed by the affected daemons and any lost samples.

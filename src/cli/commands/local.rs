@@ -4,18 +4,21 @@ use std::env;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
 use sd_notify::NotifyState;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::Selection;
 use super::generate::warn_about_omissions;
 use super::local_configuration::LocalConfiguration;
 use crate::cli;
-use crate::config::model::Cluster;
+use crate::cli::output::errln;
+use crate::config::model::{Cluster, Daemon};
 use crate::desired::startup::StartupFiles;
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::supervision::{SupervisionStarted, SupervisionStopped};
@@ -26,6 +29,8 @@ use crate::util::words::pluralize;
 
 /// The maximum number of host names in an error message.
 const MAX_HOSTS_SHOWN: usize = 5;
+/// How long the restart of an ldmsd waits for the current configuration.
+const REREAD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The options of `maestro_ctrl local`.
 #[derive(Debug, Clone, Args)]
@@ -58,13 +63,16 @@ pub async fn local(selection: &Selection, arguments: &LocalArguments) -> anyhow:
     }
     // Shells set HOSTNAME, but seldom export it.
     let host_name = env::var_os("HOSTNAME").is_none().then_some(machine.name.as_str());
-    let files = StartupFiles::of(&Arc::new(cluster.clone())).for_version(program.version.unwrap_or(Numbering::V45));
-    let mut daemons = Vec::new();
-    for &daemon in &local_daemons {
+    let files_of = |cluster: &Cluster| {
+        StartupFiles::of(&Arc::new(cluster.clone())).for_version(program.version.unwrap_or(Numbering::V45))
+    };
+    let describe = |files: &StartupFiles, daemon: &Daemon| {
         let file = files.generate(&daemon.name)?;
         warn_about_omissions(&[(&daemon.name, file.omitted)]);
-        daemons.push(LocalDaemon::with_file(program, &directory, daemon, host_name, file.text));
-    }
+        anyhow::Ok(LocalDaemon::with_file(program, &directory, daemon, host_name, file.text))
+    };
+    let files = files_of(cluster);
+    let daemons = local_daemons.iter().map(|daemon| describe(&files, daemon)).collect::<anyhow::Result<Vec<_>>>()?;
     fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", directory.display()))?;
     if let Some(withheld) = withheld_variables(local_daemons.iter().copied()) {
         withheld.log();
@@ -73,7 +81,12 @@ pub async fn local(selection: &Selection, arguments: &LocalArguments) -> anyhow:
     configuration.put_in_use(&recorder);
     let source = if configuration.trouble.is_some() { ", from the last good configuration" } else { "" };
     let status = format!("supervising {} of {}{source}", daemons.len(), pluralize(cluster.daemons.len(), "daemon"));
-    ClusterEvent::from(SupervisionStarted { local: daemons.len(), all: cluster.daemons.len(), directory }).log();
+    ClusterEvent::from(SupervisionStarted {
+        local: daemons.len(),
+        all: cluster.daemons.len(),
+        directory: directory.clone(),
+    })
+    .log();
     let notify_systemd = || {
         // The notification is optional, because the process may not run under systemd.
         let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&status)]);
@@ -82,7 +95,20 @@ pub async fn local(selection: &Selection, arguments: &LocalArguments) -> anyhow:
     let here = local_daemons.iter().map(|daemon| (daemon.name.clone(), (*daemon).clone()));
     let (_configured, clusters) = watch::channel(Arc::new(Cluster { daemons: here.collect(), ..cluster.clone() }));
     tokio::spawn(supervisor::watch_disks(clusters, recorder.clone()));
-    supervisor::supervise(daemons, stop_signals()?, &recorder, notify_systemd).await?;
+    let read_again = async |name: &Name| {
+        let read = timeout(REREAD_TIMEOUT, LocalConfiguration::read(selection, &directory)).await;
+        let current = read.context("reading it has timed out")??;
+        let daemon = current.cluster.daemons.get(name).context("the daemon is no longer in it")?;
+        let daemon = describe(&files_of(&current.cluster), daemon)?;
+        current.put_in_use(&recorder);
+        anyhow::Ok(daemon)
+    };
+    let current = async |name: Name| {
+        let warn =
+            |error: &anyhow::Error| errln!("warning: {name} restarts without the current configuration: {error:#}");
+        read_again(&name).await.inspect_err(warn).ok()
+    };
+    supervisor::supervise(daemons, stop_signals()?, &recorder, notify_systemd, current).await?;
     ClusterEvent::from(SupervisionStopped {}).log();
     Ok(())
 }

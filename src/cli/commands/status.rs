@@ -76,19 +76,16 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
         let (text, exit_status) = match outcome {
             Ok((json, verdict)) if arguments.json => (json, verdict as u8),
             Ok((text, verdict)) => (escape_for_nagios(colorize(&text, verdict)), verdict as u8),
-            Err(error) if is_spare(&error) && arguments.names.is_empty() && !arguments.json => {
-                (colorize(&format!("{}: {error}\n", Verdict::Ok), Verdict::Ok), Verdict::Ok as u8)
-            }
             Err(error) => {
-                let is_usage_error = error.is::<BadEtcdFile>()
+                let is_unknown = error.is::<BadEtcdFile>()
                     || is_spare(&error)
                     || (!arguments.names.is_empty() && matches!(error.downcast_ref(), Some(QueryError::Refused(_))));
-                let exit_status = if is_usage_error { EXIT_UNKNOWN } else { Verdict::Critical as u8 };
+                let exit_status = if is_unknown { EXIT_UNKNOWN } else { Verdict::Critical as u8 };
                 if arguments.json {
                     errln!("{error:#}");
                     return Ok(ExitCode::from(exit_status));
                 }
-                if is_usage_error {
+                if is_unknown {
                     print(&escape_for_nagios(printable_lines(&format!("UNKNOWN: {error:#}\n"))))?;
                     return Ok(ExitCode::from(exit_status));
                 }
@@ -106,7 +103,7 @@ pub async fn status(selection: &Selection, arguments: &StatusArguments, started:
     }
 }
 
-/// Returns whether the queried instance is a healthy spare, which knows nothing about the daemons.
+/// Returns whether the queried instance is a spare that cannot reach the working one.
 fn is_spare(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(QueryError::Waiting { .. }))
 }

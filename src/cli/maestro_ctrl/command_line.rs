@@ -185,7 +185,9 @@ fn unused_selection(command: &Command, selection: &Selection) -> &'static [&'sta
         Command::Explain(_) | Command::Import(_) => &["cluster", "prefix", "address", LDMS_CONFIG],
         Command::Check(_) => RUNNING_CLUSTER,
         Command::Diff(arguments) if arguments.options.live => RUNNING_CLUSTER,
-        Command::Generate(_) | Command::Local(_) if selection.ldms_config.is_some() => RUNNING_CLUSTER,
+        // The command lines of the Python program always name etcd and the prefix.
+        Command::Generate(_) if selection.ldms_config.is_some() => &["address"],
+        Command::Local(_) if selection.ldms_config.is_some() => RUNNING_CLUSTER,
         // For a query, the file only chooses among the clusters that discovery finds.
         Command::Status(_) | Command::Nodes(_) | Command::Events(_) | Command::History(_) | Command::Dump
             if selection.specifies_etcd() || selection.address.is_some() =>
@@ -280,12 +282,17 @@ mod tests {
             ("--prefix p explain", "--prefix", "explain"),
             ("check c.yaml --cluster e", "--cluster", "check"),
             ("diff --live c.yaml --address a:1", "--address", "diff"),
-            ("--prefix p -y c.yaml -n a", "--prefix", "generate"),
+            ("--address a:1 -y c.yaml -n a", "--address", "generate"),
             ("status -y c.yaml --address a:1", "--ldms_config", "status"),
         ] {
             assert_eq!(parsed(line).unwrap().warnings, [no_effect(option, command)], "{line}");
         }
-        for line in ["diff c.yaml --address a:1", "generate --prefix p -n a", "status -y c.yaml"] {
+        for line in [
+            "diff c.yaml --address a:1",
+            "generate --prefix p -n a",
+            "status -y c.yaml",
+            "--cluster e --prefix p -y c.yaml --generate-config-path d",
+        ] {
             assert!(parsed(line).unwrap().warnings.is_empty(), "{line}");
         }
     }

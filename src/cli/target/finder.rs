@@ -120,7 +120,12 @@ impl Finder {
         };
         let is_refused = matches!(errors.last(), Some(QueryError::Refused(_)));
         if !is_refused && matches!(self.route, Route::LocalEtcd(_) | Route::Search) {
-            return self.find_through_etcd(path, errors.iter().map(ToString::to_string).collect()).await;
+            let found = self.find_through_etcd(path, errors.iter().map(ToString::to_string).collect()).await;
+            let spare = errors.pop_if(|error| matches!(error, QueryError::Waiting { .. }));
+            return found.map_err(|error| match spare {
+                Some(spare) if !error.is::<QueryError>() => spare.into(),
+                _ => error,
+            });
         }
         Err(errors.pop().map_or_else(|| anyhow!(NOT_LISTENING), anyhow::Error::from))
     }

@@ -117,7 +117,20 @@ pub(in crate::cli) async fn for_comparing(selection: &Selection, cluster: &Clust
     {
         return Ok(Target::File(FileTarget::of(running, &finder)?));
     }
-    Ok(Target::Etcd(for_loading(selection, cluster).await?))
+    let error = match for_loading(selection, cluster).await {
+        Ok(target) => return Ok(Target::Etcd(target)),
+        Err(error) => error,
+    };
+    // A copy under another name, such as a backup, still describes the local cluster.
+    if let Ok(Some(local)) = selection.discovered()
+        && !selection.specifies_etcd()
+        && let Ok(target) = for_reading(selection).await
+        && target.read().await.is_ok_and(|active| cluster.is_mostly_the_same_as(&active))
+    {
+        errln!("comparing with `{}`. To load this file, add {local}", target.prefix);
+        return Ok(Target::Etcd(target));
+    }
+    Err(error)
 }
 
 /// Resolves the cluster in etcd that `rollback` or `delete` changes. These commands never rely on discovery.

@@ -58,8 +58,8 @@ impl Reconciler {
     }
 
     /// Updates the record of sent settings.
-    pub(super) fn review_record(&mut self, config: &DaemonConfig) {
-        self.note_found_plugins(config);
+    pub(super) fn review_record(&mut self, config: &DaemonConfig, outcome: &mut ReconcileOutcome, now: Now) {
+        self.note_found_plugins(config, outcome, now.mono);
         review(config, &self.observed, &mut self.last_applied, self.numbering);
     }
 

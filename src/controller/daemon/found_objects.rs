@@ -2,17 +2,22 @@
 //! options that it did not send.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::Reconciler;
+use super::outcome::ReconcileOutcome;
 use crate::agent::Outcome;
 use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, DaemonConfig, DaemonPlugins, Difference, Edit, Subject, edits};
 use crate::ldmsd::Verb;
 use crate::report::ClusterEvent;
 use crate::report::catalog::daemon_settings::PluginOptionsUnknown;
-use crate::report::catalog::events::daemons::{FoundObjectChanged, UnknownUpdaterRemoved};
+use crate::report::catalog::events::daemons::{FoundObjectChanged, PluginsAdopted, UnknownUpdaterRemoved};
 use crate::util::words::plural;
-use crate::util::{Name, NameSet};
+use crate::util::{MonoTime, Name, NameSet};
+
+/// No evidence can end a doubt about the options of a plugin, so it expires.
+const DOUBT_DURATION: Duration = Duration::from_hours(1);
 
 /// The state for the daemon's current process.
 #[derive(Debug, Default)]
@@ -24,6 +29,10 @@ pub(super) struct FoundObjects {
     /// Whether the daemon has had commands since its record in the checkpoint was written. The first reconciliation
     /// resets it.
     pub(super) is_record_outdated: bool,
+    /// As in [`crate::desired::DaemonRecord::file_plugins`]. Unlike the rest, it outlasts the process.
+    pub(super) file_plugins: BTreeMap<Name, String>,
+    /// The plugins that may have lost a change and cannot be reloaded, and until when the status says so.
+    pub(super) doubted: BTreeMap<Name, MonoTime>,
 }
 
 impl FoundObjects {
@@ -38,17 +47,17 @@ impl FoundObjects {
     }
 
     pub(super) fn finding(&self) -> Option<Finding> {
-        if self.plugins.is_empty() {
+        if self.doubted.is_empty() {
             return None;
         }
         let finding = Finding::new(|all| PluginOptionsUnknown { daemons: all.places, plugins: all.objects });
-        Some(finding.with_objects(self.plugins.iter().cloned().collect()))
+        Some(finding.with_objects(self.doubted.keys().cloned().collect()))
     }
 }
 
 impl Reconciler {
     /// Must precede the review of the record, which assumes that these plugins are configured as desired.
-    pub(super) fn note_found_plugins(&mut self, config: &DaemonConfig) {
+    pub(super) fn note_found_plugins(&mut self, config: &DaemonConfig, outcome: &mut ReconcileOutcome, now: MonoTime) {
         if std::mem::take(&mut self.found.is_record_outdated) {
             // The previous maestro has probably loaded these just before it ended, perhaps with other options.
             let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
@@ -57,9 +66,52 @@ impl Reconciler {
             }
         }
         self.found.plugins.retain(|plugin| self.observed.plugins.contains_key(plugin));
-        self.found
-            .plugins
-            .extend(DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering).unrecorded());
+        let new: Vec<Name> = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering)
+            .unrecorded()
+            .filter(|plugin| !self.found.plugins.contains(plugin))
+            .collect();
+        self.found.plugins.extend(new.iter().cloned());
+        if !new.is_empty() || self.found.plugins.iter().any(|plugin| !self.found.file_plugins.contains_key(plugin)) {
+            self.correct_outdated_file(config, &new, outcome, now);
+        }
+        self.found.file_plugins.retain(|plugin, _| self.observed.plugins.contains_key(plugin));
+        self.found.doubted.retain(|plugin, until| now < *until && self.observed.plugins.contains_key(plugin));
+        outcome.requeue_by(self.found.doubted.values().min().copied());
+    }
+
+    /// Reloads each `new` plugin whose options have changed since the daemon first loaded it from a file. ldmsd does not
+    /// show whether that file has been generated again.
+    fn correct_outdated_file(
+        &mut self,
+        config: &DaemonConfig,
+        new: &[Name],
+        outcome: &mut ReconcileOutcome,
+        now: MonoTime,
+    ) {
+        let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
+        let (mut to_reload, mut adopted) = (Vec::new(), NameSet::default());
+        for (name, digest) in plugins.option_digests().into_iter().filter(|(name, _)| self.found.plugins.contains(name))
+        {
+            match self.found.file_plugins.get_mut(&name) {
+                None => {
+                    adopted.extend(new.contains(&name).then(|| name.clone()));
+                    self.found.file_plugins.insert(name, digest);
+                }
+                Some(first) if *first != digest && new.contains(&name) => {
+                    first.clear();
+                    if let Some(entry) = plugins.entry_for_reload(&name) {
+                        to_reload.push(entry);
+                    } else {
+                        self.found.doubted.insert(name, now + DOUBT_DURATION);
+                    }
+                }
+                Some(_) => {}
+            }
+        }
+        to_reload.into_iter().for_each(|entry| self.last_applied.mark_unknown(entry));
+        if !adopted.is_empty() {
+            outcome.events.push(PluginsAdopted { daemon: self.name().clone(), plugins: adopted }.into());
+        }
     }
 
     /// Returns an event for each found object that maestro changes or removes, once for each process of the daemon.

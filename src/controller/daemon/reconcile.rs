@@ -78,7 +78,7 @@ impl Reconciler {
 
         let (mut config, withheld) = self.desired_state(site, schedule, &assignment, suspected_policies, outcome, now);
         self.match_listeners(site, context.open_listeners, &mut config, outcome, now);
-        self.review_record(&config);
+        self.review_record(&config, outcome, now);
         self.sampling.set_plugins(samplers(&config, &self.observed, self.numbering), now.mono);
         let needs = if is_paused {
             Needs::default()

@@ -36,7 +36,7 @@ impl Reconciler {
         let (mut config, withheld) =
             self.desired_state(site, schedule, &assignment, &SuspectedPolicies::new(), outcome, now);
         self.match_listeners(site, open_listeners, &mut config, outcome, now);
-        self.review_record(&config);
+        self.review_record(&config, outcome, now);
         let findings = self.findings(site, &config, withheld, incompatible_aggregators);
         let intent =
             Intent { config, observed: &self.observed, last_applied: &self.last_applied, numbering: self.numbering };

@@ -27,8 +27,6 @@ use crate::desired::Change;
 use crate::ldmsd::observation::ProducerState;
 use crate::util::{MonoTime, Name, Now};
 
-/// The first build of 4.5.1 that drops connection references when it deletes sets.
-const FIRST_AFFECTED_BUILD: u32 = 176;
 /// The references that a new connection has in addition to one for each of its sets.
 const SPARE_REFERENCES: usize = 3;
 /// The time limit for the aggregators to disconnect. A slow one needs several attempts to stop a producer between two
@@ -283,7 +281,7 @@ impl DeletionGuard {
     /// Returns `None` if any number of sets can safely be deleted on `daemon`.
     fn refcount_loss(&self, state: &ClusterState, daemon: &Name) -> Option<RefcountLoss> {
         let observed = state.daemons.get(daemon)?.observed();
-        if !has_refcount_bug(&observed.version) {
+        if !observed.is_development_branch {
             return None;
         }
         let fetching_aggregators = fetching_aggregators(state, daemon);
@@ -307,14 +305,6 @@ impl DeletionGuard {
         let used = fetching_aggregators.iter().map(|(aggregator, _)| used_by(aggregator)).max()?;
         Some(RefcountLoss { connections, capacity, used })
     }
-}
-
-/// Returns whether an ldmsd of this version drops connection references when it deletes sets. A build that was not made
-/// from a repository reports `UNKNOWN`.
-fn has_refcount_bug(version: &str) -> bool {
-    let Some(build) = version.strip_prefix("4.5.1.") else { return version.eq_ignore_ascii_case("unknown") };
-    let number = build.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse::<u32>().ok());
-    number.is_some_and(|number| number >= FIRST_AFFECTED_BUILD)
 }
 
 fn sets_deleted_by<'c>(
@@ -396,12 +386,16 @@ mod tests {
     use crate::desired::Subject;
     use crate::ldmsd::{Command, Verb};
 
-    /// Returns a cluster in which both aggregators fetch from `s-1`, which runs this version and has one plugin.
-    fn fetched_twice(version: &str) -> ClusterState {
+    /// Returns a cluster in which both aggregators fetch from `s-1`, which has one plugin. Its version says nothing.
+    fn fetched_twice(is_development_branch: bool) -> ClusterState {
         let mut state = collecting();
         bring_up(&mut state, "a-2", &["s-1-ep"], 5);
-        let observed =
-            Observed { version: Some(version.into()), producers: Some(producers(&["x"], 9)), ..Observed::default() };
+        let observed = Observed {
+            version: Some("4.6.0".into()),
+            is_development_branch: Some(is_development_branch),
+            producers: Some(producers(&["x"], 9)),
+            ..Observed::default()
+        };
         bring_up_with(&mut state, "s-1", observed, 5);
         state
     }
@@ -418,7 +412,7 @@ mod tests {
 
     #[test]
     fn dangerous_deletion_waits_until_the_aggregators_have_disconnected() {
-        let mut state = fetched_twice("4.5.1.210-279bd");
+        let mut state = fetched_twice(true);
         let daemon = name("s-1");
         let mut guard = DeletionGuard::default();
         assert_eq!(delete(&mut guard, &state, 10), (false, vec![Transition::Started(daemon.clone())]));
@@ -445,21 +439,6 @@ mod tests {
 
     #[test]
     fn deletion_passes_on_a_version_without_the_defect() {
-        assert_eq!(delete(&mut DeletionGuard::default(), &fetched_twice("4.5.3"), 10), (true, vec![]));
-    }
-
-    #[test]
-    fn affected_builds_are_recognized_by_their_version() {
-        for (version, has_defect) in [
-            ("4.5.1.210-279bd", true),
-            ("4.5.1.176-1a2b3", true),
-            ("4.5.1.175-1a2b3", false),
-            ("UNKNOWN", true),
-            ("4.5.1", false),
-            ("4.5.3.2-348a8", false),
-            ("", false),
-        ] {
-            assert_eq!(has_refcount_bug(version), has_defect, "{version}");
-        }
+        assert_eq!(delete(&mut DeletionGuard::default(), &fetched_twice(false), 10), (true, vec![]));
     }
 }

@@ -1,8 +1,9 @@
 //! Says what becomes of the plugins that maestro finds on a daemon.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{DaemonPlugins, Instance, State, has_other_library, schedule_differences};
+use crate::desired::change::digest;
 use crate::desired::inventory::instance_name;
 use crate::desired::store_plugins::is_configured_once;
 use crate::desired::{AppliedEntry, Edit, Subject};
@@ -39,6 +40,26 @@ impl<'a> DaemonPlugins<'a> {
                 && !is_configured_once(&plugin.wanted.plugin)
         });
         new.map(|plugin| plugin.entry).collect()
+    }
+
+    /// Returns a digest of each plugin's options and of the variables in them, by its name on the daemon.
+    pub(crate) fn option_digests(&self) -> BTreeMap<Name, String> {
+        let digests = self.instances().map(|plugin| {
+            let expand =
+                |text: String, (variable, value): (&String, &String)| text.replace(&format!("${{{variable}}}"), value);
+            (plugin.name, digest(&self.config.environment.iter().fold(plugin.wanted.configs.join("; "), expand)))
+        });
+        digests.collect()
+    }
+
+    /// Returns the entry that causes a reload of a plugin once it is marked as unknown; `None` if no reload is safe.
+    pub(crate) fn entry_for_reload(&self, name: &Name) -> Option<AppliedEntry> {
+        let plugin = self.instances().find(|plugin| plugin.name == *name)?;
+        let mut record = self.last_applied.clone();
+        record.mark_unknown(plugin.entry.clone());
+        let state = DaemonPlugins { last_applied: &record, ..*self }.state_of(&plugin);
+        (matches!(state, State::Outdated(_)) && !is_configured_once(&plugin.wanted.plugin))
+            .then(|| plugin.entry.clone())
     }
 
     /// Returns the configured plugins that are loaded although nothing was sent for them, by their names on the daemon.

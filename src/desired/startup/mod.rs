@@ -26,7 +26,7 @@ use std::sync::{Arc, OnceLock};
 
 pub use options::OptionError;
 pub(super) use options::runtime_commands;
-pub(crate) use options::{default_memory_variable, log_rotation_interval};
+pub(crate) use options::{applies_at_run_time, default_memory_variable, log_rotation_interval};
 pub(crate) use settings::{InactiveOption, inactive_options};
 
 use self::placement::StaticPlacement;

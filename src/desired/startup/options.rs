@@ -95,6 +95,13 @@ pub(in crate::desired) fn runtime_commands(options: &BTreeMap<String, String>) -
     taken.filter_map(|command| Command::from_words(command.to_string().split_whitespace()).ok()).collect()
 }
 
+/// Returns whether maestro gives a running ldmsd the new value of an option, or takes the option away if that is `None`.
+pub(crate) fn applies_at_run_time(option: &str, value: Option<&String>) -> bool {
+    let commands = runtime_commands(&value.map(|value| (option.to_owned(), value.clone())).into_iter().collect());
+    // A daemon keeps its first sampler policy.
+    [LOG_ROTATION, "log_levels"].contains(&option) || commands.iter().any(|command| command.verb != Verb::SmplrpAdd)
+}
+
 /// Returns the commands for a configuration file, and the logs whose level a file cannot set because their plugin must
 /// be loaded first.
 pub(super) fn file_commands(options: &BTreeMap<String, String>) -> Result<(Vec<Command>, Vec<String>), OptionError> {
@@ -188,6 +195,13 @@ mod tests {
         assert_eq!(line("storage_queue", "1000").unwrap(), "storage_queue depth=1000");
         let levels = "log_level level=DEBUG name=store; log_level level=error,critical name=sampler.meminfo.mem";
         assert_eq!(line("log_levels", "store=DEBUG sampler.meminfo.mem=error,critical").unwrap(), levels);
+    }
+
+    #[test]
+    fn new_log_level_needs_no_restart_but_its_removal_does() {
+        let changes = [("log_level", Some("DEBUG")), ("log_level", None), ("log_levels", None), ("memory", Some("1G"))];
+        let applies = changes.map(|(option, value)| applies_at_run_time(option, value.map(str::to_owned).as_ref()));
+        assert_eq!(applies, [true, false, true, false]);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Change, ChangeKind, Comparison, Consequence, Loss, OptionChange, differing};
+use crate::desired::startup::applies_at_run_time;
 use crate::util::NameSet;
 
 impl Comparison<'_> {
@@ -26,10 +27,12 @@ impl Comparison<'_> {
                 continue;
             };
             for option in differing(&was.options, &is.options) {
-                let summary = format!("startup option {option} changes");
+                let needs_restart = is.address().is_none() || !applies_at_run_time(option, is.options.get(option));
+                let summary = format!("{}option {option} changes", if needs_restart { "startup " } else { "" });
                 let mut change = Change::new(ChangeKind::StartupOptionChanged, Loss::Nothing, &summary);
                 change.options.push(OptionChange { name: option.to_owned(), values: None });
-                self.changes.record([name], change.causing([Consequence::NewStartupFileRequired]));
+                self.changes
+                    .record([name], change.causing(needs_restart.then_some(Consequence::NewStartupFileRequired)));
             }
             let change = match (was.address(), is.address()) {
                 (was, is) if was == is => continue,

@@ -213,6 +213,7 @@ mod tests {
             unready: None,
             is_starting: false,
             others: Vec::new(),
+            working_address: None,
             gaps_of_absent: Gaps::default(),
         }
     }

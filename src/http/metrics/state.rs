@@ -22,9 +22,9 @@ pub(super) fn registry(overview: &Overview, cluster: &Status) -> Registry {
         "result",
         "Overall result of the whole cluster, as the exit status of `maestro_ctrl status`: 0 is OK, 1 is WARNING and 2 \
          is CRITICAL",
-        f64::from(cluster.verdict(0) as u8),
+        (!cluster.is_spare).then(|| f64::from(cluster.verdict(0) as u8)),
     );
-    add_condition_gauges(&mut all, &cluster.assessment.matters);
+    add_condition_gauges(&mut all, if overview.status.is_spare { &[] } else { &cluster.assessment.matters });
     add_instance_gauges(&mut all, overview);
     add_configuration_gauges(&mut all, &overview.status);
     add_loss_gauges(&mut all, &overview.status);
@@ -79,11 +79,13 @@ fn severity_label(tone: Severity) -> &'static str {
 }
 
 fn add_instance_gauges(all: &mut GaugeRegistry, Overview { me, status, unready, .. }: &Overview) {
-    let alive = status.maestros.iter().filter(|maestro| maestro.is_alive).count();
+    // The working instance does not know of a spare, so both count one.
+    let expected = || status.maestros.iter().filter(|maestro| !status.is_spare || maestro.name == *me);
+    let alive = expected().filter(|maestro| maestro.is_alive).count();
     let leads = status.maestros.iter().any(|maestro| maestro.name == *me && maestro.leads);
     all.add_one("ready", "1 if this instance is ready, as reported by /readyz", f64::from(unready.is_none()));
     all.add_one("leader", "1 if this instance is the leader. The sum over all instances should be 1", f64::from(leads));
-    all.add_one("instances", "Expected number of maestro instances", status.maestros.len() as f64);
+    all.add_one("instances", "Expected number of maestro instances", expected().count() as f64);
     all.add_one("instances_alive", "Number of running maestro instances, as seen by this instance", alive as f64);
 }
 

@@ -15,7 +15,7 @@ const PAUSE_MS = 2000;
 const SILENCE_MS = 10_000;
 
 /** The colours of the words with which `maestro_ctrl status` begins. */
-const TONES = { OK: "well", WARNING: "warning", CRITICAL: "alarm" };
+const TONES = { OK: "well", WARNING: "warning", CRITICAL: "alarm", UNKNOWN: "unknown" };
 
 const element = (id) => document.getElementById(id);
 
@@ -43,6 +43,7 @@ async function ask(path) {
 async function refresh() {
   try {
     const status = await ask("status");
+    if (status.words.verdict === "UNKNOWN") return drawUnknown(status);
     last = { status, at: performance.now() };
     drawStatus(status);
     drawGrid(await ask("nodes?alike=true"));
@@ -78,6 +79,12 @@ function drawStatus(status) {
   document.title += ` – ${cluster}`;
   drawFound(status);
   say(element("maestros"), words.service.join("; "));
+}
+
+/** A spare that cannot reach the working instance knows nothing about the nodes. */
+function drawUnknown({ words, assessment, cluster, at_ms }) {
+  document.body.classList.add("old");
+  drawSummary(words, assessment, cluster, at_ms);
 }
 
 function drawSilence(error) {

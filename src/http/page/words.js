@@ -21,17 +21,15 @@ export function duration(ms) {
   return `${Math.floor(h / 24)}\u00a0days`;
 }
 
-/** The time of day with the zone of the browser at that moment: `07:44:01 CET`. */
+/** The time of day in UTC, as in the texts of maestro: `07:44:01 UTC`. */
 export function clock(at, format = { timeStyle: "medium" }) {
-  const zone = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" }).formatToParts(at);
-  const { value } = zone.find(({ type }) => type === "timeZoneName");
-  return `${at.toLocaleTimeString("en-GB", format)}\u00a0${value}`;
+  return `${at.toLocaleTimeString("en-GB", { ...format, timeZone: "UTC" })}\u00a0UTC`;
 }
 
 /** The time of day, with the date unless it is the day of `now_ms`. */
 export function moment(ms, now_ms, timeStyle = "short") {
   const [at, now] = [new Date(ms), new Date(now_ms)];
   const time = clock(at, { timeStyle });
-  if (at.toDateString() === now.toDateString()) return time;
-  return `${at.toLocaleDateString("en-GB", { day: "numeric", month: "short" }).replace(" ", "\u00a0")} ${time}`;
+  if (at.toISOString().slice(0, 10) === now.toISOString().slice(0, 10)) return time;
+  return `${at.toLocaleDateString("en-GB", { day: "numeric", month: "short", timeZone: "UTC" }).replace(" ", "\u00a0")} ${time}`;
 }

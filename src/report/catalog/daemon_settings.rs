@@ -179,12 +179,12 @@ conditions! {
     /// Plugins were already loaded when maestro first configured their daemons, which do not report plugin options.
     PLUGIN_OPTIONS_UNKNOWN = PluginOptionsUnknown { daemons: NameSet, plugins: NameSet } => {
         let subject = format!("{} {}", plural(plugins.len(), "plugin", "plugins"), list(plugins));
-        Condition::new(Impact::None, format!("the options of {subject} on {} are not verified", list(daemons)))
+        Condition::new(Impact::None, format!("{subject} on {} may have lost a change of its options", list(daemons)))
             .advice(
-                "maestro has no record of sending them, and ldmsd does not report them. The `config` in the YAML file \
-                 takes effect when the ldmsd restarts without these plugins.",
+                "The ldmsd has started from a configuration file, and the plugin cannot be reloaded. If that file is older \
+                 than the last change of `config` or `environment`, generate it again, and restart the ldmsd.",
             )
-            .resolution("no plugin runs with unknown options any more")
+            .resolution("maestro now assumes that the configuration files are current")
             .affecting(daemons)
     }
 

@@ -154,6 +154,7 @@ conditions! {
             Failover::Impossible { .. } | Failover::Withheld if *may_be_storing => {
                 "There is no failover, and it is unknown what is stored.".to_owned()
             }
+            Failover::Impossible { .. } if *is_last_store => "No other storing aggregator is up.".to_owned(),
             _ if unstopped.is_empty() => failover.describe(down),
             _ => format!("{} Rows may be stored twice until you {}.", failover.describe(down), stop_ldmsd(unstopped)),
         };
@@ -236,7 +237,7 @@ conditions! {
     /// A fault on maestro's own host has kept it from connecting to daemons since it started.
     LOCAL_FAILURE = LocalFailure { daemons: NameSet, service: LocalService, reason: DownReason } => {
         let (object, check) = match service {
-            LocalService::Munge => ("munge", "Check munge on maestro's host."),
+            LocalService::Munge => ("munge", "Check munge, or the secret file, on maestro's host."),
             LocalService::Names => ("names", "Check the name service of maestro's host, and `hosts` in the YAML file."),
         };
         Condition::warning(format!("maestro cannot connect to {} ({})", list(daemons), reason.explain()))

@@ -161,6 +161,16 @@ conditions! {
             .object(aggregator)
     }
 
+    /// A storing aggregator seems blocked at each tick, and its counters have not shown how much it loses.
+    SAMPLES_MISSED = SlowStore { group: Name, aggregator: Name } => {
+        Condition::warning(format!("{aggregator} may be losing samples"))
+            .advice("It keeps falling silent for longer than its interval. Check the speed of its stores, and the stored data.")
+            .resolution(format!("{aggregator} responds in time again"))
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(aggregator)
+    }
+
     /// The updaters of a group select metric sets only through their set group.
     SELECTED_BY_SET_GROUP = SelectedBySetGroup { group: Name, samplers: NameSet } => {
         Condition::new(Impact::None, format!("{group} collects metric sets of {} only through set groups", list(samplers)))

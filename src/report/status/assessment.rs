@@ -32,7 +32,7 @@ impl Assessment {
         let matters = conditions(status);
         let tone = match matters.iter().map(|condition| condition.tone).min() {
             Some(Severity::Alarm) => Severity::Alarm,
-            _ if status.groups.is_empty() && !status.is_spare => Severity::Unknown,
+            _ if status.groups.is_empty() || status.is_spare => Severity::Unknown,
             None | Some(Severity::Drained) => Severity::Well,
             Some(worst) => worst,
         };
@@ -51,7 +51,7 @@ pub(super) fn lost_producers(status: &Status) -> NameSet {
 /// one for scripts.
 pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str) -> String {
     if status.is_spare {
-        return "This instance is a spare, and another instance manages the cluster".to_owned();
+        return "This instance is a spare, and cannot reach the working instance".to_owned();
     }
     if status.configuration.daemons == 0 {
         return "There is no configuration yet".to_owned();

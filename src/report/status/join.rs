@@ -68,7 +68,7 @@ impl Status {
         self.assessment.by_code = summarize(&self.assessment.matters);
         self.explain_reasons();
         self.words = StatusText {
-            verdict: self.verdict(0).to_string(),
+            verdict: if self.is_spare { "UNKNOWN".to_owned() } else { self.verdict(0).to_string() },
             sentence: sentence(&self.with_exemptions_applied(), &self.assessment.matters, "drained"),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),

@@ -43,6 +43,9 @@ pub use nodes::{Node, NodeRun, alike, nodes};
 pub struct Status {
     /// The name of the cluster in etcd, or the path of its file.
     pub cluster: String,
+    /// The version of the maestro instance that has responded. Earlier releases do not send it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub maestro_version: String,
     /// When the status was taken, in milliseconds since the epoch.
     pub at_ms: u64,
     pub maestros: Vec<Maestro>,
@@ -87,7 +90,7 @@ pub struct Status {
 /// Texts of `maestro_ctrl status`, rendered in advance for the web UI.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct StatusText {
-    /// The overall result: `OK`, `WARNING` or `CRITICAL`.
+    /// The overall result: `OK`, `WARNING` or `CRITICAL`, or `UNKNOWN` from a spare.
     #[serde(default)]
     pub verdict: String,
     /// The summary that follows the result.

@@ -13,7 +13,7 @@ use maestro::report::catalog::events::supervision::{
     LdmsdAdopted, LdmsdExited, LdmsdRecovered, LdmsdStarted, SigtermIgnored, SupervisionStarted, VariablesIgnored,
 };
 use maestro::report::catalog::host::{AggregatorNotSupervised, AggregatorsNotStarted};
-use maestro::simulation::testbed::{Etcd, Process};
+use maestro::simulation::testbed::{Etcd, Process, TIMEOUT, eventually};
 use supervisor::{Machine, Supervisor, has_words, is_alive, kill_daemon};
 
 /// Makes the first daemon an aggregator of the second.
@@ -66,6 +66,24 @@ async fn ldms_4_4_is_kept_in_the_foreground_and_gets_its_own_commands() {
     assert!(machine.starts("sampler-1")[0].1.starts_with("-F -c "));
     let conf = fs::read_to_string(machine.path("files/sampler-1.conf")).unwrap();
     assert!(conf.contains("\nstart name=meminfo "), "{conf}");
+    supervisor.signal("TERM");
+    assert_eq!(supervisor.exit_code().await, Some(0));
+}
+
+#[tokio::test]
+async fn restarted_daemon_gets_the_current_configuration_or_else_the_last_good_one() {
+    let machine = Machine::new();
+    let mut supervisor = machine.supervise(&[]);
+    let mut pid = machine.until_up(&["agg"]).await["agg"];
+    machine.replace("[10001]", "[10003]");
+    let current = machine.generated("agg");
+    for (starts, addition) in [(2, ""), (3, "stores: [\n")] {
+        machine.append(addition);
+        kill_daemon(pid);
+        eventually("agg has restarted", TIMEOUT, async || (machine.starts("agg").len() == starts).then_some(())).await;
+        pid = machine.until_up(&["agg"]).await["agg"];
+        assert_eq!(fs::read_to_string(machine.path("files/agg.conf")).unwrap(), current);
+    }
     supervisor.signal("TERM");
     assert_eq!(supervisor.exit_code().await, Some(0));
 }

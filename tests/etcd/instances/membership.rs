@@ -62,7 +62,7 @@ async fn member_slot_is_acquired_only_once() {
     let another = join(&[etcd.endpoint()], 0);
     let process = std::process::id().to_string();
     eventually("the other one waits", TIMEOUT, async || match &*another.live.presence().borrow() {
-        Presence::Absent(Absence::Occupied(other)) => {
+        Presence::Absent(Absence::Occupied { holder: other, .. }) => {
             (other.contains("node-1:4411") && other.contains(&process) && !other.contains("orion")).then_some(())
         }
         Presence::Absent(_) => None,
@@ -220,7 +220,7 @@ async fn hung_etcd_member_is_skipped_while_others_are_slow() {
 /// Waits until an instance is locked out by another, and returns the reason.
 async fn until_locked_out(presence: tokio::sync::watch::Receiver<Presence>) -> String {
     eventually("it is kept out", TIMEOUT, async || match &*presence.borrow() {
-        Presence::Absent(Absence::Occupied(other)) => Some(other.clone()),
+        Presence::Absent(Absence::Occupied { holder: other, .. }) => Some(other.clone()),
         _ => None,
     })
     .await

@@ -116,6 +116,7 @@ impl Examples {
             "stops wait agg-[1-3]",
         );
         self.add(StopsOverdue { group: group(), aggregators: only("agg-1") }, "stops overdue agg-[1-3]");
+        self.add(SlowStore { group: group(), aggregator: "top".into() }, "found SAMPLES_MISSED top");
         self.add(StoredTwice { group: group(), paused: only("agg-1"), producers: nodes() }, "stored twice agg-[1-3]");
         self.add(
             AggregatorAwaitsDownstream { group: group(), aggregators: agg_1(), now_ms },

@@ -144,6 +144,7 @@ fn group() -> Group {
         awaited_pauses: names(),
         blocked_by: names(),
         unstopped: names(),
+        slow_stores: names(),
         collected_twice: names(),
         ages: vec![AgeBucket { age_s: 1, producers: names() }],
         stores: names(),
@@ -165,6 +166,7 @@ pub(crate) fn status() -> Status {
         at_ms: 1,
         maestros: vec![maestro],
         is_spare: false,
+        maestro_version: "0.7.0".into(),
         configuration: Configuration {
             max_removed_percent: Some(25),
             since_ms: 1,

@@ -40,6 +40,7 @@ impl Server {
             unready: waiting.then(|| "not ready".to_owned()),
             is_starting: false,
             others: Vec::new(),
+            working_address: None,
             gaps_of_absent: Gaps::default(),
         };
         let (free, recorder) = (FreePort::reserve(), EventRecorder::default());

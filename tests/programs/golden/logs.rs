@@ -80,6 +80,8 @@ async fn configuration_in_etcd() {
     let site = Site::of(&SLOW_INTERVALS).await;
     let mut etcd = site.start_etcd().await;
     let transcript = &mut Transcript::of(&site);
+    // Without etcd, maestro has no record of the options. The daemons respond in any order.
+    transcript.replace(r"\n.* \[PLUGIN_OPTIONS_UNKNOWN\]", "");
     site.load();
     let start = || LogFollower::start(&site, &WITH_ETCD);
     let mut first = start();
@@ -139,7 +141,7 @@ async fn several_maestros() {
     // daemon rejects a command that the other instance has just sent.
     transcript.replace(r"\n.* \[(?:EXTERNAL_CHANGE|COMMAND_REJECTED(?: resolved)?)\]", "");
     // The first two instances both have this sampler, and the second may configure it first.
-    transcript.replace(r"\n.* on sampler-7 .* \[PLUGIN_OPTIONS_UNKNOWN(?: resolved)?\]", "");
+    transcript.replace(r"\n.* sampler-7 .* \[PLUGIN_OPTIONS_UNKNOWN\]", "");
     // These lines depend on when the instance polls the others.
     transcript.replace(r"\n.* \[(?:INSTANCE_MISMATCH resolved|PRODUCERS_NOT_COLLECTED(?: resolved)?)\]", "");
     let mut first = start(0, &WITH_ETCD);

@@ -51,6 +51,8 @@ impl<'s> Transcript<'s> {
             (literal(site.path("").to_str().unwrap().trim_end_matches('/')), "<site>"),
             (literal(env!("CARGO_MANIFEST_DIR")), "<project>"),
             (literal(&site.network()), "<network>"),
+            (r#"(?:maestro version: |"maestro_version": ?")([\d.]+)"#.into(), "<version>"),
+            (r"maestro (\d.*) is starting".into(), "<version>"),
             // A busy machine can delay maestro at any time.
             (r"\n.* \[MAESTRO_OVERLOADED(?: resolved)?\]".into(), ""),
             // The number of lost samples depends on the moment at which an aggregator is killed.

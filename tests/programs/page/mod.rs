@@ -41,6 +41,7 @@ fn overview_of(status: Status) -> Overview {
         unready: None,
         is_starting: false,
         others: Vec::new(),
+        working_address: None,
         gaps_of_absent: Gaps::default(),
     }
 }

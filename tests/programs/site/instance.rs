@@ -136,7 +136,13 @@ impl Maestro {
 
     /// Waits until this instance reports that it is waiting for another instance to exit.
     pub(crate) async fn until_waiting(&self) {
-        let waits = async || matches!(self.status().await, Err(QueryError::Waiting { .. })).then_some(());
+        let waits = async || {
+            tokio::net::TcpStream::connect(&self.address).await.ok()?;
+            crate::http::get(&self.address, "/status", "maestro-relayed: yes\r\n")
+                .1
+                .contains("is a spare")
+                .then_some(())
+        };
         eventually("it waits for the end of another maestro", TIMEOUT, waits).await;
     }
 

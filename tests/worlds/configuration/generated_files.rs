@@ -14,6 +14,7 @@ use crate::harness::invariants::MISTAKES;
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::replay::Scenario;
 use crate::harness::seeds::{Dice, run_random_worlds};
+use crate::harness::shape::SHAPE;
 use crate::harness::startup_files::{commands_of_files, run_files};
 use crate::harness::timeline::VersionText;
 use crate::harness::variants::Variant;
@@ -126,4 +127,34 @@ fn draw(seed: u64) -> GeneratedFiles {
 #[test]
 pub(crate) fn daemons_start_from_files_in_the_state_that_maestro_wants() {
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_generated_files);
+}
+
+#[test]
+fn daemon_that_boots_from_an_outdated_file_gets_the_changed_options_again() {
+    let yaml = SHAPE.yaml();
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml));
+    let (top, mut files) = (Name::from("top-1"), commands_of_files(&world, LdmsVersion::V45));
+    assert_eq!(run_files(&mut world, &files), [""; 0]);
+    files.iter_mut().filter(|(name, _)| **name != top).for_each(|(_, commands)| commands.clear());
+    SHAPE.settle(&mut world, 0);
+    let reboot = |world: &mut World| {
+        world.restart_maestro();
+        world.run_for(20 * SECOND_US);
+        world.kill(&top);
+        world.restart(&top);
+        assert_eq!(run_files(world, &files), [""; 0]);
+        let begin_us = world.now_us();
+        world.run_for(60 * SECOND_US);
+        world.sent_since(begin_us).join("\n")
+    };
+    assert!(!reboot(&mut world).contains("top-1: term"));
+
+    world.configure(read(&yaml.replace("/data", "/new")));
+    world.run_for(60 * SECOND_US);
+    for _ in 0..2 {
+        let sent = reboot(&mut world);
+        assert!(sent.contains("top-1: config name=store_csv path=/new\ntop-1: load"), "{sent}");
+    }
+    assert_eq!(world.conditions_beside_bystanders(), []);
+    world.skip_convergence_check();
 }

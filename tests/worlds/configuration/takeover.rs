@@ -43,7 +43,8 @@ fn objects_that_do_the_job_are_left_alone() {
             |sent: &String| sent.starts_with("top: strgp_") || sent.starts_with("top: updtr_add name=updtr");
         assert_eq!(world.sent_since(begin_us).into_iter().find(is_replacement), None);
         assert_eq!(world.samples_missing(begin_us), [""; 0]);
-        assert_eq!(codes(&world), ["PLUGIN_OPTIONS_UNKNOWN"]);
+        assert_eq!(codes(&world), [""; 0]);
+        assert!(world.history.events.iter().any(|(_, event)| event.code.as_str() == "PLUGIN_OPTIONS_UNKNOWN"));
     }
 }
 
@@ -184,7 +185,7 @@ fn running_list_of_metrics_that_the_file_lacks_raises_no_alarm() {
     let running = TREE.replace("container: all", "container: all, metrics: [ component_id, metric_4 ]");
     let (mut world, _) = taken_over(LdmsVersion::V45, &running, TREE);
     assert_eq!(rows_in(&mut world, 10, "memory"), 60);
-    assert_eq!(codes(&world), ["NOT_VERIFIED", "PLUGIN_OPTIONS_UNKNOWN"]);
+    assert_eq!(codes(&world), ["NOT_VERIFIED"]);
 }
 
 /// Sends a daemon the commands that the advice of a condition quotes, for the object of this name.

@@ -112,8 +112,13 @@ impl KeepAlive {
             if let Some(lease) = self.granted_lease_id.filter(|lease| *lease == other.lease()) {
                 return Ok(lease);
             }
-            if !Holder::read(other.value()).is_some_and(|holder| holder.is_gone()) {
-                return Err(Absence::Occupied(self.own.describe_conflict(&name, &Holder::describe(other.value()))));
+            let process = Holder::read(other.value());
+            if !process.as_ref().is_some_and(Holder::is_gone) {
+                let address = process.and_then(|process| {
+                    process.address(&process.host).filter(|address| !is_loopback(address) || process.is_here())
+                });
+                let holder = self.own.describe_conflict(&name, &Holder::describe(other.value()));
+                return Err(Absence::Occupied { holder, address });
             }
             // The holder ran on this machine and has exited, so there is no need to wait for its lease to expire.
             self.revoke(other.lease()).await;

@@ -72,8 +72,8 @@ impl Presence {
 pub enum Absence {
     /// The first attempt to register has not finished.
     Starting,
-    /// A conflicting instance is registered. The text describes that instance.
-    Occupied(String),
+    /// A conflicting instance is registered. `address` is where this host can reach its status server.
+    Occupied { holder: String, address: Option<String> },
     /// No conflicting instance is registered, but etcd refused the registration for this reason.
     Refused(String),
     /// The registration state could not be determined, for this reason.
@@ -85,7 +85,7 @@ impl fmt::Display for Absence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Absence::Starting => Ok(()),
-            Absence::Occupied(other) => write!(f, "{other}; waiting for that instance to exit"),
+            Absence::Occupied { holder, .. } => write!(f, "{holder}; waiting for that instance to exit"),
             Absence::Refused(reason) | Absence::Unknown(reason) => f.write_str(reason),
         }
     }

@@ -53,6 +53,13 @@ fn reconnect_advice(is_local_fault: bool) -> &'static str {
 }
 
 events! {
+    /// A daemon has plugins whose options maestro did not send.
+    PLUGIN_OPTIONS_UNKNOWN = PluginsAdopted { daemon: Name, plugins: NameSet } => {
+        ClusterEvent::info(format!("{daemon} has already loaded {}", plugins.excerpt()))
+            .advice("ldmsd does not report the options of a plugin, so maestro assumes that they match the YAML file.")
+            .of([daemon])
+    }
+
     /// maestro has lost its connection to a sampler, or its first attempt to connect has failed. Occurs again if a
     /// sampler that is down begins to fail the handshake. The event is no warning if the sampler is drained.
     SAMPLER_DOWN = SamplerWentDown {

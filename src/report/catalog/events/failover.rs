@@ -182,7 +182,8 @@ events! {
         } else {
             format!("{cause}{effect}. Check the host and restart its ldmsd.")
         };
-        ClusterEvent { uncollected: producers.clone(), ..ClusterEvent::warning(describe_down(aggregator, reason)) }
+        let event = ClusterEvent::warning(describe_down(aggregator, reason));
+        ClusterEvent { uncollected: producers.clone(), is_critical: *has_stores, ..event }
             .advice(advice)
             .of([aggregator])
             .in_group(group)

@@ -5,6 +5,11 @@ use crate::report::catalog::declare::events;
 use crate::util::words::pluralize;
 
 events! {
+    /// The process has started.
+    MAESTRO_STARTING = MaestroStarting { version: &'static str } => {
+        ClusterEvent::info(format!("maestro {version} is starting"))
+    }
+
     /// maestro is exiting on request.
     MAESTRO_STOPPING = MaestroStopping {} => {
         ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")

@@ -46,10 +46,7 @@ fn summary(first: &Condition, others: &[&Condition]) -> CodeSummary {
     let what = match &first.phrase {
         _ if others.is_empty() => first.what.clone(),
         Some(phrase) if others.iter().all(is_alike) => phrase.describe_start_without_group(names.len()),
-        _ => match names.len() {
-            0 => format!("{} conditions of the same kind", others.len() + 1),
-            daemons => format!("{} conditions affect {}", others.len() + 1, pluralize(daemons, "daemon")),
-        },
+        _ => format!("{}, and {}", first.what, pluralize(others.len(), "similar condition")),
     };
     CodeSummary { code: first.code.clone(), tone, count: others.len() + 1, what, names }
 }

@@ -3,6 +3,7 @@
 //! All conditions with one ID form a problem, which is notified when it begins, changes and ends. The
 //! state of a problem on one daemon is a case. A notification counts as sent only once its delivery is confirmed.
 
+mod extent;
 mod notification;
 mod problem;
 mod problem_state;
@@ -13,12 +14,12 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub(crate) use extent::Extent;
 pub use notification::{Notification, Transition};
 use serde::{Deserialize, Serialize};
 pub use snapshot::Snapshot;
 
 use self::problem::Problem;
-use crate::report::catalog::etcd::CertificateExpiring;
 use crate::report::catalog::instances::Unclassified;
 use crate::report::compatibility::{notification_key, without_codes};
 use crate::report::{Condition, Severity};
@@ -51,19 +52,6 @@ pub struct Pending {
 }
 
 impl NotificationState {
-    /// Creates the state for the very first start, at which existing problems count as notified. An expiring
-    /// certificate does not, because it has no effect that anybody could have noticed.
-    pub(crate) fn assuming_notified(snapshot: &Snapshot<'_>) -> NotificationState {
-        let mut state = NotificationState::default();
-        let current = state.update(snapshot);
-        for (key, problem) in &mut state.problems {
-            if problem.code() != CertificateExpiring::CODE {
-                problem.assume_notified(&current[key]);
-            }
-        }
-        state
-    }
-
     /// Returns the notifications that are due, the most severe first. A change must last for `delay` to be notified.
     pub fn poll(&mut self, snapshot: &Snapshot<'_>, delay: Duration) -> Vec<Pending> {
         let delay_ms = millis(delay);

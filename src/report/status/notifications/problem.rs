@@ -86,13 +86,6 @@ impl Problem {
         self.id.as_ref().map_or(Unclassified::CODE, |id| id.code.clone())
     }
 
-    pub(super) fn assume_notified(&mut self, conditions: &[&Condition]) {
-        self.tone = conditions.first().map_or(self.tone, |worst| worst.tone);
-        for case in self.cases.values_mut() {
-            case.is_notified = true;
-        }
-    }
-
     /// Updates the state of each daemon from the current conditions of this problem.
     pub(super) fn update(&mut self, key: &str, conditions: &[&Condition], snapshot: &Snapshot<'_>) {
         let now_ms = snapshot.now_ms;

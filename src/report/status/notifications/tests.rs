@@ -151,26 +151,6 @@ fn each_failure_and_each_recovery_is_notified_once_by_name() {
 }
 
 #[test]
-fn problems_that_exist_at_the_first_start_are_not_notified() {
-    let mut site = Site::new();
-    site.set_down("n1");
-    let snapshot = Snapshot { conditions: site.conditions.iter().collect(), ..Snapshot::default() };
-    site.state = NotificationState::assuming_notified(&snapshot);
-    site.expect(&[]);
-}
-
-#[test]
-fn certificate_that_expires_soon_after_the_first_start_is_notified() {
-    let mut site = Site::new();
-    let now = std::time::UNIX_EPOCH;
-    let expiry = now + Duration::from_hours(24);
-    site.conditions = vec![CertificateExpiring { host: "adm".into(), path: "/client.pem".into(), expiry, now }.into()];
-    let snapshot = Snapshot { conditions: site.conditions.iter().collect(), ..Snapshot::default() };
-    site.state = NotificationState::assuming_notified(&snapshot);
-    site.expect(&[(Begins, "", "")]);
-}
-
-#[test]
 fn drained_sampler_is_silent_and_its_problem_ends_when_it_recovers() {
     let mut site = Site::new();
     site.set_down("n1");

@@ -50,7 +50,7 @@ impl ConditionWriter<'_> {
     fn push_condition(&mut self, condition: &Condition) {
         let remarks = [self.age(condition), self.effect_on_result(&[condition])];
         self.lines.push(heading(condition.tone, &with_remarks(&condition.what, remarks), &condition.code));
-        self.push_details(condition, INDENT);
+        self.push_details(condition, "", INDENT);
     }
 
     fn push_code_summary(&mut self, summary: &CodeSummary, members: &[&Condition]) {
@@ -63,13 +63,17 @@ impl ConditionWriter<'_> {
             self.push_line(&format!("For the reasons and end times, run `maestro_ctrl {command}`."), INDENT);
             return;
         }
+        let shared = shared_advice(members);
         for condition in members.iter().take(MAX_DETAILS) {
             self.push_line(&format!("- {}", with_remarks(&condition.what, [self.age(condition)])), INDENT);
-            self.push_details(condition, INDENT + 2);
+            self.push_details(condition, shared, INDENT + 2);
         }
         if members.len() > MAX_DETAILS {
             let hidden = members.len() - MAX_DETAILS;
             self.push_line(&format!("- {hidden} more. To list all, run `maestro_ctrl status --json`."), INDENT);
+        }
+        if !shared.is_empty() {
+            self.push_line(shared, INDENT);
         }
     }
 
@@ -87,13 +91,14 @@ impl ConditionWriter<'_> {
         (is_unaffected && conditions.iter().any(|condition| condition.is_warning())).then(|| "result unaffected".into())
     }
 
-    fn push_details(&mut self, condition: &Condition, indent: usize) {
+    fn push_details(&mut self, condition: &Condition, shared: &str, indent: usize) {
         let hostlist = compact_hostlist(&condition.names, None);
         if ![&condition.what, &condition.doing].iter().any(|text| mentions_hostlist(text, &hostlist)) {
             self.push_names(&condition.names, indent);
         }
-        if !condition.doing.is_empty() {
-            self.push_line(&condition.doing, indent);
+        let own = condition.doing.strip_suffix(shared).unwrap_or(&condition.doing).trim_end();
+        if !own.is_empty() {
+            self.push_line(own, indent);
         }
     }
 
@@ -107,6 +112,16 @@ impl ConditionWriter<'_> {
     fn push_line(&mut self, text: &str, indent: usize) {
         self.lines.push(format!("{:indent$}{text}", ""));
     }
+}
+
+/// Returns the sentences with which the advice of every condition ends.
+fn shared_advice<'c>(conditions: &[&'c Condition]) -> &'c str {
+    let first = conditions.first().map_or("", |first| &first.doing);
+    let starts = [0].into_iter().chain(first.match_indices(". ").map(|(index, end)| index + end.len()));
+    starts
+        .map(|start| &first[start..])
+        .find(|ending| conditions.iter().all(|other| other.doing.ends_with(ending)))
+        .unwrap_or("")
 }
 
 /// Returns whether a hostlist is one of the words of a text.

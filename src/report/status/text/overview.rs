@@ -195,6 +195,9 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
             format_elapsed(status.at_ms.saturating_sub(gaps.last_ms))
         ));
     }
+    if !status.maestro_version.is_empty() {
+        lines.push(format!("maestro version: {}", status.maestro_version));
+    }
     for maestro in maestros {
         let role = match maestro {
             Maestro { is_alive: false, .. } => "down".to_owned(),
