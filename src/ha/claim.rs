@@ -80,7 +80,7 @@ mod tests {
     use crate::config_store::LeaseInstant;
 
     fn present() -> Presence {
-        Presence::Present { since_revision: 7, valid_until: LeaseInstant::now(), live: Vec::new(), trouble: None }
+        Presence::Present { since_revision: 7, valid_until: LeaseInstant::now(), live: Vec::new(), problem: None }
     }
 
     fn occupied() -> Presence {

@@ -51,7 +51,7 @@ impl StatusLog {
         let id = |condition: &Condition| {
             ConditionId::new(condition.code.clone(), condition.group.as_deref().unwrap_or(&condition.object))
         };
-        let unlogged = status.assessment.matters.iter().rev().filter(is_unlogged);
+        let unlogged = status.assessment.conditions.iter().rev().filter(is_unlogged);
         let mut current: BTreeMap<_, _> = unlogged.map(|condition| (id(condition), condition.clone())).collect();
         self.seen_ms.retain(|id, _| current.contains_key(id));
         current
@@ -72,7 +72,7 @@ mod tests {
         let mut poll = |has_leader: bool| -> Vec<bool> {
             at_ms += 10_000;
             let mut status = Status { at_ms, ..Status::default() };
-            status.assessment.matters.extend((!has_leader).then(|| NoLeader {}.into()));
+            status.assessment.conditions.extend((!has_leader).then(|| NoLeader {}.into()));
             log.update(&status).iter().map(|event| event.is_resolved).collect()
         };
         assert!([false, false, true].map(&mut poll).concat().is_empty());

@@ -22,13 +22,15 @@ pub struct Condition {
     pub code: Code,
     /// The identifier that scripts use to match notifications. maestro itself uses [`Condition::id`].
     pub key: String,
-    pub tone: Severity,
+    #[serde(rename = "tone")]
+    pub severity: Severity,
     /// The object and the problem, without a final period.
     pub what: String,
     /// In milliseconds since the epoch; `None` if unknown.
     pub since_ms: Option<u64>,
     /// The cause, the effect and the action, as complete sentences.
-    pub doing: String,
+    #[serde(rename = "doing")]
+    pub advice: String,
     /// The affected daemons or producers. Empty if `what` names the only one.
     #[serde(with = "serde_hostlist")]
     pub names: NameSet,
@@ -93,7 +95,7 @@ impl Condition {
 
     /// Returns whether the condition is a warning or critical.
     pub fn is_warning(&self) -> bool {
-        self.tone <= Severity::Warning
+        self.severity <= Severity::Warning
     }
 
     /// Returns all affected daemons, including one that only `what` names.
@@ -103,7 +105,7 @@ impl Condition {
 
     /// Returns the whole message on one line.
     pub fn line(&self) -> String {
-        join_sentences(&self.what, &self.doing)
+        join_sentences(&self.what, &self.advice)
     }
 
     /// Returns the event for the start of the condition.
@@ -111,9 +113,9 @@ impl Condition {
         ClusterEvent {
             code: self.code.clone(),
             is_warning: self.is_warning(),
-            is_critical: self.tone == Severity::Alarm,
+            is_critical: self.severity == Severity::Critical,
             what: self.what.clone(),
-            doing: self.doing.clone(),
+            advice: self.advice.clone(),
             daemons: self.daemons(),
             group: self.group.clone(),
             details: self.details.clone(),
@@ -130,7 +132,7 @@ impl Condition {
     pub fn resolved(&self) -> ClusterEvent {
         let what = self.resolution.clone();
         let (is_warning, is_critical) = (false, false);
-        ClusterEvent { is_warning, is_critical, is_resolved: true, what, doing: String::new(), ..self.started() }
+        ClusterEvent { is_warning, is_critical, is_resolved: true, what, advice: String::new(), ..self.started() }
     }
 }
 
@@ -147,8 +149,8 @@ impl Condition {
 
     /// Sets the severity, and whether the condition affects the overall result.
     pub(super) fn rated(self, impact: Impact, age: Duration) -> Condition {
-        let (tone, affects_result) = severity(impact, age);
-        Condition { tone, is_harmless: !affects_result, ..self }
+        let (severity, affects_result) = severity(impact, age);
+        Condition { severity, is_harmless: !affects_result, ..self }
     }
 
     /// Creates a critical condition that loses this number of metric sets, or some samples if the number is 0.
@@ -191,8 +193,8 @@ impl Condition {
         Condition { since_ms, names, cases: cases.clone(), phrase: Some(phrase.into()), ..rated }
     }
 
-    pub(super) fn advice(self, doing: impl Into<String>) -> Condition {
-        Condition { doing: doing.into(), ..self }
+    pub(super) fn advice(self, advice: impl Into<String>) -> Condition {
+        Condition { advice: advice.into(), ..self }
     }
 
     pub(super) fn resolution(self, resolution: impl Into<String>) -> Condition {

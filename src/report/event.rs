@@ -31,7 +31,7 @@ pub struct ClusterEvent {
     /// What happened, without a final period.
     pub what: String,
     /// The cause, the effect and the action, as complete sentences.
-    pub doing: String,
+    pub advice: String,
     pub daemons: NameSet,
     /// The affected group of aggregators, if there is exactly one.
     pub group: Option<Name>,
@@ -101,7 +101,7 @@ impl ClusterEvent {
     /// Returns the message on one line. Control characters are escaped, because a daemon may have supplied a part of
     /// it.
     pub fn line(&self) -> String {
-        join_sentences(&self.what, &self.doing)
+        join_sentences(&self.what, &self.advice)
     }
 
     /// Returns the message for the log, with the quoted lines below it.
@@ -124,12 +124,12 @@ impl ClusterEvent {
     /// Adds the samples that were lost in the outage that this event ends.
     pub fn with(mut self, gap: Option<Gap>) -> ClusterEvent {
         let Some(gap) = gap else { return self };
-        if !self.doing.is_empty() {
-            self.doing.push(' ');
+        if !self.advice.is_empty() {
+            self.advice.push(' ');
         }
         let verb = if gap.samples == 1 { "was" } else { "were" };
         let samplers = pluralize(gap.samplers.len(), "sampler");
-        self.doing += &format!("About {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
+        self.advice += &format!("About {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
         ClusterEvent { gap: Some(Box::new(gap)), ..self }
     }
 
@@ -146,10 +146,10 @@ impl ClusterEvent {
     }
 
     fn with_uncounted_loss(mut self, text: &str) -> ClusterEvent {
-        if !self.doing.is_empty() {
-            self.doing.push(' ');
+        if !self.advice.is_empty() {
+            self.advice.push(' ');
         }
-        self.doing += text;
+        self.advice += text;
         self.is_loss_unknown = true;
         self
     }
@@ -179,8 +179,8 @@ impl ClusterEvent {
         ClusterEvent { is_resolved: true, ..ClusterEvent::info(what) }
     }
 
-    pub(super) fn advice(self, doing: impl Into<String>) -> ClusterEvent {
-        ClusterEvent { doing: doing.into(), ..self }
+    pub(super) fn advice(self, advice: impl Into<String>) -> ClusterEvent {
+        ClusterEvent { advice: advice.into(), ..self }
     }
 
     pub fn measured(self, measured: MetricUpdate) -> ClusterEvent {
@@ -193,7 +193,7 @@ impl ClusterEvent {
 }
 
 /// Joins a summary without a final period and the sentences that follow it.
-pub(super) fn join_sentences(what: &str, doing: &str) -> String {
-    let separator = if doing.is_empty() { "" } else { ". " };
-    printable(&format!("{what}{separator}{doing}")).into_owned()
+pub(super) fn join_sentences(what: &str, advice: &str) -> String {
+    let separator = if advice.is_empty() { "" } else { ". " };
+    printable(&format!("{what}{separator}{advice}")).into_owned()
 }

@@ -104,8 +104,8 @@ impl EventFilter {
     /// An event that lists its victims, with a counted loss or a failover on the first level, concerns only those.
     fn is_incident_on_path(&self, event: &LoggedEvent) -> bool {
         let is_on = |aggregators: &BTreeSet<Name>| event.daemons.iter().any(|daemon| aggregators.contains(daemon));
-        let is_trouble = event.is_loss_unknown || (event.is_warning && event.gap.is_none());
-        is_trouble && (is_on(&self.downstream) || (is_on(&self.collectors) && event.moves.is_empty()))
+        let is_problem = event.is_loss_unknown || (event.is_warning && event.gap.is_none());
+        is_problem && (is_on(&self.downstream) || (is_on(&self.collectors) && event.moves.is_empty()))
     }
 
     /// Returns whether a name is selected, or is that of a share (one part of a split producer) of a selected producer.

@@ -111,7 +111,7 @@ impl EventRecorder {
                     sleep(SUMMARY_DELAY).await;
                     let joined = lock(&recorder.0.recent).get(recorded);
                     if let Some(LoggedEvent { text, daemons, .. }) = joined {
-                        let summary = ClusterEvent { what: text, doing: String::new(), quoted: Vec::new(), ..event };
+                        let summary = ClusterEvent { what: text, advice: String::new(), quoted: Vec::new(), ..event };
                         summary.of(&daemons).log_only();
                     }
                 });
@@ -130,7 +130,7 @@ impl EventRecorder {
             sleep(FOLDING_PERIOD).await;
             let count = pluralize(lock(&recorder.0.folded).remove(&key).unwrap_or(1), "more event");
             let what = format!("{count} like this in the last {} min: {}", FOLDING_PERIOD.as_secs() / 60, event.what);
-            ClusterEvent { what, doing: String::new(), ..event }.log_only();
+            ClusterEvent { what, advice: String::new(), ..event }.log_only();
         });
     }
 

@@ -154,7 +154,7 @@ impl EtcdSource {
         let cluster = Arc::new(copies.read_cluster(&prefix)?);
         self.prefix = Some(prefix.clone());
         self.running_copy = Some(Arc::clone(&cluster));
-        let trouble = if is_outage(error) {
+        let problem = if is_outage(error) {
             ConfigEvent::EtcdUnreachable(EtcdUnreachable {
                 reason: format!("{error:#}"),
                 fallback: Fallback::LocalCopy { prefix: prefix.clone() },
@@ -162,7 +162,7 @@ impl EtcdSource {
         } else {
             ConfigEvent::unreadable(unusable(&self.store, &prefix, error))
         };
-        let first = [ConfigEvent::Changed { cluster, revision: None }, trouble];
+        let first = [ConfigEvent::Changed { cluster, revision: None }, problem];
         let (sender, configurations) = mpsc::channel(first.len());
         first.into_iter().try_for_each(|event| sender.try_send(event).ok())?;
         let exemptions = ExemptionWatcher::of_files(copies, prefix.clone(), self.event_log.recorder.clone());

@@ -54,7 +54,7 @@ impl FileFollower {
             file => follower.decide(file, false),
         };
         match event {
-            Some(ConfigEvent::NotApplied(trouble) | ConfigEvent::Unreadable(trouble)) => Ok((follower, Some(*trouble))),
+            Some(ConfigEvent::NotApplied(problem) | ConfigEvent::Unreadable(problem)) => Ok((follower, Some(*problem))),
             _ => Ok((follower, None)),
         }
     }

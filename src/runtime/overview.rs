@@ -80,7 +80,7 @@ pub fn unconfigured_overview(cluster: Option<&str>, me: &Name, reason: &str) -> 
         at_ms: now_ms(),
         maestro_version: VERSION.to_owned(),
         maestros: vec![maestro],
-        configuration: Configuration { trouble: reason.clone(), ..Configuration::default() },
+        configuration: Configuration { problem: reason.clone(), ..Configuration::default() },
         ..Status::default()
     };
     Overview {

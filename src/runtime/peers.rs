@@ -167,8 +167,8 @@ impl Peers {
         let presence = self.presence.borrow();
         match &*presence {
             Presence::Absent(absence) => Liveness { doubt: Some(absence.clone()), ..Liveness::default() },
-            Presence::Present { since_revision, live, trouble, .. } => {
-                let late = || Absence::Unknown(trouble.clone().unwrap_or_else(|| NO_RESPONSE.into()));
+            Presence::Present { since_revision, live, problem, .. } => {
+                let late = || Absence::Unknown(problem.clone().unwrap_or_else(|| NO_RESPONSE.into()));
                 let doubt = (!presence.is_valid()).then(late);
                 Liveness { since_revision: *since_revision, live: live.clone(), doubt }
             }

@@ -197,8 +197,8 @@ impl SourceConditions {
             if condition.code == EtcdUnreachable::CODE { outage_at(condition, now_ms) } else { condition }
         });
         let is_held_back = condition.as_ref().is_some_and(|condition| NOT_APPLIED_CODES.contains(&condition.code));
-        let trouble = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
-        Configuration { trouble, condition, is_held_back, ..configuration }
+        let problem = condition.as_ref().map(|condition| condition.line().trim_end_matches('.').to_owned());
+        Configuration { problem, condition, is_held_back, ..configuration }
     }
 
     /// Returns the current conditions that are not about the configuration source (the file or etcd).
@@ -233,8 +233,8 @@ mod tests {
     }
 
     fn code(source: &SourceConditions) -> Option<Code> {
-        let Configuration { condition, trouble, .. } = source.with_source_condition(Configuration::default(), now_ms());
-        assert_eq!(trouble.is_some(), condition.is_some());
+        let Configuration { condition, problem, .. } = source.with_source_condition(Configuration::default(), now_ms());
+        assert_eq!(problem.is_some(), condition.is_some());
         condition.map(|condition| condition.code)
     }
 

@@ -182,8 +182,11 @@ mod tests {
         let daemons: NameSet = ["top-1", "top-2"].into_iter().map(Name::from).collect();
         let fact = |fault: DiskFault| fault.condition(&daemons, Path::new("/data/csv"), false);
         let key = "found the disk of top-[1-2] is full, /data/csv has no room left";
-        assert_eq!((fact(DiskFault::Full).tone, &*fact(DiskFault::Full).key), (Severity::Alarm, key));
-        assert_eq!(fact(DiskFault::ReadOnly).tone, Severity::Alarm);
-        assert_eq!([fact(DiskFault::NearlyFull).tone, fact(DiskFault::Unresponsive).tone], [Severity::Warning; 2]);
+        assert_eq!((fact(DiskFault::Full).severity, &*fact(DiskFault::Full).key), (Severity::Critical, key));
+        assert_eq!(fact(DiskFault::ReadOnly).severity, Severity::Critical);
+        assert_eq!(
+            [fact(DiskFault::NearlyFull).severity, fact(DiskFault::Unresponsive).severity],
+            [Severity::Warning; 2]
+        );
     }
 }

@@ -71,12 +71,12 @@ impl Process {
     pub(super) fn adopt(pid: u32, launch: &Launch, log: &Path, is_conf_unchanged: bool) -> Option<Process> {
         let line = command_line(pid)?;
         // maestro 0.2 passed `-F` to every version of ldmsd. That difference is no reason for a restart.
-        let matters = |word: &&[u8]| *word != FOREGROUND_OPTION.as_bytes();
+        let conditions = |word: &&[u8]| *word != FOREGROUND_OPTION.as_bytes();
         let words = line.strip_suffix(b"\0").unwrap_or(&line).split(|byte| *byte == 0);
-        let words: Vec<&[u8]> = words.filter(matters).collect();
+        let words: Vec<&[u8]> = words.filter(conditions).collect();
         let program = std::iter::once(launch.program.as_os_str());
         let expected = program.chain(launch.arguments.iter().map(AsRef::as_ref));
-        let expected: Vec<&[u8]> = expected.map(OsStr::as_encoded_bytes).filter(matters).collect();
+        let expected: Vec<&[u8]> = expected.map(OsStr::as_encoded_bytes).filter(conditions).collect();
         // If the program is a script, the name of its interpreter comes first.
         let is_outdated = !(is_conf_unchanged && words.ends_with(&expected));
         let writes_to_the_log = words.windows(2).any(|words| words == [b"-l", log.as_os_str().as_encoded_bytes()]);

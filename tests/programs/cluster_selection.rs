@@ -200,7 +200,7 @@ async fn drain_works_if_maestro_sees_another_boot_id() {
         site.maestro_with_setup(sandbox, "mount --bind boot_id /proc/sys/kernel/random/boot_id", &WITH_FILE);
     maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
     site.ctrl_ok(&format!("--address {} drain sampler-1", maestro.address));
-    assert_eq!(maestro.status().await.unwrap().out_of_service[0].daemons.folded(), "sampler-1");
+    assert_eq!(maestro.status().await.unwrap().drained[0].daemons.folded(), "sampler-1");
 }
 
 #[tokio::test]

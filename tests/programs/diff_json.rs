@@ -86,8 +86,8 @@ async fn drain_until_up_stores_and_prints_an_end_after_24_hours() {
     let site = Site::without_daemons();
     let mut maestro = site.configured_maestro(&WITH_FILE).await;
     let result = json_of(&site, &format!("--address {} drain sampler-1 --until-up --json", maestro.address), 0);
-    let status = maestro.until("the sampler is drained", |status| status.out_of_service.len() == 1).await;
-    let drain = &status.out_of_service[0].terms;
+    let status = maestro.until("the sampler is drained", |status| status.drained.len() == 1).await;
+    let drain = &status.drained[0].terms;
     assert!(drain.until_up);
     assert_eq!(drain.until_ms.unwrap() - drain.since_ms.unwrap(), 24 * 3_600_000);
     assert_eq!(result["until_ms"].as_u64(), drain.until_ms);

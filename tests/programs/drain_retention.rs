@@ -13,7 +13,7 @@ use crate::site::{Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, condition, has_l
 
 /// The drain of a sampler or an aggregator, as the status shows it.
 fn drain_of(status: &Status, name: &str) -> Option<Exemption> {
-    let sampler = status.out_of_service.iter().find(|drain| drain.daemons.iter().any(|daemon| **daemon == *name));
+    let sampler = status.drained.iter().find(|drain| drain.daemons.iter().any(|daemon| **daemon == *name));
     let aggregator = status.groups.iter().flat_map(|group| &group.aggregators).find(|one| *one.name == *name);
     sampler.map(|drain| drain.terms.clone()).or_else(|| Some(aggregator?.drained.clone()?.terms))
 }
@@ -250,7 +250,7 @@ async fn stored_times_after_the_year_9999_crash_neither_program() {
         for command in ["status sampler-1", "nodes --output wide", "events", "undrain agg-1 sampler-1", "resume"] {
             ctrl(&site, &maestro, command);
         }
-        let has_ended = async || maestro.status().await.unwrap().out_of_service.is_empty().then_some(());
+        let has_ended = async || maestro.status().await.unwrap().drained.is_empty().then_some(());
         eventually("the drain has ended", TIMEOUT, has_ended).await;
         assert_eq!(maestro.end("TERM").await, Some(0));
     }

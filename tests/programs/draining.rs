@@ -70,12 +70,12 @@ async fn drained_node_raises_no_alert_with_or_without_etcd() {
         // The drain survives a restart of maestro, and ends when the node is up again.
         assert_eq!(maestro.end("TERM").await, Some(0));
         let mut maestro = start();
-        maestro.until("it is out of service", |status| status.out_of_service.len() == 1).await;
+        maestro.until("it is out of service", |status| status.drained.len() == 1).await;
         let status_output = ctrl(&maestro, "status");
         assert!(has_line_with(&status_output.stdout, &["sampler-3", "[SAMPLER_DRAINED]"]), "{status_output:?}");
         assert!(has_line_with(&status_output.stdout, &["DIMM", &operator()]), "{status_output:?}");
         site.sim_command("start", &["sampler-3"]);
-        maestro.until("it is in service", |status| status.out_of_service.is_empty()).await;
+        maestro.until("it is in service", |status| status.drained.is_empty()).await;
         if with_etcd {
             let history = ctrl(&maestro, "history");
             assert!(has_line_with(&history.stdout, &["sampler-3", "DIMM", " UTC"]), "{history:?}");

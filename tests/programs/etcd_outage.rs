@@ -100,8 +100,8 @@ async fn maestro_waits_for_etcd_without_cached_copy_or_as_a_member() {
         &["--cluster", "members.yaml", "--member", &member.endpoint()],
     ] {
         let mut maestro = site.maestro(arguments);
-        let status = maestro.until("it waits", |status| status.configuration.trouble.is_some()).await;
-        assert!(status.configuration.trouble.is_some_and(|trouble| trouble.contains(&etcd.endpoint())));
+        let status = maestro.until("it waits", |status| status.configuration.problem.is_some()).await;
+        assert!(status.configuration.problem.is_some_and(|problem| problem.contains(&etcd.endpoint())));
         maestro.until_event("ETCD_UNREACHABLE").await;
         assert!(get(&maestro.address, "/livez", "").0.starts_with("HTTP/1.0 200 "));
         assert!(get(&maestro.address, "/readyz", "").0.starts_with("HTTP/1.0 503 "));

@@ -51,7 +51,7 @@ async fn port_that_a_sampler_cannot_open_is_the_cause_of_its_missing_producer() 
     let mut maestro = site.maestro(&WITH_FILE);
     let names_the_port = |status: &Status| {
         condition(status, "PRODUCERS_NOT_COLLECTED")
-            .is_some_and(|found| found.doing.contains("could not open the port"))
+            .is_some_and(|found| found.advice.contains("could not open the port"))
     };
     let status = maestro.until("the cause is the port", names_the_port).await;
     assert_eq!(status.awaiting_restart.folded(), "sampler-1");

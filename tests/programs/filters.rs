@@ -38,7 +38,7 @@ async fn nodes_and_status_show_drained_paused_and_down_samplers() {
     site.sim_command("kill", &["sampler-5"]);
     maestro
         .until("one sampler each is drained, paused and down", |status| {
-            status.out_of_service.len() == 1 && status.paused.len() == 1 && status.samplers.down.len() == 1
+            status.drained.len() == 1 && status.paused.len() == 1 && status.samplers.down.len() == 1
         })
         .await;
     until_output(&site, &maestro, "nodes --down -o name", |names| names == "sampler-5\n").await;

@@ -40,14 +40,14 @@ async fn load_does_not_choose_between_waiting_maestros_and_their_advice_works() 
     let etcd = site.start_etcd().await;
     let mut orion = site.maestro(&FOR_ORION);
     let mut vega = site.maestro(&["--cluster", "etcd.yaml", "--prefix", "vega"]);
-    let advice = orion.until_condition("CONFIG_MISSING").await.doing;
+    let advice = orion.until_condition("CONFIG_MISSING").await.advice;
     vega.until_condition("CONFIG_MISSING").await;
     assert_eq!(site.ctrl("--ldms_config cluster.yaml").code, Some(1));
     assert_eq!(store(&etcd).clusters().await.unwrap(), [""; 0]);
 
     site.ctrl_ok(&advised(&advice));
     orion.until_cleared("CONFIG_MISSING").await;
-    site.ctrl_ok(&advised(&vega.until_condition("CONFIG_MISSING").await.doing));
+    site.ctrl_ok(&advised(&vega.until_condition("CONFIG_MISSING").await.advice));
     vega.until_cleared("CONFIG_MISSING").await;
 
     // With two clusters on this host, the command must say which one it means.

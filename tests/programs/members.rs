@@ -221,7 +221,7 @@ async fn crash_without_a_quorum_is_blamed_on_the_quorum() {
     let down = maestro.until_condition("AGGREGATOR_DOWN").await;
     let uncollected = maestro.until_condition("PRODUCERS_NOT_COLLECTED").await;
     for condition in [down, uncollected] {
-        assert!(condition.doing.contains("no quorum") && condition.since_ms >= Some(killed_ms - 100), "{condition:?}");
+        assert!(condition.advice.contains("no quorum") && condition.since_ms >= Some(killed_ms - 100), "{condition:?}");
     }
     let samplers = maestro.status().await.unwrap().samplers;
     assert_eq!(samplers.up.len() + samplers.unknown.len(), 8);

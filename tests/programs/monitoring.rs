@@ -69,9 +69,9 @@ fn every_critical_condition_pages_and_every_lasting_warning_raises_a_ticket() {
 #[test]
 fn critical_result_without_a_configuration_has_a_critical_condition() {
     let status = Status::default().join(Vec::new(), &Cluster::default());
-    let conditions = Vec::from_iter(status.assessment.matters.iter().map(|one| (&one.code, one.tone)));
-    assert_eq!((&*status.words.verdict, status.assessment.tone), ("CRITICAL", Severity::Alarm));
-    assert_eq!(conditions, [(&ConfigMissing::CODE, Severity::Alarm)]);
+    let conditions = Vec::from_iter(status.assessment.conditions.iter().map(|one| (&one.code, one.severity)));
+    assert_eq!((&*status.words.verdict, status.assessment.severity), ("CRITICAL", Severity::Critical));
+    assert_eq!(conditions, [(&ConfigMissing::CODE, Severity::Critical)]);
 }
 
 #[tokio::test]
@@ -88,7 +88,7 @@ async fn healthy_pair_raises_no_alert() {
 
         assert_eq!(site.maestro_ctrl(&["status", "--address", &spare.address]).code, Some(0));
         let status: Status = serde_json::from_str(&get(&spare.address, "/status", "").1).unwrap();
-        assert_eq!((&*status.words.verdict, status.assessment.tone), ("OK", Severity::Well), "{arguments:?}");
+        assert_eq!((&*status.words.verdict, status.assessment.severity), ("OK", Severity::Well), "{arguments:?}");
         let metrics = get(&spare.address, "/metrics", "").1;
         assert!(metrics.contains("\nmaestro_result 0.0\n"), "{metrics}");
         assert!(metrics.contains("\nmaestro_instances 1.0\n"), "{metrics}");

@@ -86,7 +86,7 @@ async fn problem_start_and_end_are_notified_once_across_restarts() {
 fn check_example_scripts(site: &Site, notification: &Value) {
     site.write_text("news", &notification.to_string());
     let what = notification["what"].as_str().unwrap();
-    let doing = notification["doing"].as_str().unwrap();
+    let advice = notification["doing"].as_str().unwrap();
     let example = |name: &str| {
         let mut command = site.command(Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(name));
         command.stdin(File::open(site.path("news")).unwrap());
@@ -107,7 +107,7 @@ fn check_example_scripts(site: &Site, notification: &Value) {
     assert!(writing.wait().unwrap().success());
     let request = String::from_utf8(request).unwrap();
     let message: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
-    assert_eq!(message["text"], format!("OVER: {what} (cluster.yaml)\n{doing}\nCode: AGGREGATOR_DOWN"));
+    assert_eq!(message["text"], format!("OVER: {what} (cluster.yaml)\n{advice}\nCode: AGGREGATOR_DOWN"));
 }
 
 #[tokio::test]
@@ -132,12 +132,12 @@ async fn hung_command_is_killed_with_its_children_and_delays_nothing() {
 async fn missing_or_failing_command_is_reported_until_it_works() {
     let site = Site::start().await;
     let mut maestro = site.notifying_maestro().await;
-    assert!(maestro.until_condition("NOTIFICATION_FAILED").await.doing.contains("./notify.sh"));
+    assert!(maestro.until_condition("NOTIFICATION_FAILED").await.advice.contains("./notify.sh"));
     site.write_command("exit 7");
     maestro.until_cleared("NOTIFICATION_FAILED").await;
     site.sim_command("kill", &["agg-2"]);
     let failure = maestro.until_condition("NOTIFICATION_FAILED").await;
-    assert!(failure.doing.contains("./notify.sh") && numbers_in(&failure.doing) == [7], "{failure:?}");
+    assert!(failure.advice.contains("./notify.sh") && numbers_in(&failure.advice) == [7], "{failure:?}");
     site.write_command(RECORDING_SCRIPT);
     maestro.until_cleared("NOTIFICATION_FAILED").await;
     site.until_loss_notified(&["begins"]).await;

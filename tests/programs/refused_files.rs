@@ -88,7 +88,7 @@ async fn removal_that_a_start_holds_back_is_confirmed_by_the_command_in_the_mess
     maestro.end("TERM").await;
     site.write("cluster.yaml", &MISTYPED);
     let mut maestro = site.maestro(&WITH_FILE);
-    let advice = maestro.until_condition("CONFIG_HELD_BACK").await.doing;
+    let advice = maestro.until_condition("CONFIG_HELD_BACK").await.advice;
     let command = advice.split('`').nth(1).unwrap();
     assert!(site.command("sh").args(["-c", command]).status().unwrap().success(), "{command}");
     site.until_placed([&[1], &[], &[]]).await;

@@ -133,7 +133,7 @@ fn global_pause_prevents_failover_and_is_shown_in_the_status() {
     assert_eq!(world.history.commands_since(begin_us).count(), 0);
     let status = operator_status(&world);
     assert_eq!(status.verdict(0), Verdict::Critical);
-    let conditions = &status.assessment.matters;
+    let conditions = &status.assessment.conditions;
     assert!(conditions.iter().any(|condition| condition.code == ClusterPaused::CODE), "{conditions:#?}");
     let uncollected = conditions.iter().filter_map(|condition| condition.details.get::<ProducersNotCollected>());
     let obstacles: Vec<String> = uncollected.map(|uncollected| uncollected.obstacle.key()).collect();

@@ -219,7 +219,7 @@ impl ExemptionTarget {
 
     /// Returns the daemons whose changed drain or pause is not yet visible in `status`.
     fn unconfirmed(&self, status: &Status, kind: StateKind, changes: &ExemptionChanges) -> NameSet {
-        let listed = if kind == StateKind::Paused { &status.paused } else { &status.out_of_service };
+        let listed = if kind == StateKind::Paused { &status.paused } else { &status.drained };
         let mut shown: BTreeSet<&Name> = listed.iter().flat_map(|entry| &entry.daemons).collect();
         // An aggregator that is drained for another reason does not show whether a command has drained it as well.
         let mut undecidable = BTreeSet::new();

@@ -79,7 +79,7 @@ pub async fn local(selection: &Selection, arguments: &LocalArguments) -> anyhow:
     }
     let recorder = EventRecorder::default();
     configuration.put_in_use(&recorder);
-    let source = if configuration.trouble.is_some() { ", from the last good configuration" } else { "" };
+    let source = if configuration.problem.is_some() { ", from the last good configuration" } else { "" };
     let status = format!("supervising {} of {}{source}", daemons.len(), pluralize(cluster.daemons.len(), "daemon"));
     ClusterEvent::from(SupervisionStarted {
         local: daemons.len(),

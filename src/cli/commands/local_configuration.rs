@@ -19,7 +19,7 @@ const COPIES_DIRECTORY: &str = ".maestro-local";
 pub(super) struct LocalConfiguration {
     pub(super) cluster: Cluster,
     /// Why `cluster` comes from the copy, if it does.
-    pub(super) trouble: Option<Condition>,
+    pub(super) problem: Option<Condition>,
     copies: LocalCopies,
     /// The name of the copy.
     name: String,
@@ -37,9 +37,9 @@ impl LocalConfiguration {
             let name = state_file_stem(path);
             cli::warn_if_secrets_exposed(path);
             // This command has no reload with which a removal could be confirmed, so it holds none back.
-            let (follower, trouble) = FileFollower::start(path, Some(copies.clone()), 100).await?;
+            let (follower, problem) = FileFollower::start(path, Some(copies.clone()), 100).await?;
             let cluster = Cluster::clone(follower.active());
-            return Ok(LocalConfiguration { cluster, trouble, copies, name });
+            return Ok(LocalConfiguration { cluster, problem, copies, name });
         }
         let finder = selection.finder();
         let copies = LocalCopies::of_etcd(directory, &finder.store()?.endpoints());
@@ -48,25 +48,25 @@ impl LocalConfiguration {
             anyhow::Ok((target.read().await?, target.prefix))
         };
         let error = match read.await {
-            Ok((cluster, name)) => return Ok(LocalConfiguration { cluster, trouble: None, copies, name }),
+            Ok((cluster, name)) => return Ok(LocalConfiguration { cluster, problem: None, copies, name }),
             Err(error) if is_outage(&error) || needs_load(&error) => error,
             Err(error) => return Err(error),
         };
         let Some(prefix) = finder.prefix.or_else(|| copies.only_cluster()) else { return Err(error) };
         let Some(cluster) = copies.read_cluster(&prefix) else { return Err(error) };
         let (name, reason) = (prefix.clone(), format!("{error:#}"));
-        let trouble = if is_outage(&error) {
+        let problem = if is_outage(&error) {
             EtcdUnreachable { reason, fallback: Fallback::Supervising { prefix } }.into()
         } else {
             StoredConfigUnreadable { prefix, reason }.into()
         };
-        Ok(LocalConfiguration { cluster, trouble: Some(trouble), copies, name })
+        Ok(LocalConfiguration { cluster, problem: Some(problem), copies, name })
     }
 
     /// Reports that the configuration comes from the copy, or else replaces the copy.
     pub(super) fn put_in_use(&self, recorder: &EventRecorder) {
-        if let Some(trouble) = &self.trouble {
-            recorder.raise(trouble.clone());
+        if let Some(problem) = &self.problem {
+            recorder.raise(problem.clone());
         } else if let Err(error) = self.copies.write(&self.name, &layout::write(&self.cluster)) {
             let directory = self.copies.directory().display();
             errln!("warning: cannot write to {directory}: {error}. The next start needs a readable configuration");

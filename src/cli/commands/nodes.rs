@@ -90,7 +90,7 @@ fn request_path(only: NodeFilter) -> String {
 /// Filters and sorts the samplers in a response, and computes their severity (`tone`), which earlier releases omit.
 fn select(mut nodes: Vec<Node>, only: NodeFilter) -> Vec<Node> {
     for node in &mut nodes {
-        node.tone = node.assess();
+        node.severity = node.assess();
     }
     nodes.retain(|node| only.has(node));
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
@@ -133,7 +133,7 @@ fn node_table(nodes: &[Node], is_wide: bool, now_ms: u64) -> String {
 /// Formats the table of `--drained`. The reason comes last, so that one long reason does not widen every row.
 fn drain_table(nodes: &[Node], now_ms: u64) -> String {
     let row = |node: &Node| {
-        let drain = node.out_of_service.as_ref()?;
+        let drain = node.drained.as_ref()?;
         let paused = if node.paused.is_some() { ", paused" } else { "" };
         Some(vec![
             node.name.to_string(),
@@ -181,7 +181,7 @@ fn drain_end(drain: &Exemption, now_ms: u64) -> String {
 
 fn remarks(node: &Node, is_wide: bool, now_ms: u64) -> String {
     let mut remarks = Vec::new();
-    if let Some(drain) = &node.out_of_service {
+    if let Some(drain) = &node.drained {
         remarks.push(describe_exemption("drained", drain, now_ms));
     }
     // A pause of all daemons would repeat its details in every row.
@@ -225,12 +225,12 @@ mod tests {
 
     #[test]
     fn drained_filter_works_with_a_maestro_that_ignores_it() {
-        let tones = |only| select(earlier_response(), only).iter().map(|node| node.tone).collect::<Vec<_>>();
+        let severities = |only| select(earlier_response(), only).iter().map(|node| node.severity).collect::<Vec<_>>();
         let drained = NodeFilter { drained: true, ..NodeFilter::default() };
         let down_or_drained = NodeFilter { down: true, ..drained };
         assert_eq!(request_path(down_or_drained), request_path(NodeFilter::default()));
-        assert_eq!(tones(drained), [Severity::Drained]);
-        assert_eq!(tones(down_or_drained), [Severity::Alarm, Severity::Drained]);
+        assert_eq!(severities(drained), [Severity::Drained]);
+        assert_eq!(severities(down_or_drained), [Severity::Critical, Severity::Drained]);
     }
 
     #[test]

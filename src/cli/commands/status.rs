@@ -195,16 +195,16 @@ async fn format_recent_events(maestro: &Finder, names: &[String], now_ms: u64) -
 /// down is critical for itself, even where it is only a warning for the cluster.
 pub(super) fn is_healthy(detail: &DaemonDetail, status: &Status) -> bool {
     match &detail.state {
-        _ if detail.out_of_service.is_some() => true,
+        _ if detail.drained.is_some() => true,
         DaemonState::Down { .. } => false,
         _ if is_critical(detail) => false,
-        state if detail.ways.is_empty() => *state == DaemonState::Up && status.aggregator(&detail.daemon).is_some(),
-        _ => detail.ways.iter().all(is_collected),
+        state if detail.paths.is_empty() => *state == DaemonState::Up && status.aggregator(&detail.daemon).is_some(),
+        _ => detail.paths.iter().all(is_collected),
     }
 }
 
 fn is_critical(detail: &DaemonDetail) -> bool {
-    detail.conditions.iter().any(|condition| condition.tone == Severity::Alarm)
+    detail.conditions.iter().any(|condition| condition.severity == Severity::Critical)
 }
 
 fn is_collected(way: &DataPath) -> bool {
@@ -213,10 +213,9 @@ fn is_collected(way: &DataPath) -> bool {
 
 /// Returns the warnings that count towards the result. Earlier releases do not say which do, except for a wrong clock.
 fn warnings(daemons: &[DaemonDetail]) -> impl Iterator<Item = &DaemonCondition> {
-    let conditions =
-        daemons.iter().filter(|detail| detail.out_of_service.is_none()).flat_map(|detail| &detail.conditions);
+    let conditions = daemons.iter().filter(|detail| detail.drained.is_none()).flat_map(|detail| &detail.conditions);
     conditions.filter(|condition| {
-        condition.tone == Severity::Warning && (condition.affects_result || condition.code == ClockSkew::CODE)
+        condition.severity == Severity::Warning && (condition.affects_result || condition.code == ClockSkew::CODE)
     })
 }
 
@@ -239,7 +238,7 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
         [one] if is_down(one) => return format!("CRITICAL: {} is down", one.daemon),
         [one]
             if !findings_for(&one.daemon, status).is_empty()
-                || (is_critical(one) && one.ways.iter().all(is_collected)) =>
+                || (is_critical(one) && one.paths.iter().all(is_collected)) =>
         {
             return format!("CRITICAL: not all metric sets of {} are collected and stored", one.daemon);
         }
@@ -250,7 +249,7 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
             return format!("CRITICAL: {count} of {all} daemons are down or not collected: {}", hostlist::fold(&names));
         }
     }
-    if daemons.iter().all(|detail| detail.out_of_service.is_some()) {
+    if daemons.iter().all(|detail| detail.drained.is_some()) {
         return match daemons {
             [one] => format!("OK: {} is out of service", one.daemon),
             _ => format!("OK: all {} daemons are out of service", daemons.len()),
@@ -268,9 +267,9 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
     } else {
         ", with a warning"
     };
-    let daemons: Vec<&DaemonDetail> = daemons.iter().filter(|detail| detail.out_of_service.is_none()).collect();
+    let daemons: Vec<&DaemonDetail> = daemons.iter().filter(|detail| detail.drained.is_none()).collect();
     let are_up = daemons.iter().all(|detail| detail.state == DaemonState::Up);
-    let are_collected = daemons.iter().all(|detail| !detail.ways.is_empty());
+    let are_collected = daemons.iter().all(|detail| !detail.paths.is_empty());
     let how = match (are_up, are_collected) {
         (true, true) => "up and collected",
         (true, false) => "up",
@@ -284,11 +283,11 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
 }
 
 pub(super) fn format_daemon(detail: &DaemonDetail, status: &Status) -> String {
-    let mut ways = Vec::new();
-    for way in &detail.ways {
-        append_route_lines(way, &way.producer, &mut ways);
+    let mut paths = Vec::new();
+    for way in &detail.paths {
+        append_route_lines(way, &way.producer, &mut paths);
     }
-    [about(detail, status), ways, condition_lines(detail, status)].concat().join("\n  ") + "\n"
+    [about(detail, status), paths, condition_lines(detail, status)].concat().join("\n  ") + "\n"
 }
 
 /// Appends a line for each route of the samples from `way` to a store or to the last aggregator. `before` is the text
@@ -337,13 +336,13 @@ mod tests {
             host: "node-3".into(),
             state: DaemonState::Up,
             since_ms: None,
-            out_of_service: None,
+            drained: None,
             paused: None,
             newest_age_s: Some(1),
             not_stored: vec!["vmstat".into()],
             plugins: vec!["meminfo".into()],
             intervals: [("meminfo".into(), "1s".to_owned())].into(),
-            ways: vec![way("node-3-ep", "l1-agg-1", &[], vec![way("l1-agg-1-ep", "l2-agg", &["csv"], Vec::new())])],
+            paths: vec![way("node-3-ep", "l1-agg-1", &[], vec![way("l1-agg-1-ep", "l2-agg", &["csv"], Vec::new())])],
             refusals: Vec::new(),
             conditions: Vec::new(),
             about: Vec::new(),
@@ -354,16 +353,16 @@ mod tests {
         assert_eq!(line(&detail), "OK: orion-3 is up and collected");
         detail.state = DaemonState::Unknown;
         assert_eq!(line(&detail), "OK: orion-3 is collected", "maestro does not talk to each sampler");
-        detail.ways[0].on[0].why = Some(UncollectedReason::NotConnected);
+        detail.paths[0].on[0].why = Some(UncollectedReason::NotConnected);
         assert!(
             format_daemon(&detail, &Status::default())
                 .contains(&format!("l2-agg (not collected: {})", UncollectedReason::NotConnected))
         );
         let bad = "CRITICAL: orion-3 is not collected";
         assert_eq!(line(&detail), bad);
-        detail.ways[0].on[0] = DataPath { aggregator: None, why: None, ..detail.ways[0].on[0].clone() };
+        detail.paths[0].on[0] = DataPath { aggregator: None, why: None, ..detail.paths[0].on[0].clone() };
         assert_eq!(line(&detail), bad, "no aggregator has it");
-        detail.ways.clear();
+        detail.paths.clear();
         assert_eq!(line(&detail), bad, "no group collects from it");
     }
 }

@@ -87,7 +87,7 @@ impl RunningMaestro {
     }
 
     async fn has_configuration_problem(&self) -> bool {
-        self.configuration().await.is_some_and(|active| active.trouble.is_some() || active.condition.is_some())
+        self.configuration().await.is_some_and(|active| active.problem.is_some() || active.condition.is_some())
     }
 
     /// Returns whether this maestro is waiting for the first load into its etcd.

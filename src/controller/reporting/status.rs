@@ -23,7 +23,7 @@ pub(in crate::controller) fn status(
     let refusals: Vec<Refusal> = state.daemons.names().flat_map(|name| state.refusals_of(name)).collect();
     Status {
         at_ms: now.wall.as_millis(),
-        out_of_service: drained_samplers(state),
+        drained: drained_samplers(state),
         paused: paused_daemons(state),
         configuration: status::Configuration {
             since_ms: now.wall_at(configuration.received_at()).as_millis(),

@@ -236,7 +236,7 @@ mod tests {
         let text = metrics.render(
             &overview(),
             &Status {
-                assessment: Assessment { matters: vec![NoLeader {}.into()], ..Assessment::default() },
+                assessment: Assessment { conditions: vec![NoLeader {}.into()], ..Assessment::default() },
                 ..Status::default()
             },
         );

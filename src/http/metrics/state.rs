@@ -24,7 +24,7 @@ pub(super) fn registry(overview: &Overview, cluster: &Status) -> Registry {
          is CRITICAL",
         (!cluster.is_spare).then(|| f64::from(cluster.verdict(0) as u8)),
     );
-    add_condition_gauges(&mut all, if overview.status.is_spare { &[] } else { &cluster.assessment.matters });
+    add_condition_gauges(&mut all, if overview.status.is_spare { &[] } else { &cluster.assessment.conditions });
     add_instance_gauges(&mut all, overview);
     add_configuration_gauges(&mut all, &overview.status);
     add_loss_gauges(&mut all, &overview.status);
@@ -54,12 +54,12 @@ impl GaugeRegistry {
 fn add_condition_gauges(all: &mut GaugeRegistry, current: &[Condition]) {
     let mut counts: BTreeMap<(Code, &str), usize> = BTreeMap::new();
     for code in condition_codes() {
-        for tone in [Severity::Alarm, Severity::Warning, Severity::Well] {
-            counts.insert((code.clone(), severity_label(tone)), 0);
+        for severity in [Severity::Critical, Severity::Warning, Severity::Well] {
+            counts.insert((code.clone(), severity_label(severity)), 0);
         }
     }
     for condition in current {
-        *counts.entry((condition.code.clone(), severity_label(condition.tone))).or_default() += 1;
+        *counts.entry((condition.code.clone(), severity_label(condition.severity))).or_default() += 1;
     }
     all.add(
         "conditions",
@@ -70,9 +70,9 @@ fn add_condition_gauges(all: &mut GaugeRegistry, current: &[Condition]) {
     );
 }
 
-fn severity_label(tone: Severity) -> &'static str {
-    match tone {
-        Severity::Alarm => "critical",
+fn severity_label(severity: Severity) -> &'static str {
+    match severity {
+        Severity::Critical => "critical",
         Severity::Warning => "warning",
         Severity::Moving | Severity::Drained | Severity::Well | Severity::Unknown => "info",
     }
@@ -114,8 +114,9 @@ fn add_loss_gauges(all: &mut GaugeRegistry, status: &Status) {
         missing as f64,
     );
     let status = &*status.with_exemptions_applied();
-    let found = status.findings.iter().filter(|fact| fact.tone == Severity::Alarm).count();
-    let refused = status.refusals.iter().filter(|refusal| rejection(refusal, status).tone == Severity::Alarm).count();
+    let found = status.findings.iter().filter(|fact| fact.severity == Severity::Critical).count();
+    let refused =
+        status.refusals.iter().filter(|refusal| rejection(refusal, status).severity == Severity::Critical).count();
     all.add_one(
         "loss_causes",
         "Number of critical problems that cause sample loss while the producers are still being collected. \
@@ -129,11 +130,11 @@ fn add_daemon_gauges(all: &mut GaugeRegistry, status: &Status) {
     for aggregator in status.aggregators() {
         *daemons.entry(("aggregator", json_tag(&aggregator.state))).or_default() += 1;
     }
-    let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum::<usize>();
+    let drained = status.drained.iter().map(|one| one.daemons.len()).sum::<usize>();
     all.add_one(
         "samplers_out_of_service",
         "Samplers that an operator has drained, whether they are up or down",
-        out_of_service as f64,
+        drained as f64,
     );
     all.add_one(
         "paused",
@@ -204,7 +205,7 @@ fn add_group_gauges(all: &mut GaugeRegistry, groups: &[Group]) {
         "missed_producers",
         "Producers of the group that are not being collected, excluding drained samplers. Use this metric for alerts",
         groups.iter().flat_map(|group| {
-            uncollected_counts_by_reason(group, |these| !these.is_out_of_service)
+            uncollected_counts_by_reason(group, |these| !these.is_drained)
                 .into_iter()
                 .map(move |(reason, count)| (vec![("group", group.name.to_string()), ("reason", reason)], count as f64))
         }),

@@ -94,7 +94,7 @@ fn aggregators_of(group: &Name, state: &str, end: &str) -> MessageTemplate {
 /// Adds to a condition whose daemons are all paused that maestro repairs nothing there.
 pub(crate) fn while_paused(condition: Condition) -> Condition {
     let subject = plural(condition.names.len(), "The daemon is", "These daemons are");
-    let advice = &condition.doing;
+    let advice = &condition.advice;
     let advice = format!("{advice} {subject} paused, so maestro takes no action until you run `maestro_ctrl resume`.");
     condition.advice(advice)
 }

@@ -129,16 +129,16 @@ conditions! {
 
     /// A maestro instance of a release without codes has reported a condition.
     UNCLASSIFIED = Unclassified { reported: Box<Condition> } => {
-        let Condition { tone, lost, is_misdated, key, doing, .. } = &**reported;
-        let period = if doing.is_empty() || doing.ends_with(['.', '?']) { "" } else { "." };
-        let impact = match tone {
-            Severity::Alarm => Impact::Loss,
+        let Condition { severity, lost, is_misdated, key, advice, .. } = &**reported;
+        let period = if advice.is_empty() || advice.ends_with(['.', '?']) { "" } else { "." };
+        let impact = match severity {
+            Severity::Critical => Impact::Loss,
             _ if lost.is_some() || *is_misdated => Impact::Risk,
             _ => Impact::Advisory,
         };
         Condition::clone(reported)
             .rated(impact, Duration::ZERO)
-            .advice(format!("{}{period}", capitalize(doing)))
+            .advice(format!("{}{period}", capitalize(advice)))
             .object(key)
     }
 }

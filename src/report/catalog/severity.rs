@@ -14,8 +14,9 @@ const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
-    /// Critical: data is being lost, and the loss will not stop within seconds.
-    Alarm,
+    /// Data is being lost, and the loss will not stop within seconds.
+    #[serde(rename = "alarm")]
+    Critical,
     /// Data is at risk, or something does not work as configured.
     Warning,
     /// maestro is making a routine change.
@@ -31,7 +32,7 @@ impl Severity {
     /// Returns what precedes a condition in a text, such as `WARNING: `. Informational conditions have no prefix.
     pub(crate) fn prefix(self) -> &'static str {
         match self {
-            Severity::Alarm => "CRITICAL: ",
+            Severity::Critical => "CRITICAL: ",
             Severity::Warning => "WARNING: ",
             _ => "",
         }
@@ -65,8 +66,8 @@ pub enum Impact {
 /// Returns the severity of a condition that has lasted for `age`, and whether it affects the overall result.
 pub(crate) fn severity(impact: Impact, age: Duration) -> (Severity, bool) {
     match impact {
-        Impact::Loss | Impact::Unmanaged => (Severity::Alarm, true),
-        Impact::Interruption if age >= GRACE_PERIOD => (Severity::Alarm, true),
+        Impact::Loss | Impact::Unmanaged => (Severity::Critical, true),
+        Impact::Interruption if age >= GRACE_PERIOD => (Severity::Critical, true),
         Impact::Interruption | Impact::Risk => (Severity::Warning, true),
         Impact::ServiceOutage => (Severity::Warning, age > TOLERATED_OUTAGE),
         Impact::Advisory => (Severity::Warning, false),

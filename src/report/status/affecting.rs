@@ -18,7 +18,7 @@ impl Condition {
 
     /// Returns whether data of the daemons that the condition concerns is missing.
     pub(super) fn stops_data(&self) -> bool {
-        !self.is_harmless && (self.tone == Severity::Alarm || self.lost.is_some() || !self.policies.is_empty())
+        !self.is_harmless && (self.severity == Severity::Critical || self.lost.is_some() || !self.policies.is_empty())
     }
 
     /// Returns whether a condition on the way to the stores applies to the metric sets of a daemon.
@@ -60,5 +60,5 @@ pub(super) fn on_the_way_from<'s>(relations: &Relations, status: &'s Status, agg
                 && path.iter().any(|daemon| condition.lists(daemon))
         }
     };
-    status.assessment.matters.iter().filter(is_on_the_way).collect()
+    status.assessment.conditions.iter().filter(is_on_the_way).collect()
 }

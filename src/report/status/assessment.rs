@@ -10,11 +10,13 @@ use crate::util::{Name, NameSet, serde_hostlist};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Assessment {
-    pub tone: Severity,
+    #[serde(rename = "tone")]
+    pub severity: Severity,
     /// The summary for the first line of the status, without a final period.
     pub sentence: String,
     /// The current conditions, the most severe first.
-    pub matters: Vec<Condition>,
+    #[serde(rename = "matters")]
+    pub conditions: Vec<Condition>,
     /// The same conditions with one entry per code. Releases without codes do not send this.
     #[serde(default)]
     pub by_code: Vec<CodeSummary>,
@@ -29,15 +31,15 @@ pub struct Assessment {
 impl Assessment {
     pub(super) fn of(status: &Status) -> Assessment {
         let status = &*status.with_exemptions_applied();
-        let matters = conditions(status);
-        let tone = match matters.iter().map(|condition| condition.tone).min() {
-            Some(Severity::Alarm) => Severity::Alarm,
+        let conditions = conditions(status);
+        let severity = match conditions.iter().map(|condition| condition.severity).min() {
+            Some(Severity::Critical) => Severity::Critical,
             _ if status.groups.is_empty() || status.is_spare => Severity::Unknown,
             None | Some(Severity::Drained) => Severity::Well,
             Some(worst) => worst,
         };
-        let sentence = sentence(status, &matters, "out of service");
-        Assessment { tone, sentence, matters, missing: lost_producers(status), ..Assessment::default() }
+        let sentence = sentence(status, &conditions, "out of service");
+        Assessment { severity, sentence, conditions, missing: lost_producers(status), ..Assessment::default() }
     }
 }
 
@@ -62,7 +64,7 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     let (first, downstream): (Vec<&Group>, Vec<&Group>) = status.groups.iter().partition(|group| group.level == 1);
     let missing = status.findings.iter().filter_map(|condition| condition.lost).reduce(|one, other| one + other);
     let collected = || describe_collection(&first, status);
-    let alarm = conditions.iter().find(|condition| condition.tone == Severity::Alarm);
+    let alarm = conditions.iter().find(|condition| condition.severity == Severity::Critical);
     let stores = lost_stores(status);
     let is_silent = |name: &&Name| status.aggregator(name).is_some_and(Aggregator::may_be_busy);
     let silent: NameSet = stores.iter().filter(is_silent).cloned().collect();
@@ -108,8 +110,7 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     let down = status.aggregators().filter(|one| one.drained.is_none() && one.is_down()).count();
     let down = also(down, "aggregator", "down");
     let refused = also(status.refusals.len(), "command", "refused");
-    let out_of_service = status.out_of_service.iter().map(|one| one.daemons.len()).sum();
-    let out_of_service = also(out_of_service, "sampler", drained);
+    let drained = also(status.drained.iter().map(|one| one.daemons.len()).sum(), "sampler", drained);
     let leader = if status.leader().is_none() {
         ", no maestro leads"
     } else if status.is_paused() {
@@ -120,7 +121,7 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
     let are_misdated = status.findings.iter().any(|condition| condition.is_misdated);
     let clocks = if are_misdated { ", with a wrong clock" } else { "" };
     let but = alarm.filter(|_| sounds_well).map(|alarm| format!(", but {}", describe_alarm(alarm))).unwrap_or_default();
-    format!("{collection}{clocks}{down}{out_of_service}{refused}{leader}{but}")
+    format!("{collection}{clocks}{down}{drained}{refused}{leader}{but}")
 }
 
 /// Says what is lost, for a first line that has no other bad news.
@@ -212,21 +213,21 @@ mod tests {
 
     /// Returns the severity, the sentence, and the code and severity of each condition in the order shown.
     fn assessed(status: &Status) -> (Severity, String, Vec<(Code, Severity)>) {
-        let Assessment { tone, sentence, matters, .. } = Assessment::of(status);
-        (tone, sentence, matters.into_iter().map(|condition| (condition.code, condition.tone)).collect())
+        let Assessment { severity, sentence, conditions, .. } = Assessment::of(status);
+        (severity, sentence, conditions.into_iter().map(|condition| (condition.code, condition.severity)).collect())
     }
 
     fn expected(
-        tone: Severity,
+        severity: Severity,
         sentence: &str,
-        matters: &[(Code, Severity)],
+        conditions: &[(Code, Severity)],
     ) -> (Severity, String, Vec<(Code, Severity)>) {
-        (tone, sentence.to_owned(), matters.to_vec())
+        (severity, sentence.to_owned(), conditions.to_vec())
     }
 
     /// Returns the details of the most severe condition.
     fn worst<T: Clone + 'static>(status: &Status) -> T {
-        Assessment::of(status).matters[0].details.get::<T>().unwrap().clone()
+        Assessment::of(status).conditions[0].details.get::<T>().unwrap().clone()
     }
 
     const ALL: &str = "All 8 producers are collected";
@@ -242,7 +243,7 @@ mod tests {
             status.groups[0].uncollected = vec![Uncollected { aggregator: Some(owner.into()), cause, ..entry }];
             let (subject, command) = ("start of producers".into(), "prdcr_start_regex".into());
             status.findings = vec![CommandIneffective { daemons: names(&[owner]), subject, command }.into()];
-            let conditions = Assessment::of(&status).matters;
+            let conditions = Assessment::of(&status).conditions;
             let found = conditions.iter().find_map(|condition| condition.details.get::<ProducersNotCollected>());
             assert_eq!(found.unwrap().obstacle == CollectionObstacle::UserDenied, denies);
             assert_eq!(conditions.iter().all(|condition| condition.code != CommandIneffective::CODE), denies);
@@ -273,8 +274,8 @@ mod tests {
         status.groups[1].aggregators[0].state = down();
         status.groups[1].uncollected =
             vec![missing(UncollectedReason::NoAggregator, NOW_MS - 1_000, &["agg-1", "agg-2", "agg-3"])];
-        let (tone, sentence, _) = assessed(&status);
-        assert_eq!((tone, sentence.as_str()), (Severity::Alarm, "nothing is stored: top is down"));
+        let (severity, sentence, _) = assessed(&status);
+        assert_eq!((severity, sentence.as_str()), (Severity::Critical, "nothing is stored: top is down"));
     }
 
     #[test]
@@ -291,13 +292,13 @@ mod tests {
     fn uncollected_producers_are_critical_after_the_grace_period() {
         let mut status = healthy();
         let sentence = "2 of 8 producers are not collected";
-        for (since_ms, tone, obstacle) in [
+        for (since_ms, severity, obstacle) in [
             (NOW_MS - 2_000, Severity::Warning, CollectionObstacle::Connecting),
-            (LONG_AGO_MS, Severity::Alarm, CollectionObstacle::NotConnected),
+            (LONG_AGO_MS, Severity::Critical, CollectionObstacle::NotConnected),
         ] {
             status.groups[0].uncollected =
                 vec![missing(UncollectedReason::NotConnected, since_ms, &["node-1", "node-2"])];
-            assert_eq!(assessed(&status), expected(tone, sentence, &[(ProducersNotCollected::CODE, tone)]));
+            assert_eq!(assessed(&status), expected(severity, sentence, &[(ProducersNotCollected::CODE, severity)]));
             assert_eq!(worst::<ProducersNotCollected>(&status).obstacle, obstacle);
         }
     }
@@ -308,8 +309,8 @@ mod tests {
         let cause = "They have not advertised themselves.".to_owned();
         let missing = missing(UncollectedReason::NotConnected, NOW_MS - 2_000, &["node-1"]);
         status.groups[0].uncollected = vec![Uncollected { cause: cause.clone(), ..missing }];
-        let condition = Assessment::of(&status).matters.remove(0);
-        assert_eq!((condition.tone, condition.doing), (Severity::Warning, cause));
+        let condition = Assessment::of(&status).conditions.remove(0);
+        assert_eq!((condition.severity, condition.advice), (Severity::Warning, cause));
     }
 
     #[test]
@@ -320,10 +321,10 @@ mod tests {
         status.groups[0].uncollected = vec![missing(why, LONG_AGO_MS, &["node-1-ep"])];
         status.samplers.down =
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
-        let only = |tone| [(SamplerDown::CODE, tone)];
+        let only = |severity| [(SamplerDown::CODE, severity)];
         assert_eq!(
             assessed(&status),
-            expected(Severity::Alarm, "1 of 8 producers is not collected", &only(Severity::Alarm))
+            expected(Severity::Critical, "1 of 8 producers is not collected", &only(Severity::Critical))
         );
         // Among many nodes, one is always down.
         status.groups[0].producers = 10;
@@ -337,10 +338,10 @@ mod tests {
         let daemons = names(&["node-1", "node-2"]);
         status.refusals = vec![Refusal { subject: "plugin vmstat".into(), daemons, ..Refusal::default() }];
         assert_eq!(Assessment::of(&status).sentence, "All 8 producers are collected, 1 command is refused");
-        status.out_of_service = vec![Exempted { daemons: names(&["node-1"]), ..Exempted::default() }];
+        status.drained = vec![Exempted { daemons: names(&["node-1"]), ..Exempted::default() }];
         assert_eq!(status.verdict(0), Verdict::Warning);
-        assert_eq!(Assessment::of(&status).matters[0].names, names(&["node-2"]));
-        status.out_of_service[0].daemons.insert("node-2".into());
+        assert_eq!(Assessment::of(&status).conditions[0].names, names(&["node-2"]));
+        status.drained[0].daemons.insert("node-2".into());
         assert_eq!(status.verdict(0), Verdict::Ok);
     }
 
@@ -354,9 +355,9 @@ mod tests {
         status.groups[1].uncollected = vec![missing(why, LONG_AGO_MS, &["agg-1-ep"])];
         status.samplers.down =
             vec![Down { reason, since_ms: LONG_AGO_MS, is_older: false, daemons: names(&["node-1"]) }];
-        let matters = [(ProducersNotCollected::CODE, Severity::Alarm), (SamplerDown::CODE, Severity::Warning)];
+        let conditions = [(ProducersNotCollected::CODE, Severity::Critical), (SamplerDown::CODE, Severity::Warning)];
         let sentence = "1 of 3 aggregators and 1 of 10 producers are not collected";
-        assert_eq!(assessed(&status), expected(Severity::Alarm, sentence, &matters));
+        assert_eq!(assessed(&status), expected(Severity::Critical, sentence, &conditions));
     }
 
     #[test]
@@ -387,11 +388,11 @@ mod tests {
     fn maestro_that_has_just_started_raises_no_alarm() {
         let mut status = healthy();
         status.groups[0].uncollected = vec![missing(UncollectedReason::NotPlanned, NOW_MS - 2_000, &["node-1"])];
-        let (tone, sentence, _) = assessed(&status);
-        assert_eq!((tone, sentence.as_str()), (Severity::Moving, "maestro is working out who collects what"));
+        let (severity, sentence, _) = assessed(&status);
+        assert_eq!((severity, sentence.as_str()), (Severity::Moving, "maestro is working out who collects what"));
         status.groups[0].uncollected[0].since_ms = LONG_AGO_MS;
-        let (tone, sentence, _) = assessed(&status);
-        assert_eq!((tone, sentence.as_str()), (Severity::Alarm, "1 of 8 producers is not collected"));
+        let (severity, sentence, _) = assessed(&status);
+        assert_eq!((severity, sentence.as_str()), (Severity::Critical, "1 of 8 producers is not collected"));
     }
 
     #[test]
@@ -405,7 +406,7 @@ mod tests {
             missing(UncollectedReason::NoSets, LONG_AGO_MS, &["node-2", "node-3"]),
         ];
         let counts: Vec<usize> =
-            Assessment::of(&status).matters.iter().map(|condition| condition.names.len()).collect();
+            Assessment::of(&status).conditions.iter().map(|condition| condition.names.len()).collect();
         assert_eq!(counts, [2, 1, 0]);
     }
 }

@@ -26,8 +26,8 @@ pub struct DaemonDetail {
     /// When the daemon entered its current `state`, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
     /// The drain, if an operator has drained the sampler.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub out_of_service: Option<Exemption>,
+    #[serde(rename = "out_of_service", default, skip_serializing_if = "Option::is_none")]
+    pub drained: Option<Exemption>,
     /// The pause, if an operator has paused this daemon or all daemons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Exemption>,
@@ -43,7 +43,8 @@ pub struct DaemonDetail {
     #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
     /// The paths of the daemon's samples through the aggregators to the stores.
-    pub ways: Vec<DataPath>,
+    #[serde(rename = "ways")]
+    pub paths: Vec<DataPath>,
     pub refusals: Vec<Refusal>,
     /// The conditions that affect the daemon, the most severe first. Earlier releases do not send them.
     #[serde(default)]
@@ -57,26 +58,28 @@ pub struct DaemonDetail {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct DaemonCondition {
     pub code: Code,
-    pub tone: Severity,
+    #[serde(rename = "tone")]
+    pub severity: Severity,
     /// The object and the problem, without a final period.
     pub what: String,
     /// In milliseconds since the epoch; `None` if unknown.
     pub since_ms: Option<u64>,
     /// The cause, the effect and the action, as complete sentences.
-    pub doing: String,
+    #[serde(rename = "doing")]
+    pub advice: String,
     /// Whether the condition counts towards the result. Earlier releases do not send it.
     #[serde(default)]
     pub affects_result: bool,
 }
 
 impl From<&Condition> for DaemonCondition {
-    fn from(Condition { code, tone, what, since_ms, doing, is_harmless, .. }: &Condition) -> DaemonCondition {
+    fn from(Condition { code, severity, what, since_ms, advice, is_harmless, .. }: &Condition) -> DaemonCondition {
         DaemonCondition {
             code: code.clone(),
-            tone: *tone,
+            severity: *severity,
             what: what.clone(),
             since_ms: *since_ms,
-            doing: doing.clone(),
+            advice: advice.clone(),
             affects_result: !is_harmless,
         }
     }
@@ -84,12 +87,12 @@ impl From<&Condition> for DaemonCondition {
 
 impl DaemonCondition {
     fn line(&self, now_ms: u64) -> String {
-        let mut line = format!("{}{}", self.tone.prefix(), self.what);
+        let mut line = format!("{}{}", self.severity.prefix(), self.what);
         if let Some(since_ms) = self.since_ms {
             line += &format!(" (for {})", format_elapsed(now_ms.saturating_sub(since_ms)));
         }
-        if !self.doing.is_empty() {
-            line += &format!(". {}", self.doing);
+        if !self.advice.is_empty() {
+            line += &format!(". {}", self.advice);
         }
         format!("{} [{}]", printable(&line), self.code)
     }
@@ -107,7 +110,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
     }
     let findings = findings_for(daemon, status);
     conditions.extend(findings.iter().copied().map(DaemonCondition::from));
-    for condition in &status.assessment.matters {
+    for condition in &status.assessment.conditions {
         let is_affected = condition.code == ClusterPaused::CODE || condition.concerns(daemon);
         let is_listed =
             condition.code == CommandRejected::CODE || findings.iter().any(|found| found.id() == condition.id());
@@ -116,7 +119,7 @@ pub(crate) fn conditions_of(daemon: &Name, status: &Status) -> Vec<DaemonConditi
             conditions.push(condition.into());
         }
     }
-    conditions.sort_by_key(|condition| condition.tone);
+    conditions.sort_by_key(|condition| condition.severity);
     conditions
 }
 
@@ -168,7 +171,7 @@ impl DetailBuilder<'_> {
             host: node.host,
             state: node.state,
             since_ms: node.since_ms,
-            out_of_service: node.out_of_service,
+            drained: node.drained,
             paused: node.paused,
             newest_age_s: node.newest_age_s,
             not_stored: node.not_stored,
@@ -177,12 +180,12 @@ impl DetailBuilder<'_> {
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
-            ways: self.paths(name, &findings_for(name, self.status), &mut Vec::new()),
+            paths: self.paths(name, &findings_for(name, self.status), &mut Vec::new()),
             refusals: self.refusals_of_daemon(name).cloned().collect(),
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
-        for aggregator in detail.ways.iter().filter_map(|way| way.aggregator.as_ref()) {
+        for aggregator in detail.paths.iter().filter_map(|way| way.aggregator.as_ref()) {
             let all = on_the_way_from(self.relations, self.status, aggregator).into_iter();
             for condition in all
                 .filter(|condition| condition.covers_sets_of(self.cluster, self.relations, name))
@@ -193,7 +196,7 @@ impl DetailBuilder<'_> {
                 }
             }
         }
-        detail.conditions.sort_by_key(|condition| condition.tone);
+        detail.conditions.sort_by_key(|condition| condition.severity);
         detail.about = [about(&detail, self.status), condition_lines(&detail, self.status)].concat();
         detail
     }
@@ -222,7 +225,7 @@ impl DetailBuilder<'_> {
         let all: BTreeSet<(&Name, Name)> = producers
             .flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)))
             .collect();
-        let mut ways = Vec::new();
+        let mut paths = Vec::new();
         for (group, producer) in all {
             if visited.contains(group) {
                 continue;
@@ -258,9 +261,9 @@ impl DetailBuilder<'_> {
             if let Some((stores, group)) = path.steps.get_mut(1).zip(group_status) {
                 stores.push_str(group.storage_caveat());
             }
-            ways.push(path);
+            paths.push(path);
         }
-        ways
+        paths
     }
 
     /// Returns the names under which a group reports a producer: those of its shares (parts) if it is split, and
@@ -317,7 +320,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
 /// Returns the drain and the pause of a daemon, each with its code and the word for its state.
 fn drain_and_pause<'s>(detail: &'s DaemonDetail, status: &Status) -> Vec<(Code, &'static str, &'s Exemption)> {
     let mut exemptions = Vec::new();
-    if let Some(drain) = &detail.out_of_service {
+    if let Some(drain) = &detail.drained {
         exemptions.push((SamplerDrained::CODE, "drained", drain));
     }
     if let Some(pause) = &detail.paused {
@@ -337,9 +340,9 @@ pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<Str
 /// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
 pub(crate) fn steps(path: &DataPath) -> Vec<String> {
     let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
-    let trouble = |why: &UncollectedReason| format!(" (not collected: {why})");
+    let problem = |why: &UncollectedReason| format!(" (not collected: {why})");
     let stores = (!path.stores.is_empty()).then(|| format!("stores {}", comma_separated(&path.stores)));
-    std::iter::once(step + &path.why.as_ref().map(trouble).unwrap_or_default()).chain(stores).collect()
+    std::iter::once(step + &path.why.as_ref().map(problem).unwrap_or_default()).chain(stores).collect()
 }
 
 fn comma_separated(names: &[Name]) -> String {
@@ -404,7 +407,7 @@ mod tests {
             let daemon_details = example_details(hostlist);
             let [detail] = &daemon_details[..] else { panic!("{hostlist}: {daemon_details:?}") };
             assert_eq!((detail.daemon.as_str(), &detail.state), ("orion-1", &DaemonState::Up));
-            let [path] = &detail.ways[..] else { panic!("{detail:?}") };
+            let [path] = &detail.paths[..] else { panic!("{detail:?}") };
             assert_eq!((path.aggregator.as_deref(), &path.why), (Some("orion-agg-1"), &None));
             assert_eq!(path.on[0].aggregator.as_deref(), Some("orion-top"));
             assert_eq!(path.on[0].stores, ["loadavg", "meminfo"].map(Name::from));
@@ -415,9 +418,9 @@ mod tests {
     #[test]
     fn split_sampler_has_a_path_for_each_share() {
         let detail = &example_details("orion-3")[0];
-        let ways = detail.ways.iter().map(|path| (path.producer.as_str(), path.aggregator.as_deref()));
+        let paths = detail.paths.iter().map(|path| (path.producer.as_str(), path.aggregator.as_deref()));
         let expected = [("orion-3-10001~1", Some("orion-agg-1")), ("orion-3-10001~2", Some("orion-agg-2"))];
-        assert_eq!(ways.collect::<Vec<_>>(), expected);
+        assert_eq!(paths.collect::<Vec<_>>(), expected);
     }
 
     #[test]
@@ -429,7 +432,7 @@ mod tests {
             |daemon: &str| Refusal::new(&daemon.into(), "plugin a".into(), "load".into(), (Some(22), "no"), 1_000);
         let status = Status {
             at_ms: 43_000,
-            out_of_service: vec![exempted.clone()],
+            drained: vec![exempted.clone()],
             paused: vec![exempted],
             refusals: vec![rejected("orion-1"), rejected("orion-2")],
             ..Status::default()
@@ -450,6 +453,6 @@ mod tests {
     fn uncollected_producer_has_a_reason() {
         let detail = &example_details("127.10.0.2")[0];
         assert_eq!((detail.since_ms, &detail.state), (Some(7), &DaemonState::Down { reason: "gone".into() }));
-        assert_eq!(detail.ways[0].why, Some(UncollectedReason::DaemonDown { reason: "gone".into() }));
+        assert_eq!(detail.paths[0].why, Some(UncollectedReason::DaemonDown { reason: "gone".into() }));
     }
 }

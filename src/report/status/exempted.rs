@@ -65,7 +65,7 @@ fn describe_end(terms: &Exemption, now_ms: u64) -> String {
 pub(super) fn conditions(status: &Status) -> Vec<Condition> {
     let now_ms = status.at_ms;
     let mut conditions = Vec::new();
-    for drain in &status.out_of_service {
+    for drain in &status.drained {
         let since_ms = drain.terms.since_ms.unwrap_or_default();
         let terms = terms_as_sentences("Drained", &drain.terms, now_ms);
         conditions.push(SamplerDrained { samplers: drain.daemons.clone(), since_ms, terms, now_ms }.into());
@@ -90,8 +90,8 @@ impl Status {
     }
 
     /// Returns the drain of a sampler, if an operator has drained it.
-    pub(crate) fn out_of_service(&self, sampler: &Name) -> Option<&Exemption> {
-        self.out_of_service.iter().find(|one| one.daemons.contains(sampler)).map(|one| &one.terms)
+    pub(crate) fn drained(&self, sampler: &Name) -> Option<&Exemption> {
+        self.drained.iter().find(|one| one.daemons.contains(sampler)).map(|one| &one.terms)
     }
 
     /// Returns the status without the problems of drained samplers, which raise no alerts.
@@ -99,11 +99,11 @@ impl Status {
     /// While all daemons are paused, also gives the pause as the cause for uncollected producers. An instance that
     /// started during the pause does not know the assignment, so collection counts as unknown.
     pub(crate) fn with_exemptions_applied(&self) -> Cow<'_, Status> {
-        if self.out_of_service.is_empty() && !self.is_paused() {
+        if self.drained.is_empty() && !self.is_paused() {
             return Cow::Borrowed(self);
         }
         let rest = |names: &NameSet| -> NameSet {
-            names.iter().filter(|name| self.out_of_service(name).is_none()).cloned().collect()
+            names.iter().filter(|name| self.drained(name).is_none()).cloned().collect()
         };
         let mut status = self.clone();
         let Samplers { up, unknown, down } = &mut status.samplers;
@@ -112,7 +112,7 @@ impl Status {
         *up = rest(up);
         *unknown = rest(unknown);
         for Group { uncollected, producers, is_placed, .. } in &mut status.groups {
-            let gone = uncollected.extract_if(.., |entry| entry.is_out_of_service);
+            let gone = uncollected.extract_if(.., |entry| entry.is_drained);
             *producers = producers.saturating_sub(gone.map(|entry| entry.producers.len()).sum());
             if !self.is_paused() {
                 continue;

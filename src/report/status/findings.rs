@@ -15,13 +15,14 @@ struct WireCondition {
 
 impl From<WireCondition> for Condition {
     fn from(WireCondition { cure, mut condition }: WireCondition) -> Condition {
-        condition.doing = cure;
+        condition.advice = cure;
         if condition.code.is_empty() { without_codes::finding(condition) } else { condition }
     }
 }
 
 pub(super) fn serialize<S: Serializer>(conditions: &[Condition], serializer: S) -> Result<S::Ok, S::Error> {
-    let to_wire = |condition: &Condition| WireCondition { cure: condition.doing.clone(), condition: condition.clone() };
+    let to_wire =
+        |condition: &Condition| WireCondition { cure: condition.advice.clone(), condition: condition.clone() };
     serializer.collect_seq(conditions.iter().map(to_wire))
 }
 

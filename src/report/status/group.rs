@@ -242,7 +242,7 @@ pub struct Uncollected {
     pub cause_key: String,
     /// Whether an operator has drained the samplers of these producers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_out_of_service: bool,
+    pub is_drained: bool,
     /// Whether the group has just started, and is still waiting for the first samples of these producers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_first: bool,

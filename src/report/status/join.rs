@@ -65,11 +65,11 @@ impl Status {
         self.awaiting_restart = self.daemons_awaiting_restart();
         self.assessment = Assessment::of(&self);
         self.replace_producer_names_with_daemons(cluster);
-        self.assessment.by_code = summarize(&self.assessment.matters);
+        self.assessment.by_code = summarize(&self.assessment.conditions);
         self.explain_reasons();
         self.words = StatusText {
             verdict: if self.is_spare { "UNKNOWN".to_owned() } else { self.verdict(0).to_string() },
-            sentence: sentence(&self.with_exemptions_applied(), &self.assessment.matters, "drained"),
+            sentence: sentence(&self.with_exemptions_applied(), &self.assessment.conditions, "drained"),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
             service: [
@@ -115,10 +115,10 @@ impl Status {
         }
         // A problem that affects the overall result outranks a harmless one.
         let rank = |source: &Configuration| {
-            (source.condition.as_ref().is_some_and(|condition| !condition.is_harmless), source.trouble.is_some())
+            (source.condition.as_ref().is_some_and(|condition| !condition.is_harmless), source.problem.is_some())
         };
         if rank(&configuration) > rank(&self.configuration) {
-            self.configuration.trouble = configuration.trouble;
+            self.configuration.problem = configuration.problem;
             self.configuration.condition = configuration.condition;
         }
     }
@@ -178,7 +178,7 @@ impl Status {
         self.assessment.uncollected = uncollected.map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
         self.assessment.missing =
             self.assessment.missing.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
-        for condition in &mut self.assessment.matters {
+        for condition in &mut self.assessment.conditions {
             for names in std::iter::once(&mut condition.names).chain(condition.cases.iter_mut().map(|(_, names)| names))
             {
                 *names = names.iter().map(|name| daemons.get(name).unwrap_or(name)).cloned().collect();
@@ -291,7 +291,7 @@ mod tests {
             aggregator: Some("agg-1".into()),
             since_ms: 5,
             producers: names(producers),
-            is_out_of_service: false,
+            is_drained: false,
         };
         let leader = Status {
             maestros: vec![maestro("a:1", None), maestro("b:1", None), maestro("c:1", None)],
@@ -305,7 +305,7 @@ mod tests {
         };
         let follower = Status {
             maestros: vec![maestro("a:1", None), maestro("b:1", Some("it is just starting"))],
-            configuration: Configuration { trouble: Some("held back".into()), ..Configuration::default() },
+            configuration: Configuration { problem: Some("held back".into()), ..Configuration::default() },
             samplers: Samplers {
                 up: names(&["node-1", "node-2"]),
                 down: vec![down("refused", &["node-3"])],
@@ -325,12 +325,12 @@ mod tests {
         let expected =
             [uncollected(reason, &["node-3-ep"]), uncollected(UncollectedReason::NotConnected, &["node-4-ep"])];
         assert_eq!(joined.groups[0].uncollected, expected);
-        let matters = &joined.assessment.matters;
-        let condition = matters.iter().find(|condition| condition.code == ProducersNotCollected::CODE).unwrap();
+        let conditions = &joined.assessment.conditions;
+        let condition = conditions.iter().find(|condition| condition.code == ProducersNotCollected::CODE).unwrap();
         assert_eq!(condition.names, names(&["node-4"]), "the operator knows daemons");
         assert_eq!(joined.maestros[1].suspended.as_deref(), Some("it is just starting"));
         assert_eq!(joined.maestros[2].silent.as_deref(), Some("no answer"));
-        assert_eq!(joined.configuration.trouble.as_deref(), Some("held back"));
+        assert_eq!(joined.configuration.problem.as_deref(), Some("held back"));
         // The result is the same on every instance.
         let other = follower.join(vec![PeerStatus { maestro: "a:1".into(), status: Ok(leader) }], &cluster);
         assert_eq!((other.groups, other.samplers), (joined.groups, joined.samplers));
@@ -349,7 +349,7 @@ mod tests {
             samplers: Samplers { down: vec![down("crash loop", &["node-3"])], ..Samplers::default() },
             ..Status::default()
         };
-        let conditions = status.join(Vec::new(), &cluster).assessment.matters;
+        let conditions = status.join(Vec::new(), &cluster).assessment.conditions;
         assert_eq!(conditions.iter().map(|condition| &condition.code).collect::<Vec<_>>(), [&SamplerDown::CODE]);
     }
 
@@ -365,7 +365,7 @@ mod tests {
         assert_eq!(group.uncollected[0].why, UncollectedReason::Unknown);
         assert!(!joined.is_complete());
         assert_eq!(joined.assessment.sentence, "It is unknown whether all producers are collected");
-        assert_eq!(joined.assessment.matters[1].id(), ConditionId::new(InstanceUnreachable::CODE, "b:1"));
+        assert_eq!(joined.assessment.conditions[1].id(), ConditionId::new(InstanceUnreachable::CODE, "b:1"));
     }
 
     #[test]

@@ -65,8 +65,8 @@ pub struct Status {
     #[serde(default, with = "serde_hostlist")]
     pub awaiting_restart: NameSet,
     /// The samplers that operators have drained. They also appear in `samplers`, but raise no alerts.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub out_of_service: Vec<Exempted>,
+    #[serde(rename = "out_of_service", default, skip_serializing_if = "Vec::is_empty")]
+    pub drained: Vec<Exempted>,
     /// The paused daemons, to which maestro sends no changes; `*` stands for all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paused: Vec<Exempted>,
@@ -135,8 +135,9 @@ pub struct Configuration {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_removed_percent: Option<u8>,
     /// Why a newer configuration is not active, or why the active one may be out of date.
-    pub trouble: Option<String>,
-    /// The condition that `trouble` describes. Releases without codes do not send it.
+    #[serde(rename = "trouble")]
+    pub problem: Option<String>,
+    /// The condition that `problem` describes. Releases without codes do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
     /// Whether there is a newer configuration that is invalid or held back.
@@ -286,7 +287,7 @@ impl Status {
             // Either maestro started while etcd was unreachable, or the configuration has no aggregators.
             None if self.groups.is_empty() && !self.is_spare => Verdict::Warning,
             None => Verdict::Ok,
-            Some(Severity::Alarm) => Verdict::Critical,
+            Some(Severity::Critical) => Verdict::Critical,
             Some(_) => Verdict::Warning,
         }
     }

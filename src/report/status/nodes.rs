@@ -23,11 +23,11 @@ pub struct Node {
     /// When the daemon entered its current `state`, in milliseconds since the epoch.
     pub since_ms: Option<u64>,
     /// The severity of the node as a whole. Earlier releases do not send it.
-    #[serde(default)]
-    pub tone: Severity,
+    #[serde(rename = "tone", default)]
+    pub severity: Severity,
     /// The drain, if an operator has drained the sampler.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub out_of_service: Option<Exemption>,
+    #[serde(rename = "out_of_service", default, skip_serializing_if = "Option::is_none")]
+    pub drained: Option<Exemption>,
     /// The pause, if an operator has paused this daemon or all daemons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Exemption>,
@@ -63,8 +63,8 @@ pub(crate) struct NodeFilter {
 
 impl NodeFilter {
     pub(crate) fn has(self, node: &Node) -> bool {
-        let is_selected = match node.tone {
-            Severity::Alarm => self.down,
+        let is_selected = match node.severity {
+            Severity::Critical => self.down,
             Severity::Warning => self.late,
             Severity::Drained => self.drained,
             _ => false,
@@ -76,7 +76,8 @@ impl NodeFilter {
 /// A run of consecutive nodes with the same severity, such as a rack without power.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct NodeRun {
-    pub tone: Severity,
+    #[serde(rename = "tone")]
+    pub severity: Severity,
     #[serde(with = "serde_hostlist")]
     pub nodes: NameSet,
 }
@@ -86,8 +87,8 @@ impl Node {
     /// alerts.
     pub(crate) fn assess(&self) -> Severity {
         match &self.state {
-            _ if self.out_of_service.is_some() => Severity::Drained,
-            DaemonState::Down { .. } => Severity::Alarm,
+            _ if self.drained.is_some() => Severity::Drained,
+            DaemonState::Down { .. } => Severity::Critical,
             _ if !self.why.is_empty() => Severity::Warning,
             DaemonState::Unknown => Severity::Unknown,
             _ => Severity::Well,
@@ -97,9 +98,9 @@ impl Node {
 
 /// Groups consecutive nodes with the same severity.
 pub fn alike(nodes: &[Node]) -> Vec<NodeRun> {
-    let runs = nodes.chunk_by(|one, next| one.tone == next.tone);
+    let runs = nodes.chunk_by(|one, next| one.severity == next.severity);
     let names = |run: &[Node]| run.iter().map(|node| node.name.clone()).collect();
-    runs.map(|run| NodeRun { tone: run[0].tone, nodes: names(run) }).collect()
+    runs.map(|run| NodeRun { severity: run[0].severity, nodes: names(run) }).collect()
 }
 
 /// Describes a drain or a pause: `drained 3 h ago by anna, until 15:00 UTC, reason: DIMM`.
@@ -194,7 +195,7 @@ pub fn nodes(
             not_stored.extend(schemas.iter().map(ToString::to_string));
         }
         let own =
-            status.assessment.matters.iter().filter(|condition| condition.stops_data() && condition.concerns(name));
+            status.assessment.conditions.iter().filter(|condition| condition.stops_data() && condition.concerns(name));
         let downstream = aggregator.map(|aggregator| {
             on_the_way.entry(aggregator).or_insert_with(|| on_the_way_from(relations, status, aggregator))
         });
@@ -222,8 +223,8 @@ pub fn nodes(
             },
             state,
             since_ms,
-            tone: Severity::Unknown,
-            out_of_service: status.out_of_service(name).cloned(),
+            severity: Severity::Unknown,
+            drained: status.drained(name).cloned(),
             paused: status.pause_of(name).cloned(),
             aggregator: missing.and_then(|missing| missing.aggregator.as_ref()).or(aggregator).cloned(),
             newest_age_s: age_s.or_else(|| Some(status.at_ms.saturating_sub(sampled_until_ms?) / 1_000)),
@@ -232,7 +233,7 @@ pub fn nodes(
             version: status.version_of(name).map(str::to_owned),
             awaits_restart: status.awaiting_restart.contains(name),
         };
-        Node { tone: node.assess(), ..node }
+        Node { severity: node.assess(), ..node }
     };
     Ok(daemons.into_iter().map(node).collect())
 }
@@ -293,19 +294,19 @@ mod tests {
 
     #[test]
     fn filters_combine_as_a_union() {
-        let tones = [Severity::Well, Severity::Alarm, Severity::Warning, Severity::Drained];
+        let severities = [Severity::Well, Severity::Critical, Severity::Warning, Severity::Drained];
         let selected = |only: NodeFilter| -> Vec<Severity> {
-            tones.into_iter().filter(|&tone| only.has(&Node { tone, ..Node::default() })).collect()
+            severities.into_iter().filter(|&severity| only.has(&Node { severity, ..Node::default() })).collect()
         };
-        assert_eq!(selected(NodeFilter::default()), tones);
+        assert_eq!(selected(NodeFilter::default()), severities);
         assert_eq!(selected(NodeFilter { drained: true, ..NodeFilter::default() }), [Severity::Drained]);
         assert_eq!(
             selected(NodeFilter { down: true, late: true, drained: false }),
-            [Severity::Alarm, Severity::Warning]
+            [Severity::Critical, Severity::Warning]
         );
         assert_eq!(
             selected(NodeFilter { down: true, late: false, drained: true }),
-            [Severity::Alarm, Severity::Drained]
+            [Severity::Critical, Severity::Drained]
         );
     }
 

@@ -142,7 +142,7 @@ mod tests {
 
         let absent =
             Refusal::new(&"s-1".into(), "plugin b".to_owned(), "config name=b".to_owned(), (Some(2), "no b"), 5);
-        assert!(absent.condition(false, 5).doing.contains("did not create the plugin instance"));
+        assert!(absent.condition(false, 5).advice.contains("did not create the plugin instance"));
     }
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
             refusal("agg", "producer s-1", "prdcr_add name=s-1", "Operation not permitted."),
             refusal("s-2", "plugin b", "config name=b", "Plugin 'b' configuration error."),
         ]);
-        let names_remedy = |one: &Refusal| one.condition(false, 5).doing.contains("User=root");
+        let names_remedy = |one: &Refusal| one.condition(false, 5).advice.contains("User=root");
         let summary: Vec<_> = together.iter().map(|one| (one.daemons.len(), names_remedy(one))).collect();
         assert_eq!(summary, [(2, true), (1, false)]);
     }
@@ -164,7 +164,7 @@ mod tests {
     fn withheld_command_has_no_error_code_and_is_not_called_rejected() {
         let withheld =
             Refusal::new(&"s-1".into(), "plugin b".into(), "term name=b".into(), (None, "it would crash"), 5);
-        assert_eq!(withheld.condition(false, 5).doing, "maestro withholds `term name=b`: it would crash.");
+        assert_eq!(withheld.condition(false, 5).advice, "maestro withholds `term name=b`: it would crash.");
         assert!(!withheld.condition(false, 5).what.contains("rejected"));
         assert!(!withheld.first_event().what.contains("rejected"));
     }

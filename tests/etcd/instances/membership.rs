@@ -106,8 +106,8 @@ async fn disconnected_member_steps_down_before_its_lease_expires() {
     .await;
     let unreachable = StoreError::Unreachable { members: proxy.endpoint(), cause: Cause::Message(String::new()) };
     match &*first.live.presence().borrow() {
-        Presence::Present { trouble: Some(trouble), .. } => {
-            assert!(trouble.starts_with(&unreachable.to_string()), "{trouble}");
+        Presence::Present { problem: Some(problem), .. } => {
+            assert!(problem.starts_with(&unreachable.to_string()), "{problem}");
         }
         presence => panic!("{presence:?}"),
     }

@@ -618,8 +618,9 @@ fn golden_wording_of_conditions() {
     for (condition, _) in examples() {
         let end =
             condition.phrase.as_ref().map_or(condition.resolution.clone(), |phrase| phrase.over(&condition.daemons()));
-        let Condition { code, tone, what, doing, is_harmless, .. } = &condition;
-        text += &format!("{code} ({tone:?}{})\n  {what}\n  {doing}\n", if *is_harmless { ", leaves OK" } else { "" });
+        let Condition { code, severity, what, advice, is_harmless, .. } = &condition;
+        text +=
+            &format!("{code} ({severity:?}{})\n  {what}\n  {advice}\n", if *is_harmless { ", leaves OK" } else { "" });
         if condition.is_warning() {
             text += &format!("  end: {end}\n");
         }

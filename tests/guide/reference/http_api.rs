@@ -160,7 +160,7 @@ fn notifications() -> Vec<Value> {
         if !names.is_empty() {
             let samplers = vec![(1, names.iter().map(|name| Name::from(*name)).collect())];
             let down = SamplerDown { samplers, reason: "refused".to_owned().into(), is_widespread: false, now_ms };
-            status.assessment.matters.push(Condition { group: Some("agg-[1-2]".into()), ..down.into() });
+            status.assessment.conditions.push(Condition { group: Some("agg-[1-2]".into()), ..down.into() });
         }
         for pending in state.poll(&Snapshot::of(&status), Duration::from_secs(1)) {
             let mut notification = json!(pending.notification);

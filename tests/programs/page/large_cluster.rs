@@ -19,7 +19,7 @@ const ROWS: &str = "#nodes tbody a";
 async fn with_large_cluster(check: impl AsyncFnOnce(&mut Browser)) {
     let mut status = cluster(NODES, AGGREGATORS);
     let since_ms = status.at_ms - 600_000;
-    status.out_of_service = (1..=100).map(|n: u64| exempted(&format!("sampler-{}", n * 50), since_ms + n)).collect();
+    status.drained = (1..=100).map(|n: u64| exempted(&format!("sampler-{}", n * 50), since_ms + n)).collect();
     status.paused = vec![exempted("sampler-22", since_ms)];
     status.samplers.up = names("sampler", (1..=NODES).filter(|n| !(9..=11).contains(n)));
     status.samplers.down = vec![samplers_down(names("sampler", 9..=11))];
@@ -81,10 +81,10 @@ async fn conditions_with_one_code_fold_into_a_line_that_expands() {
 #[ignore = "needs Chromium; `tests/run.sh --all` runs it"]
 async fn legend_counts_the_squares_and_a_square_selects_one_node() {
     with_large_cluster(async |page| {
-        for (tone, count) in [("well", 4_896), ("alarm", 3), ("warning", 1), ("drained", 100), ("unknown", 0)] {
-            assert_eq!(page.count(&format!(".squares [data-tone={tone}]")).await, count, "{tone}");
-            let shown = page.text(&format!(".legend [data-tone={tone}] b")).await;
-            assert_eq!(shown.replace(',', ""), count.to_string(), "{tone}");
+        for (severity, count) in [("well", 4_896), ("alarm", 3), ("warning", 1), ("drained", 100), ("unknown", 0)] {
+            assert_eq!(page.count(&format!(".squares [data-tone={severity}]")).await, count, "{severity}");
+            let shown = page.text(&format!(".legend [data-tone={severity}] b")).await;
+            assert_eq!(shown.replace(',', ""), count.to_string(), "{severity}");
         }
 
         page.click(".squares [data-name=sampler-10]").await;

@@ -116,11 +116,11 @@ async fn cluster_without_a_store_is_red() {
 async fn drain_is_shown_from_its_first_hand_over_to_its_end() {
     let (mut port, _free, mut page) = open().await;
     let mut status = cluster(8, 3);
-    for (left, tone) in [(2, "moving"), (0, "drained")] {
+    for (left, severity) in [(2, "moving"), (0, "drained")] {
         status.groups[0].aggregators[0].drained = Some(Drained { left, ..Drained::default() });
-        let names = format!("#matters [data-code=AGGREGATOR_DRAINED][data-tone={tone}] .names");
+        let names = format!("#matters [data-code=AGGREGATOR_DRAINED][data-tone={severity}] .names");
         port.serve_while(|| overview_of(status.clone()), page.until(&names, "agg-1")).await;
-        assert_eq!(page.text(&format!("#levels [data-tone={tone}] b")).await, "agg-1");
+        assert_eq!(page.text(&format!("#levels [data-tone={severity}] b")).await, "agg-1");
     }
     port.serve_while(|| overview_of(status.clone()), page.until("h1", "All 8 producers are collected")).await;
 }

@@ -21,7 +21,7 @@ struct Expected {
 }
 
 const CONDITIONS: [Expected; 3] = [
-    Expected { code: "SAMPLER_DOWN", severity: Severity::Alarm, affects_result: true, daemons: "sampler-[3-4]" },
+    Expected { code: "SAMPLER_DOWN", severity: Severity::Critical, affects_result: true, daemons: "sampler-[3-4]" },
     Expected { code: "AGGREGATOR_DOWN", severity: Severity::Warning, affects_result: false, daemons: "agg-2" },
     Expected { code: "SAMPLER_DRAINED", severity: Severity::Drained, affects_result: false, daemons: "sampler-8" },
 ];
@@ -29,7 +29,7 @@ const CONDITIONS: [Expected; 3] = [
 /// Returns the word for a severity in the text, in the metrics and in the alerts.
 fn words(severity: Severity) -> (&'static str, &'static str, Option<&'static str>) {
     match severity {
-        Severity::Alarm => ("CRITICAL: ", "critical", Some("page")),
+        Severity::Critical => ("CRITICAL: ", "critical", Some("page")),
         Severity::Warning => ("WARNING: ", "warning", Some("ticket")),
         _ => ("", "info", None),
     }
@@ -44,7 +44,7 @@ async fn all_views_agree_on_severities_and_names() {
     assert_eq!(ctrl(&["drain", "sampler-8"]).code, Some(0));
     site.sim_command("kill", &["sampler-3", "sampler-4", "agg-2"]);
     let is_settled = |status: &Status| {
-        let found = status.assessment.matters.iter().map(|condition| (condition.code.as_str(), condition.tone));
+        let found = status.assessment.conditions.iter().map(|condition| (condition.code.as_str(), condition.severity));
         found.eq(CONDITIONS.iter().map(|expected| (expected.code, expected.severity)))
     };
     maestro.until("the samplers have been down for long enough", is_settled).await;
@@ -65,7 +65,7 @@ async fn all_views_agree_on_severities_and_names() {
     {
         let (prefix, label, _) = words(*severity);
         let is_marked = *severity == Severity::Warning && !affects_result;
-        assert_eq!((summary.code.as_str(), summary.tone, &*summary.names.folded()), (*code, *severity, *daemons));
+        assert_eq!((summary.code.as_str(), summary.severity, &*summary.names.folded()), (*code, *severity, *daemons));
 
         let mut lines = text.stdout.lines().skip_while(|line| !line.ends_with(&format!("[{code}]")));
         let (heading, details) = (lines.next().unwrap(), lines.next().unwrap());

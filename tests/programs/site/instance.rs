@@ -90,7 +90,7 @@ impl Maestro {
     pub(crate) async fn until_healthy(&mut self) -> Status {
         let is_healthy = |status: &Status| {
             let is_settled = status.groups.iter().all(|group| group.is_placed && group.moving.is_empty());
-            is_settled && status.verdict(0) == Verdict::Ok && status.configuration.trouble.is_none()
+            is_settled && status.verdict(0) == Verdict::Ok && status.configuration.problem.is_none()
         };
         self.until("all is well", is_healthy).await
     }
@@ -155,5 +155,5 @@ impl Maestro {
 
 /// Returns the most severe current condition with this code.
 pub(crate) fn condition<'s>(status: &'s Status, code: &str) -> Option<&'s Condition> {
-    status.assessment.matters.iter().find(|condition| condition.code.as_str() == code)
+    status.assessment.conditions.iter().find(|condition| condition.code.as_str() == code)
 }

@@ -195,7 +195,7 @@ fn missing_service_is_named_once_and_no_restart_is_advised() {
         world.start_maestro();
         world.run_for(40 * SECOND_US);
         let status = world.joined_status();
-        let lines: Vec<String> = status.assessment.matters.iter().map(|condition| condition.line()).collect();
+        let lines: Vec<String> = status.assessment.conditions.iter().map(|condition| condition.line()).collect();
         assert_eq!(status.assessment.sentence, "It is unknown whether all producers are collected");
         assert_eq!(status.verdict(0), Verdict::Warning);
         assert_eq!(lines.iter().filter(|line| line.contains(cause)).count(), 1, "{lines:#?}");

@@ -30,7 +30,7 @@ fn conditions(world: &mut World) -> String {
     world
         .conditions_beside_bystanders()
         .iter()
-        .map(|each| format!("{} {} {}\n", each.code, each.what, each.doing))
+        .map(|each| format!("{} {} {}\n", each.code, each.what, each.advice))
         .collect::<Vec<_>>()
         .concat()
 }

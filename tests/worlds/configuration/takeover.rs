@@ -193,7 +193,7 @@ fn follow_advice(world: &mut World, code: &str, daemon: &str, object: &str) {
     let condition = world.status().findings.into_iter().find(|found| found.code.as_str() == code).unwrap();
     world.history.excuse_findings(&condition.code);
     assert!(condition.what.contains(object), "{}", condition.what);
-    for quoted in condition.doing.split('`').filter(|text| text.contains("name=")) {
+    for quoted in condition.advice.split('`').filter(|text| text.contains("name=")) {
         let line = quoted.replace("NAME", object);
         world.meddle(&name(daemon), &Command::from_words(line.split(' ')).unwrap());
     }

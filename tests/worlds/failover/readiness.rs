@@ -130,8 +130,8 @@ fn producers_wait_for_an_aggregator_that_is_not_paused() {
     assert_eq!(scenario.forecast().uncollected.len(), orphans);
     let status = world.joined_status();
     assert_eq!(status.verdict(0), Verdict::Critical);
-    let worst = &status.assessment.matters[0];
-    assert!(worst.doing.contains("maestro_ctrl resume agg-1"), "{worst:#?}");
+    let worst = &status.assessment.conditions[0];
+    assert!(worst.advice.contains("maestro_ctrl resume agg-1"), "{worst:#?}");
 
     world.restart(&returning);
     world.run_for(3 * SECOND_US);
@@ -200,8 +200,8 @@ fn drain_waits_while_a_downstream_aggregator_is_paused() {
     world.run_for(90 * SECOND_US);
     assert_eq!(world.sets_on(&drained), own);
     world.assert_collected_once("agg-[1-3]");
-    let conditions = world.joined_status().assessment.matters;
-    assert!(conditions.iter().any(|one| one.doing.contains("maestro_ctrl resume top")), "{conditions:#?}");
+    let conditions = world.joined_status().assessment.conditions;
+    assert!(conditions.iter().any(|one| one.advice.contains("maestro_ctrl resume top")), "{conditions:#?}");
     world.end_pauses();
     world.run_for(15 * SECOND_US);
     assert_eq!(world.sets_on(&drained).len(), 0);

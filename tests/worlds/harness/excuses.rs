@@ -148,11 +148,11 @@ impl<'a> RouteFaults<'a> {
 
     /// Returns the periods in which each aggregator of a group has failed, or has yet to be repaired.
     fn without_survivor(&self, group: &[Name]) -> Vec<Range<u64>> {
-        let out_of_service = |aggregator: &Name| -> Vec<Range<u64>> {
+        let drained = |aggregator: &Name| -> Vec<Range<u64>> {
             let own = self.aggregator_failures().filter(|(daemon, _)| *daemon == aggregator);
             own.map(|(_, failure)| self.until_reconfigured(self.effect(failure))).collect()
         };
-        let common = group.iter().map(out_of_service).reduce(|some, others| {
+        let common = group.iter().map(drained).reduce(|some, others| {
             let pairs = some.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
             pairs.map(|(one, other)| one.start.max(other.start)..one.end.min(other.end)).collect()
         });

@@ -225,19 +225,24 @@ impl World {
 
     /// Returns the conditions of [`World::joined_status`], without those that concern only broken bystanders.
     pub(crate) fn conditions_beside_bystanders(&mut self) -> Vec<Condition> {
-        self.joined_status().assessment.matters.into_iter().filter(|condition| !is_own_condition(condition)).collect()
+        self.joined_status()
+            .assessment
+            .conditions
+            .into_iter()
+            .filter(|condition| !is_own_condition(condition))
+            .collect()
     }
 
     /// Returns the verdict and the summary of [`World::joined_status`], as they would be without broken bystanders.
     pub(crate) fn verdict(&mut self) -> (Verdict, String) {
         let status = self.joined_status();
         let (own, mut others): (Vec<_>, Vec<_>) =
-            status.assessment.matters.iter().partition(|each| is_own_condition(each));
+            status.assessment.conditions.iter().partition(|each| is_own_condition(each));
         if own.is_empty() {
             return (status.verdict(0), status.assessment.sentence);
         }
         others.retain(|condition| !condition.is_harmless);
-        let verdict = if others.iter().any(|condition| condition.tone == Severity::Alarm) {
+        let verdict = if others.iter().any(|condition| condition.severity == Severity::Critical) {
             Verdict::Critical
         } else if others.is_empty() {
             Verdict::Ok

@@ -226,10 +226,10 @@ impl History {
     }
 
     pub(crate) fn record_fault_end(&mut self, at_us: u64, daemon: Option<&Name>, category: FaultCategory) {
-        let is_matching = |trouble: &&mut FaultPeriod| {
-            trouble.daemon.as_ref() == daemon && trouble.category == category && trouble.until_us.is_none()
+        let is_matching = |problem: &&mut FaultPeriod| {
+            problem.daemon.as_ref() == daemon && problem.category == category && problem.until_us.is_none()
         };
-        self.fault_periods.iter_mut().filter(is_matching).for_each(|trouble| trouble.until_us = Some(at_us));
+        self.fault_periods.iter_mut().filter(is_matching).for_each(|problem| problem.until_us = Some(at_us));
     }
 
     /// Records a momentary fault.

@@ -43,7 +43,7 @@ fn with_long_names() -> String {
 }
 
 fn conditions(world: &mut World) -> Vec<String> {
-    world.joined_status().assessment.matters.iter().map(Condition::line).collect()
+    world.joined_status().assessment.conditions.iter().map(Condition::line).collect()
 }
 
 /// Runs with one instance and with three, and returns the conditions and the sets on each aggregator, which must agree.
@@ -101,7 +101,7 @@ fn sampler_whose_sets_cannot_be_shared_is_not_verified_and_moves_without_loss() 
     (1..=3).filter(|instance| *instance != leader).for_each(|instance| world.start_instance(instance));
     world.run_for(3 * SHAPE.interval_us - SECOND_US / 10);
     let status = world.joined_status();
-    let unverified = status.assessment.matters.iter().filter(|each| each.code == NotVerified::CODE);
+    let unverified = status.assessment.conditions.iter().filter(|each| each.code == NotVerified::CODE);
     assert_eq!(unverified.map(|each| each.daemons().folded()).collect::<Vec<_>>(), [format!("node-{heavy}")]);
     assert_eq!(world.owners(), owners);
 

@@ -100,8 +100,8 @@ impl Run {
             daemons: each.daemons().folded(),
             lost_sets: each.lost,
         };
-        let conditions: BTreeSet<Summary> = status.assessment.matters.iter().map(summarize).collect();
-        assert_eq!(conditions.len(), status.assessment.matters.len(), "a condition is listed twice");
+        let conditions: BTreeSet<Summary> = status.assessment.conditions.iter().map(summarize).collect();
+        assert_eq!(conditions.len(), status.assessment.conditions.len(), "a condition is listed twice");
         self.told.statuses.push((status.verdict(0), conditions));
     }
 }

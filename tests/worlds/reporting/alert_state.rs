@@ -165,7 +165,7 @@ fn undrained_advertiser_that_is_off_is_reported_by_its_name_after_a_restart() {
     world.run_for(20 * SECOND_US);
     restart_maestro(&mut world);
     let status = world.joined_status();
-    let problems = status.assessment.matters.iter().filter(|condition| condition.is_warning());
+    let problems = status.assessment.conditions.iter().filter(|condition| condition.is_warning());
     let problems: Vec<_> = problems.map(|problem| (problem.code.clone(), problem.daemons().folded())).collect();
     assert_eq!(problems, [(SamplerDown::CODE, "sampler-5".to_owned())]);
 }

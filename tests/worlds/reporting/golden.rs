@@ -393,13 +393,13 @@ fn statuses() {
     };
     let with = |maestros: Vec<Maestro>| Status { maestros, ..status.clone() };
     let mut from_older_release = status.clone();
-    from_older_release.configuration.trouble = Some("the new configuration removes 3 of 4 samplers".to_owned());
+    from_older_release.configuration.problem = Some("the new configuration removes 3 of 4 samplers".to_owned());
     let mut held_back = status.clone();
     let smaller = self::cluster(&[("node-[1-4]", "node-[1-2]"), ("h-[1-4]", "h-[1-2]")]);
     let origin = ConfigOrigin::File("orion.yaml".into());
     let condition =
         Condition::from(ConfigHeldBack { origin, removal: Removal::between(&cluster, &smaller), pid: 4711 });
-    held_back.configuration.trouble = Some(condition.what.clone());
+    held_back.configuration.problem = Some(condition.what.clone());
     held_back.configuration.condition = Some(condition);
     let silent = vec![PeerStatus { maestro: name("adm-2"), status: Err("no answer".to_owned()) }];
     let unconfigured =
@@ -427,7 +427,7 @@ fn statuses() {
             why,
             cause: String::new(),
             cause_key: String::new(),
-            is_out_of_service: false,
+            is_drained: false,
             is_first: false,
             aggregator: Some(name("agg-1")),
             since_ms: status.at_ms - since_s * 1_000,

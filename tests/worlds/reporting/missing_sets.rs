@@ -132,13 +132,14 @@ fn level_is_not_blamed_for_the_time_in_which_the_level_before_it_had_no_sets() {
     world.run_for(20 * SECOND_US);
     nodes.for_each(|node| world.accept(&node));
 
-    let mut tones = Vec::new();
+    let mut severities = Vec::new();
     for _ in 0..300 {
         world.run_for(100 * MS_US);
-        let conditions = world.joined_status().assessment.matters.into_iter();
-        tones.extend(conditions.filter(|condition| condition.group == Some(name("top"))).map(|each| each.tone));
+        let conditions = world.joined_status().assessment.conditions.into_iter();
+        severities
+            .extend(conditions.filter(|condition| condition.group == Some(name("top"))).map(|each| each.severity));
     }
-    assert!(!tones.is_empty() && !tones.contains(&Severity::Alarm), "{tones:?}");
+    assert!(!severities.is_empty() && !severities.contains(&Severity::Critical), "{severities:?}");
     world.assert_converges();
 }
 

@@ -19,15 +19,15 @@ fn views(world: &mut World, node: &str) -> (Verdict, String, Severity) {
     let status = world.joined_status();
     let (cluster, relations) = (&world.topology, Relations::of(&world.topology));
     let text = format_daemon_details(&status::daemon_details(cluster, &relations, &status, node).unwrap(), &status);
-    let tone = status::nodes(cluster, &relations, &status, Some(node)).unwrap()[0].tone;
-    (status.verdict(0), text.lines().next().unwrap().to_owned(), tone)
+    let severity = status::nodes(cluster, &relations, &status, Some(node)).unwrap()[0].severity;
+    (status.verdict(0), text.lines().next().unwrap().to_owned(), severity)
 }
 
 fn assert_missing_in_all_views(world: &mut World, node: &str) {
-    let (verdict, line, tone) = views(world, node);
-    assert_eq!((verdict, tone), (Verdict::Critical, Severity::Warning), "{line}");
+    let (verdict, line, severity) = views(world, node);
+    assert_eq!((verdict, severity), (Verdict::Critical, Severity::Warning), "{line}");
     assert!(line.starts_with("CRITICAL"), "{line}");
-    let conditions = world.joined_status().assessment.matters;
+    let conditions = world.joined_status().assessment.conditions;
     assert!(conditions.iter().any(|condition| condition.daemons().contains(&name(node))), "{conditions:?}");
 }
 

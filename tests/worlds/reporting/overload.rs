@@ -30,7 +30,7 @@ fn late_reports_are_not_taken_for_wrong_clocks_and_delay_no_failover() {
     world.kill(&name("agg-2"));
     world.run_for(3 * SECOND_US);
 
-    assert!(world.joined_status().assessment.matters.iter().any(|condition| condition.code == AggregatorDown::CODE));
+    assert!(world.joined_status().assessment.conditions.iter().any(|condition| condition.code == AggregatorDown::CODE));
     world.assert_spread("agg-[1-3]", &[6; 2]);
 }
 

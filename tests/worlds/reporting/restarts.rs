@@ -85,9 +85,9 @@ fn failed_listener_is_listed_until_a_restart() {
         world.start_maestro();
         world.run_for(20 * SECOND_US);
         assert_eq!(awaiting_restart(&mut world), "node-1");
-        let conditions = world.joined_status().assessment.matters;
+        let conditions = world.joined_status().assessment.conditions;
         let rejection = conditions.iter().find(|condition| condition.code == CommandRejected::CODE).unwrap();
-        assert!(rejection.doing.ends_with("then restart the ldmsd."), "{conditions:?}");
+        assert!(rejection.advice.ends_with("then restart the ldmsd."), "{conditions:?}");
     }
     reboot(&mut world, "node-1");
     world.set_conditions(&name("node-1"), Conditions::default());

@@ -33,7 +33,7 @@ fn nodes_whose_updaters_have_stopped_are_late_and_their_loss_is_counted() {
         }
         world.run_for(50 * SECOND_US);
         assert_eq!(world.verdict().0, Verdict::Critical, "{:?}", world.status().groups[0].uncollected);
-        assert!(rows(&world).values().all(|row| row.tone == Severity::Warning), "{:?}", rows(&world));
+        assert!(rows(&world).values().all(|row| row.severity == Severity::Warning), "{:?}", rows(&world));
         world.end_pauses();
         world.run_for(30 * SECOND_US);
         let (lost, _) = world.count_missing(begin_us - 2 * SECOND_US);

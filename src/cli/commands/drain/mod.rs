@@ -127,7 +127,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     if let Some(risk) =
         status.as_ref().and_then(|status| costs::set_group_at_risk(&target.cluster, &aggregators, status))
     {
-        bail!("{}. {} Nothing was drained. To drain anyway, add --force", risk.what, risk.doing);
+        bail!("{}. {} Nothing was drained. To drain anyway, add --force", risk.what, risk.advice);
     }
     let mut readiness = status.as_ref().map(readiness_by_name).unwrap_or_default();
     if is_guarded {

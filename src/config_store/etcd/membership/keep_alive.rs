@@ -150,7 +150,7 @@ impl KeepAlive {
         let mut newest = (0, Vec::new());
         let mut newest_received_at = LeaseInstant::now();
         let mut valid_until = LeaseInstant::now();
-        let mut trouble = None;
+        let mut problem = None;
         loop {
             let result = tokio::select! {
                 () = sleep_until(next), if heartbeats.len() < MAX_IN_FLIGHT => {
@@ -166,7 +166,7 @@ impl KeepAlive {
             };
             match result {
                 Ok(Heartbeat::Alive { since_revision, live, at_revision, sent_at }) => {
-                    trouble = None;
+                    problem = None;
                     let live_lease = Some(LiveLease { lease, since_revision });
                     self.live_lease.send_if_modified(|known| std::mem::replace(known, live_lease) != live_lease);
                     // Responses may arrive out of order. Only those of overlapping requests are ordered by revision,
@@ -177,22 +177,22 @@ impl KeepAlive {
                     }
                     valid_until = valid_until.max(sent_at + (self.lease - self.lease / SAFETY_MARGIN_DIVISOR));
                     let live = newest.1.clone();
-                    self.presence.send_replace(Presence::Present { since_revision, valid_until, live, trouble: None });
+                    self.presence.send_replace(Presence::Present { since_revision, valid_until, live, problem: None });
                 }
                 // An expired lease never becomes valid again, so the responses still in flight do not matter.
                 Ok(Heartbeat::Dead) => {
                     self.granted_lease_id = None;
                     let expired = || format!("the etcd lease of instance {} has expired", self.own.me);
-                    return Absence::Unknown(trouble.unwrap_or_else(expired));
+                    return Absence::Unknown(problem.unwrap_or_else(expired));
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot renew the etcd lease of this instance");
                     let reason = error.message_with_reload_hint();
                     self.presence.send_if_modified(|presence| match presence {
-                        Presence::Present { trouble, .. } => trouble.replace(reason.clone()).as_ref() != Some(&reason),
+                        Presence::Present { problem, .. } => problem.replace(reason.clone()).as_ref() != Some(&reason),
                         Presence::Absent(_) => false,
                     });
-                    trouble = Some(reason);
+                    problem = Some(reason);
                 }
             }
         }

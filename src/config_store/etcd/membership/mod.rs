@@ -56,7 +56,7 @@ pub enum Presence {
         /// The live maestro instances, including this one.
         live: Vec<LiveMember>,
         /// The error of the last heartbeat, or `None` if it succeeded.
-        trouble: Option<String>,
+        problem: Option<String>,
     },
 }
 

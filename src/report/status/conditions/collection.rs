@@ -37,8 +37,8 @@ pub(super) fn uncollected(group: &Group, status: &Status) -> Vec<Condition> {
         if entry.is_first {
             starting.extend(entry.producers.iter().cloned());
         } else {
-            let (tone, _) = severity(impact(entry, group, now_ms), age(entry.since_ms, now_ms));
-            by_obstacle.entry((obstacle(entry, group, status), tone)).or_default().push(entry);
+            let (severity, _) = severity(impact(entry, group, now_ms), age(entry.since_ms, now_ms));
+            by_obstacle.entry((obstacle(entry, group, status), severity)).or_default().push(entry);
         }
     }
     let mut conditions = Vec::new();

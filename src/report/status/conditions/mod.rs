@@ -48,10 +48,10 @@ fn follows_from_denial(finding: &Condition, status: &Status) -> bool {
 
 /// Orders by severity, with harmless warnings after the other warnings, and critical conditions by their extent.
 fn severity_sort_key(condition: &Condition) -> (Severity, Reverse<usize>) {
-    match condition.tone {
-        Severity::Alarm => (Severity::Alarm, Reverse(condition.names.len().max(condition.lost.unwrap_or(0)))),
+    match condition.severity {
+        Severity::Critical => (Severity::Critical, Reverse(condition.names.len().max(condition.lost.unwrap_or(0)))),
         Severity::Warning if condition.is_harmless => (Severity::Moving, Reverse(0)),
-        tone => (tone, Reverse(0)),
+        severity => (severity, Reverse(0)),
     }
 }
 
@@ -60,7 +60,7 @@ pub(super) fn worst(status: &Status, tolerates_missing_producers: bool) -> Optio
     let missing = [SamplerDown::CODE, ProducersNotCollected::CODE, CollectionUnknown::CODE, WaitingForSamples::CODE];
     let is_tolerated = |condition: &Condition| tolerates_missing_producers && missing.contains(&condition.code);
     let all = conditions(status);
-    all.iter().filter(|condition| !condition.is_harmless && !is_tolerated(condition)).map(|one| one.tone).min()
+    all.iter().filter(|condition| !condition.is_harmless && !is_tolerated(condition)).map(|one| one.severity).min()
 }
 
 /// Returns the condition for a rejected command.

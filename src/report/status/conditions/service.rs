@@ -40,16 +40,16 @@ pub(super) fn instances(status: &Status) -> Vec<Condition> {
 }
 
 pub(super) fn configuration(status: &Status) -> Option<Condition> {
-    let Configuration { trouble, condition, daemons, .. } = &status.configuration;
+    let Configuration { problem, condition, daemons, .. } = &status.configuration;
     if condition.is_some() {
         return condition.clone();
     }
-    match trouble {
+    match problem {
         // An instance without a configuration is suspended for the same reason.
-        Some(_) if status.maestros.iter().any(|maestro| maestro.suspended == *trouble) => None,
+        Some(_) if status.maestros.iter().any(|maestro| maestro.suspended == *problem) => None,
         // Releases without codes send only the text.
-        Some(trouble) => {
-            Some(without_codes::source_condition(Condition { what: trouble.clone(), ..Condition::default() }))
+        Some(problem) => {
+            Some(without_codes::source_condition(Condition { what: problem.clone(), ..Condition::default() }))
         }
         None if *daemons == 0 => Some(ConfigMissing { selector: String::new() }.into()),
         None => None,

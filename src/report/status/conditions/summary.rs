@@ -11,7 +11,8 @@ use crate::util::{NameSet, serde_hostlist};
 pub struct CodeSummary {
     pub code: Code,
     /// The highest severity.
-    pub tone: Severity,
+    #[serde(rename = "tone")]
+    pub severity: Severity,
     /// The number of conditions.
     pub count: usize,
     /// One line for all of them, without a final period.
@@ -35,10 +36,10 @@ pub(in crate::report::status) fn summarize(conditions: &[Condition]) -> Vec<Code
 
 fn summary(first: &Condition, others: &[&Condition]) -> CodeSummary {
     let mut names = first.daemons();
-    let mut tone = first.tone;
+    let mut severity = first.severity;
     for other in others {
         names.append(&mut other.daemons());
-        tone = tone.min(other.tone);
+        severity = severity.min(other.severity);
     }
     let is_alike = |other: &&Condition| {
         other.phrase.as_ref().zip(first.phrase.as_ref()).is_some_and(|(one, other)| one.begun == other.begun)
@@ -48,5 +49,5 @@ fn summary(first: &Condition, others: &[&Condition]) -> CodeSummary {
         Some(phrase) if others.iter().all(is_alike) => phrase.describe_start_without_group(names.len()),
         _ => format!("{}, and {}", first.what, pluralize(others.len(), "similar condition")),
     };
-    CodeSummary { code: first.code.clone(), tone, count: others.len() + 1, what, names }
+    CodeSummary { code: first.code.clone(), severity, count: others.len() + 1, what, names }
 }

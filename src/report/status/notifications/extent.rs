@@ -30,13 +30,15 @@ impl Extent {
         if notification.event == Transition::Ends {
             return;
         }
-        let Notification { what, doing, code, tone, .. } = notification;
+        let Notification { what, advice, code, severity, .. } = notification;
         let nodes = pluralize(self.nodes, "node");
-        if let Some(effect) = self.without_stores.filter(|_| *code == AggregatorDown::CODE && *tone == Severity::Alarm)
+        if let Some(effect) =
+            self.without_stores.filter(|_| *code == AggregatorDown::CODE && *severity == Severity::Critical)
         {
             *what = format!("{what}, and {effect} for {nodes}");
         } else if self.missing > 0 {
-            *doing = format!("{doing} In the whole cluster, data from {} of {nodes} is late or missing.", self.missing);
+            *advice =
+                format!("{advice} In the whole cluster, data from {} of {nodes} is late or missing.", self.missing);
         }
     }
 }

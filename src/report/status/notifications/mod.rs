@@ -59,16 +59,16 @@ impl NotificationState {
         let current = self.update(snapshot);
         let mut due = Vec::new();
         for (key, problem) in &self.problems {
-            if let Some(tone) = problem.due(&current[key], delay_ms, now_ms) {
-                due.push((tone, key));
+            if let Some(severity) = problem.due(&current[key], delay_ms, now_ms) {
+                due.push((severity, key));
             }
         }
         due.sort();
         let spent = self.refilled_at_ms.saturating_sub(now_ms).div_ceil(REFILL_INTERVAL_MS);
         let mut pending = Vec::new();
-        for (tone, key) in due {
+        for (severity, key) in due {
             // A delayed warning loses nothing: the next notification names all daemons that were left out.
-            if tone != Severity::Alarm && spent + pending.len() as u64 >= WARNING_BURST_SIZE {
+            if severity != Severity::Critical && spent + pending.len() as u64 >= WARNING_BURST_SIZE {
                 break;
             }
             let mut delivered = self.problems[key].clone();

@@ -10,9 +10,11 @@ pub struct Notification {
     pub event: Transition,
     pub code: Code,
     /// `alarm` or `warning`. For `ends`, the severity that the problem had.
-    pub tone: Severity,
+    #[serde(rename = "tone")]
+    pub severity: Severity,
     pub what: String,
-    pub doing: String,
+    #[serde(rename = "doing")]
+    pub advice: String,
     /// When the problem began for the newly affected daemons or, if there are none, when it began at all.
     pub since: Option<String>,
     /// The hostlist of the daemons that the notification is about. Empty if `what` names the only one.

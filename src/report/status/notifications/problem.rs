@@ -36,7 +36,8 @@ pub(super) struct Problem {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_replaced: bool,
     /// The severity in the last notification.
-    tone: Severity,
+    #[serde(rename = "tone")]
+    severity: Severity,
     #[serde(rename = "called_ms")]
     notified_ms: u64,
     /// When the problem began, until it ends. Earlier releases did not store it.
@@ -189,21 +190,21 @@ impl Problem {
 
     /// Returns the severity of the notification that is due now, if one is due.
     pub(super) fn due(&self, conditions: &[&Condition], delay_ms: u64, now_ms: u64) -> Option<Severity> {
-        let tone = self.current_tone(conditions);
+        let severity = self.current_severity(conditions);
         let has_lasted = |since_ms: u64| now_ms >= since_ms.saturating_add(delay_ms);
         let has_changed = |case: &ProblemState| {
             (case.is_new() && has_lasted(case.began_ms().max(case.resumed_ms)))
                 || case.is_resolved(delay_ms, now_ms)
-                || (case.is_notified && case.is_ongoing() && (tone < self.tone || self.is_replaced))
+                || (case.is_notified && case.is_ongoing() && (severity < self.severity || self.is_replaced))
         };
-        let may_send = now_ms >= self.retry_at_ms && (has_lasted(self.notified_ms) || tone == Severity::Alarm);
-        (may_send && self.cases.values().any(has_changed)).then_some(tone.min(self.tone))
+        let may_send = now_ms >= self.retry_at_ms && (has_lasted(self.notified_ms) || severity == Severity::Critical);
+        (may_send && self.cases.values().any(has_changed)).then_some(severity.min(self.severity))
     }
 
-    fn current_tone(&self, conditions: &[&Condition]) -> Severity {
+    fn current_severity(&self, conditions: &[&Condition]) -> Severity {
         match conditions.first() {
-            Some(worst) if self.cases.values().any(ProblemState::is_ongoing) => worst.tone,
-            _ => self.tone,
+            Some(worst) if self.cases.values().any(ProblemState::is_ongoing) => worst.severity,
+            _ => self.severity,
         }
     }
 
@@ -232,7 +233,7 @@ impl Problem {
             _ => self.earliest_start(changes.new.iter().chain(&changes.recovered).chain(&changes.unchanged)),
         };
         self.began_ms = if event == Transition::Ends { None } else { began_ms };
-        self.tone = self.current_tone(conditions);
+        self.severity = self.current_severity(conditions);
         self.notified_ms = now_ms;
         self.failures = 0;
         self.is_replaced = false;
@@ -243,7 +244,7 @@ impl Problem {
             }
         }
 
-        let doing = match event {
+        let advice = match event {
             Transition::Ends if changes.suspended.is_empty() => "No action is needed.".to_owned(),
             Transition::Ends => {
                 format!("Recovery is not confirmed for {} (drained or unavailable).", list(&changes.suspended))
@@ -255,9 +256,9 @@ impl Problem {
         Notification {
             event,
             code: self.code(),
-            tone: self.tone,
+            severity: self.severity,
             what: printable(&self.summary(event, &changes)).into_owned(),
-            doing: printable(&doing).into_owned(),
+            advice: printable(&advice).into_owned(),
             since: new_since_ms.or(began_ms).map(utc),
             names: names.folded(),
             count: names.len(),
@@ -330,13 +331,13 @@ fn advice(conditions: &[&Condition], daemons: &NameSet) -> String {
     for condition in conditions {
         let affected: NameSet = condition.daemons().intersection(daemons).cloned().collect();
         if !affected.is_empty() {
-            by_reason.push((affected, &condition.doing));
+            by_reason.push((affected, &condition.advice));
         }
     }
     match &by_reason[..] {
-        [] => conditions.first().map(|worst| worst.doing.clone()).unwrap_or_default(),
-        [(_, doing)] => (*doing).to_owned(),
-        all => all.iter().map(|(names, doing)| format!("{}: {doing}", list(names))).collect::<Vec<_>>().join(" "),
+        [] => conditions.first().map(|worst| worst.advice.clone()).unwrap_or_default(),
+        [(_, advice)] => (*advice).to_owned(),
+        all => all.iter().map(|(names, advice)| format!("{}: {advice}", list(names))).collect::<Vec<_>>().join(" "),
     }
 }
 

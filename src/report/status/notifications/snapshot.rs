@@ -45,11 +45,11 @@ impl<'s> Snapshot<'s> {
                 && ![ClusterPaused::CODE, NotificationFailed::CODE].contains(&condition.code)
                 && !without_codes::is_notifier_failure(condition)
         };
-        let conditions: Vec<&Condition> = status.assessment.matters.iter().filter(is_notified).collect();
+        let conditions: Vec<&Condition> = status.assessment.conditions.iter().filter(is_notified).collect();
         let plugin_faults = [PluginStopped::CODE, PluginHung::CODE, PluginBlocked::CODE, PluginNoSamples::CODE];
         let faults = conditions.iter().filter(|condition| plugin_faults.contains(&condition.code));
 
-        let mut drained: NameSet = status.out_of_service.iter().flat_map(|drain| &drain.daemons).cloned().collect();
+        let mut drained: NameSet = status.drained.iter().flat_map(|drain| &drain.daemons).cloned().collect();
         let mut not_up = status.samplers.unknown.clone();
         not_up.extend(status.samplers.down.iter().flat_map(|down| &down.daemons).cloned());
         let dead_instances = status.maestros.iter().filter(|instance| !instance.is_alive);

@@ -129,9 +129,9 @@ fn not_collected(list: &str) -> Condition {
 }
 
 /// Returns a problem that affects no particular daemon.
-fn unreachable(instance: &str, tone: Severity) -> Condition {
+fn unreachable(instance: &str, severity: Severity) -> Condition {
     let entry = InstanceUnreachable { instance: instance.into(), reason: "timeout".into(), has_leader: true };
-    Condition { tone, ..entry.into() }
+    Condition { severity, ..entry.into() }
 }
 
 #[test]
@@ -328,11 +328,14 @@ fn each_daemon_is_notified_with_its_own_reason() {
     site.conditions = vec![off.clone()];
     site.expect(&[(Begins, "n1", "")]);
     site.conditions.push(hung.clone());
-    assert_eq!(site.expect(&[(Changes, "n2", "")])[0].doing, hung.doing);
+    assert_eq!(site.expect(&[(Changes, "n2", "")])[0].advice, hung.advice);
 
     let mut together = Site { conditions: site.conditions, ..Site::new() };
-    let doing = &together.expect(&[(Begins, "n[1-2]", "")])[0].doing;
-    assert!(doing.contains(&format!("n1: {}", off.doing)) && doing.contains(&format!("n2: {}", hung.doing)), "{doing}");
+    let advice = &together.expect(&[(Begins, "n[1-2]", "")])[0].advice;
+    assert!(
+        advice.contains(&format!("n1: {}", off.advice)) && advice.contains(&format!("n2: {}", hung.advice)),
+        "{advice}"
+    );
 }
 
 #[test]
@@ -399,9 +402,9 @@ fn brief_problem_is_not_notified_and_rising_severity_is() {
     site.conditions.clear();
     site.expect(&[]);
     site.conditions = vec![unreachable("m", Severity::Warning)];
-    assert_eq!(site.expect(&[(Begins, "", "")])[0].tone, Severity::Warning);
-    site.conditions = vec![unreachable("m", Severity::Alarm)];
-    assert_eq!(site.expect(&[(Changes, "", "")])[0].tone, Severity::Alarm);
+    assert_eq!(site.expect(&[(Begins, "", "")])[0].severity, Severity::Warning);
+    site.conditions = vec![unreachable("m", Severity::Critical)];
+    assert_eq!(site.expect(&[(Changes, "", "")])[0].severity, Severity::Critical);
 }
 
 #[test]
@@ -443,8 +446,8 @@ fn warnings_are_rate_limited_and_critical_problems_are_not() {
     let mut site = Site::new();
     site.conditions = (0..1_000).map(|number| unreachable(&format!("m{number}"), Severity::Warning)).collect();
     assert_eq!(site.run(200).len(), 10);
-    site.conditions.insert(0, unreachable("b", Severity::Alarm));
-    assert_eq!(site.run(60).iter().map(|one| one.tone).collect::<Vec<_>>(), [Severity::Alarm]);
+    site.conditions.insert(0, unreachable("b", Severity::Critical));
+    assert_eq!(site.run(60).iter().map(|one| one.severity).collect::<Vec<_>>(), [Severity::Critical]);
 }
 
 #[test]
@@ -499,7 +502,7 @@ fn notification_has_the_documented_json() {
     let condition = down(names("node-[1-2]"), "refused", 1_000);
     let mut site = Site { conditions: vec![condition.clone()], ..Site::new() };
     let expected = json!([{
-        "event": "begins", "code": "SAMPLER_DOWN", "tone": "warning", "what": condition.what, "doing": condition.doing,
+        "event": "begins", "code": "SAMPLER_DOWN", "tone": "warning", "what": condition.what, "doing": condition.advice,
         "since": "1970-01-01T00:00:01Z", "names": "node-[1-2]", "count": 2, "over": "", "key": "samplers",
     }]);
     assert_eq!(serde_json::to_value(site.run(60)).unwrap(), expected);

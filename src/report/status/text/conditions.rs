@@ -18,7 +18,7 @@ pub(super) fn condition_lines(
     lists: &mut NameLists,
 ) -> Vec<String> {
     let mut text = ConditionWriter { lines: Vec::new(), now_ms: status.at_ms, verdict, width, lists };
-    let conditions = &status.assessment.matters;
+    let conditions = &status.assessment.conditions;
     // A maestro of a release without codes sends no summaries.
     if status.assessment.by_code.is_empty() {
         for condition in conditions {
@@ -49,13 +49,13 @@ struct ConditionWriter<'l> {
 impl ConditionWriter<'_> {
     fn push_condition(&mut self, condition: &Condition) {
         let remarks = [self.age(condition), self.effect_on_result(&[condition])];
-        self.lines.push(heading(condition.tone, &with_remarks(&condition.what, remarks), &condition.code));
+        self.lines.push(heading(condition.severity, &with_remarks(&condition.what, remarks), &condition.code));
         self.push_details(condition, "", INDENT);
     }
 
     fn push_code_summary(&mut self, summary: &CodeSummary, members: &[&Condition]) {
         let what = with_remarks(&summary.what, [self.effect_on_result(members)]);
-        self.lines.push(heading(summary.tone, &what, &summary.code));
+        self.lines.push(heading(summary.severity, &what, &summary.code));
         let is_planned = summary.code == SamplerDrained::CODE || summary.code == DaemonPaused::CODE;
         if is_planned {
             self.push_names(&summary.names, INDENT);
@@ -85,7 +85,8 @@ impl ConditionWriter<'_> {
     /// that is more severe than the result is within the limit of `--tolerate`.
     fn effect_on_result(&self, conditions: &[&Condition]) -> Option<String> {
         let is_tolerated = |condition: &Condition| {
-            self.verdict == Verdict::Ok || (self.verdict == Verdict::Warning && condition.tone == Severity::Alarm)
+            self.verdict == Verdict::Ok
+                || (self.verdict == Verdict::Warning && condition.severity == Severity::Critical)
         };
         let is_unaffected = conditions.iter().all(|condition| condition.is_harmless || is_tolerated(condition));
         (is_unaffected && conditions.iter().any(|condition| condition.is_warning())).then(|| "result unaffected".into())
@@ -93,10 +94,10 @@ impl ConditionWriter<'_> {
 
     fn push_details(&mut self, condition: &Condition, shared: &str, indent: usize) {
         let hostlist = compact_hostlist(&condition.names, None);
-        if ![&condition.what, &condition.doing].iter().any(|text| mentions_hostlist(text, &hostlist)) {
+        if ![&condition.what, &condition.advice].iter().any(|text| mentions_hostlist(text, &hostlist)) {
             self.push_names(&condition.names, indent);
         }
-        let own = condition.doing.strip_suffix(shared).unwrap_or(&condition.doing).trim_end();
+        let own = condition.advice.strip_suffix(shared).unwrap_or(&condition.advice).trim_end();
         if !own.is_empty() {
             self.push_line(own, indent);
         }
@@ -116,11 +117,11 @@ impl ConditionWriter<'_> {
 
 /// Returns the sentences with which the advice of every condition ends.
 fn shared_advice<'c>(conditions: &[&'c Condition]) -> &'c str {
-    let first = conditions.first().map_or("", |first| &first.doing);
+    let first = conditions.first().map_or("", |first| &first.advice);
     let starts = [0].into_iter().chain(first.match_indices(". ").map(|(index, end)| index + end.len()));
     starts
         .map(|start| &first[start..])
-        .find(|ending| conditions.iter().all(|other| other.doing.ends_with(ending)))
+        .find(|ending| conditions.iter().all(|other| other.advice.ends_with(ending)))
         .unwrap_or("")
 }
 
@@ -134,7 +135,7 @@ fn with_remarks<const N: usize>(what: &str, remarks: [Option<String>; N]) -> Str
     if remarks.is_empty() { what.to_owned() } else { format!("{what} ({})", remarks.join(", ")) }
 }
 
-fn heading(tone: Severity, what: &str, code: &Code) -> String {
-    let severity = tone.prefix();
-    if code.is_empty() { format!("{severity}{what}") } else { format!("{severity}{what} [{code}]") }
+fn heading(severity: Severity, what: &str, code: &Code) -> String {
+    let prefix = severity.prefix();
+    if code.is_empty() { format!("{prefix}{what}") } else { format!("{prefix}{what} [{code}]") }
 }

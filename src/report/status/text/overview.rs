@@ -21,7 +21,7 @@ const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `
 pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> String {
     let mut lists = NameLists::default();
     let mut lines = vec![headline(status, verdict)];
-    if !status.assessment.matters.is_empty() {
+    if !status.assessment.conditions.is_empty() {
         lines.push(String::new());
         lines.extend(condition_lines(status, verdict, width, &mut lists));
     }
@@ -53,9 +53,9 @@ fn headline(status: &Status, verdict: Verdict) -> String {
     // Earlier releases send only the names of the producers.
     let missing =
         if status.assessment.missing.is_empty() { lost_producers(status) } else { status.assessment.missing.clone() };
-    let detail = match &status.configuration.trouble {
+    let detail = match &status.configuration.problem {
         _ if !missing.is_empty() => format!(". Missing: {}", truncated_hostlist(&missing, Some(HEADLINE_NAMES_WIDTH))),
-        Some(trouble) if status.groups.is_empty() => format!(": {trouble}"),
+        Some(problem) if status.groups.is_empty() => format!(": {problem}"),
         _ => String::new(),
     };
     format!("{verdict}: {}{detail}", status.assessment.sentence)
@@ -156,13 +156,13 @@ pub(crate) fn state(status: &Status, aggregator: &Aggregator) -> String {
 
 /// Counts the samplers by state. A drained sampler counts only as drained.
 pub(crate) fn samplers(status: &Status) -> String {
-    let Status { samplers, out_of_service, .. } = &*status.with_exemptions_applied();
+    let Status { samplers, drained, .. } = &*status.with_exemptions_applied();
     let down: usize = samplers.down.iter().map(|down| down.daemons.len()).sum();
     let unknown = match samplers.unknown.len() {
         0 => String::new(),
         unknown => format!(", {unknown} unknown"),
     };
-    let exempted = match out_of_service.iter().map(|one| one.daemons.len()).sum() {
+    let exempted = match drained.iter().map(|one| one.daemons.len()).sum() {
         0_usize => String::new(),
         exempted => format!(", {exempted} drained"),
     };
@@ -311,7 +311,7 @@ mod tests {
             cause: String::new(),
             cause_key: String::new(),
             is_first: false,
-            is_out_of_service: false,
+            is_drained: false,
             why: UncollectedReason::NoSets,
             aggregator: Some("agg-7".into()),
             since_ms: 1_700_000,
@@ -363,7 +363,7 @@ mod tests {
     #[test]
     fn instance_without_configuration_is_a_warning() {
         let mut status = Status::default();
-        status.configuration.trouble = Some("etcd does not answer".to_owned());
+        status.configuration.problem = Some("etcd does not answer".to_owned());
         let text = text(status, 80);
         assert!(text.starts_with("WARNING: There is no configuration yet: etcd does not answer\n"), "{text}");
         assert!(text.ends_with("configuration: none yet\n"), "{text}");
@@ -387,7 +387,7 @@ mod tests {
         for number in 1..=100 {
             let terms =
                 Exemption { since_ms: Some(number as u64), reason: format!("ticket {number}"), ..Exemption::default() };
-            status.out_of_service.push(Exempted { daemons: names("orion", 7 * number..=7 * number), terms });
+            status.drained.push(Exempted { daemons: names("orion", 7 * number..=7 * number), terms });
         }
         for number in 1..=7 {
             let daemons = names("orion", 1_000 * number..=1_000 * number + 1);

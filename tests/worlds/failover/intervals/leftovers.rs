@@ -90,7 +90,7 @@ fn paused_aggregator_that_stores_what_another_has_taken_over_is_a_warning() {
     world.resume(&paused);
     world.run_for(10 * SECOND_US);
     assert_eq!(world.verdict().0, Verdict::Warning);
-    let conditions = world.joined_status().assessment.matters;
+    let conditions = world.joined_status().assessment.conditions;
     assert!(conditions.iter().any(|condition| condition.code == StoredTwice::CODE), "{conditions:#?}");
     world.assert_converges();
 }

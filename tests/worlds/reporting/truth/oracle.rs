@@ -41,7 +41,7 @@ impl Site {
     pub(super) fn untruths(&mut self) -> Vec<Failure> {
         let status = self.world.joined_status();
         let (cluster, relations) = (&self.world.topology, Relations::of(&self.world.topology));
-        let told: Vec<String> = status.assessment.matters.iter().map(|condition| condition.line()).collect();
+        let told: Vec<String> = status.assessment.conditions.iter().map(|condition| condition.line()).collect();
         let mut wrong = Vec::new();
         let mut is_complete = true;
         for node in self.live_nodes() {
@@ -53,10 +53,10 @@ impl Site {
             }
             let text =
                 format_daemon_details(&status::daemon_details(cluster, &relations, &status, &node).unwrap(), &status);
-            let tone = status::nodes(cluster, &relations, &status, Some(&node)).unwrap()[0].tone;
-            if text.starts_with("OK") != missing.is_empty() || (tone == Severity::Well) != missing.is_empty() {
+            let severity = status::nodes(cluster, &relations, &status, Some(&node)).unwrap()[0].severity;
+            if text.starts_with("OK") != missing.is_empty() || (severity == Severity::Well) != missing.is_empty() {
                 let rule = if missing.is_empty() { Rule::FalseAlarm } else { Rule::MissedAlarm };
-                let text = format!("a view is wrong: {missing:?} lack rows, the tone is {tone:?}, and {text}");
+                let text = format!("a view is wrong: {missing:?} lack rows, the tone is {severity:?}, and {text}");
                 wrong.push(Failure { rule, text });
             }
         }
@@ -77,7 +77,7 @@ impl Site {
     pub(super) fn deciding_conditions(&mut self) -> BTreeSet<(String, Severity)> {
         let all = self.world.conditions_beside_bystanders().into_iter();
         all.filter(|condition| !condition.is_harmless)
-            .map(|condition| (condition.code.to_string(), condition.tone))
+            .map(|condition| (condition.code.to_string(), condition.severity))
             .collect()
     }
 
