@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::daemon::Daemon;
 use crate::config::yaml::kinds::{
     Bytes, Expression, External, Plain, Producers, ProducersOrAll, Shorthand, Size, Tag, WordList, words,
 };
@@ -34,11 +35,25 @@ impl AggregatorGroup {
         !self.producers.is_empty() && self.collected_producers().next().is_none() && self.listeners.is_empty()
     }
 
-    /// Returns the `reconnect` of the producers that have none. The timer of an unconnected producer can delay an updater
-    /// by up to that time ([`crate::ldmsd::operations::ticks`]).
-    pub(crate) fn default_reconnect(&self) -> Interval {
+    /// Returns a `reconnect` that costs no sample. The timer of an unconnected producer can delay an updater by up to
+    /// that time ([`crate::ldmsd::operations::ticks`]).
+    pub(crate) fn safe_reconnect(&self) -> Interval {
         let half_us = self.updaters.iter().filter_map(|updater| Some(updater.interval.us()? / 2)).min();
         Interval::from_us(half_us.unwrap_or(i64::MAX).clamp(MIN_DEFAULT_RECONNECT_US, MAX_DEFAULT_RECONNECT_US))
+    }
+
+    /// Returns the `reconnect` of the producers that have none.
+    pub(crate) fn default_reconnect(&self, daemons: &BTreeMap<Name, Daemon>) -> Interval {
+        let hosts = self.producers.values().filter_map(|producer| {
+            let daemon = daemons.get(&producer.daemon)?;
+            Some(daemon.host_of(daemon.endpoints.iter().find(|endpoint| endpoint.name == producer.endpoint)?))
+        });
+        let mut names = hosts.filter(|host| host.parse::<IpAddr>().is_err());
+        if names.nth(MAX_QUICKLY_RETRIED_NAMES).is_some() {
+            Interval::from_us(MAX_DEFAULT_RECONNECT_US)
+        } else {
+            self.safe_reconnect()
+        }
     }
 
     /// Returns the names of the producers that are distributed over the group, which are all except the bridges.
@@ -69,7 +84,8 @@ record! {
         /// The endpoint over which the daemon is collected.
         endpoint: Name as External;
         /// Time that an aggregator waits before it retries a lost connection. The default is half of the shortest
-        /// `interval` of the group's updaters, between 500 ms and 2 s. A new value applies when the producer is next unconnected.
+        /// `interval` of the group's updaters, between 500 ms and 2 s. It is 2 s in a group with more than 300 host
+        /// names. A new value applies when the producer is next unconnected.
         /// Type: duration. Default: Automatic.
         reconnect: Interval as Plain(Interval::from_us(MAX_DEFAULT_RECONNECT_US)) = "reconnect", "prdcr_add reconnect=";
         /// With `active`, the aggregator connects to the daemon. With `advertised`, the daemon advertises itself to the
@@ -106,6 +122,9 @@ record! {
 const MAX_DEFAULT_RECONNECT_US: i64 = 2_000_000;
 /// The shortest, because each attempt costs the aggregator CPU time.
 const MIN_DEFAULT_RECONNECT_US: i64 = 500_000;
+/// ldmsd looks an unknown host name up at each attempt, on the thread of its timers. At 1 ms for each lookup and the
+/// shortest `reconnect`, this many names have cost no sample, and 1,000 have cost two thirds.
+const MAX_QUICKLY_RETRIED_NAMES: usize = 300;
 
 impl Producer {
     /// Returns the producer that an aggregator has created for a daemon's advertisement.

@@ -52,7 +52,8 @@ pub(super) fn read_section(
         }
     }
     for (name, group) in &mut reader.pending.groups {
-        let (default, written) = (group.default_reconnect(), reader.with_reconnect.remove(name).unwrap_or_default());
+        let default = group.default_reconnect(&daemons.by_name);
+        let written = reader.with_reconnect.remove(name).unwrap_or_default();
         for producer in group.producers.values_mut().filter(|producer| producer.reconnect != default) {
             if !written.contains(&producer.name) {
                 producer.reconnect = default.clone();

@@ -89,7 +89,7 @@ fn without_changed_defaults(cluster: &Cluster) -> Cluster {
         *auth = auth.in_effect().clone();
     }
     for group in cluster.groups.values_mut() {
-        let default = group.default_reconnect();
+        let default = group.default_reconnect(&cluster.daemons);
         for producer in group.producers.values_mut().filter(|producer| producer.reconnect.us() == Some(2_000_000)) {
             producer.reconnect = default.clone();
         }

@@ -18,11 +18,11 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     let has_auto =
         cluster.groups.values().flat_map(|group| &group.updaters).any(|updater| updater.mode == UpdaterMode::Auto);
     let fetches = if has_auto { cluster.fetches(relations) } else { BTreeMap::new() };
-    let risky = cluster.groups.iter().map(|(name, group)| (name, remedies(group, &fetches)));
+    let risky = cluster.groups.iter().map(|(name, group)| (name, remedies(cluster, group, &fetches)));
     let (groups, remedies): (Vec<&Name>, Vec<_>) = risky.filter(|(_, remedies)| !remedies.is_empty()).unzip();
     let Some(first) = groups.first() else { return };
     let groups: Vec<String> = groups.iter().map(|group| format!("`{group}`")).collect();
-    let remedies: BTreeSet<&str> = remedies.into_iter().flatten().collect();
+    let remedies: BTreeSet<String> = remedies.into_iter().flatten().collect();
     report.note_at(
         &ClusterPart::Peers((*first).clone()),
         format!(
@@ -34,7 +34,7 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
 }
 
 /// Returns the edits that make a group safe.
-fn remedies(group: &AggregatorGroup, fetches: &BTreeMap<Name, Vec<Fetch>>) -> Vec<&'static str> {
+fn remedies(cluster: &Cluster, group: &AggregatorGroup, fetches: &BTreeMap<Name, Vec<Fetch>>) -> Vec<String> {
     let auto = || group.updaters.iter().filter(|updater| updater.mode == UpdaterMode::Auto);
     let hinted = || auto().filter_map(|updater| fetches.get(&updater.name)).flatten();
     let connecting = || group.producers.values().filter(|producer| producer.kind == ProducerKind::Active);
@@ -47,17 +47,26 @@ fn remedies(group: &AggregatorGroup, fetches: &BTreeMap<Name, Vec<Fetch>>) -> Ve
     let shortest = group.updaters.iter().filter_map(|updater| updater.interval.duration()).min();
     let safe = shortest
         .map(|shortest| if updater_timers == 1 { shortest } else { shortest / 2 })
-        .max(group.default_reconnect().duration());
+        .max(group.safe_reconnect().duration());
     if shortest.is_some() && connecting().any(|producer| producer.reconnect.duration() > safe) {
-        remedies.push("remove `reconnect` from the `peers` entries");
+        remedies.push(if group.default_reconnect(&cluster.daemons).duration() > safe {
+            let reconnect = group.safe_reconnect();
+            format!("write `reconnect: {reconnect}` in the `peers` entries if all host names resolve")
+        } else {
+            "remove `reconnect` from the `peers` entries".to_owned()
+        });
     }
     let of_auto =
         hinted().map(|fetch| fetch.ticks.interval()).chain(auto().filter_map(|updater| updater.interval.duration()));
     if of_auto.collect::<BTreeSet<_>>().len() > 1 {
-        remedies.push("replace `mode: auto` by at most three `pull` updaters, with the intervals of the plugins");
+        remedies.push(
+            "replace `mode: auto` by at most three `pull` updaters, with the intervals of the plugins".to_owned(),
+        );
     }
     if group.updaters.len() > MAX_SAFE_UPDATERS {
-        remedies.push("use at most three updaters in a group: a faster one can also fetch the `sets` of a slower one");
+        remedies.push(
+            "use at most three updaters in a group: a faster one can also fetch the `sets` of a slower one".to_owned(),
+        );
     }
     remedies
 }
@@ -68,10 +77,14 @@ mod tests {
 
     /// Returns the `reconnect` of a group with ten nodes in milliseconds, and the help of each note on its timers.
     fn checked(peers: &str) -> (i64, Vec<String>) {
+        checked_with("n[0-9]", peers)
+    }
+
+    fn checked_with(nodes: &str, peers: &str) -> (i64, Vec<String>) {
         let yaml = format!(
-            "daemons: [ {{ names: 'a,n[0-9]', hosts: 'a,n[0-9]', endpoints: [ {{ ports: 1, maestro_comm: true }} ] }} ]
-aggregators: [ {{ daemons: a, peers: [ {{ daemons: 'n[0-9]', {peers} }} ] }} ]
-samplers: [ {{ daemons: 'n[0-9]', plugins: [ meminfo, vmstat ] }} ]
+            "daemons: [ {{ names: 'a,{nodes}', hosts: 'a,{nodes}', endpoints: [ {{ ports: 1, maestro_comm: true }} ] }} ]
+aggregators: [ {{ daemons: a, peers: [ {{ daemons: '{nodes}', {peers} }} ] }} ]
+samplers: [ {{ daemons: '{nodes}', plugins: [ meminfo, vmstat ] }} ]
 plugins: {{ meminfo: {{ interval: 10s }}, vmstat: {{ interval: 60s }} }}"
         );
         let file = ClusterFile::parse("site.yaml", yaml.into_bytes(), Purpose::Check(|_| Vec::new())).unwrap();
@@ -86,6 +99,15 @@ plugins: {{ meminfo: {{ interval: 10s }}, vmstat: {{ interval: 60s }} }}"
             let peers = format!("updaters: [ {{ interval: 60s }}, {{ interval: {interval} }} ]");
             assert_eq!(checked(&peers), (reconnect_ms, Vec::new()));
         }
+    }
+
+    #[test]
+    fn group_with_many_host_names_retries_them_slowly() {
+        let peers = "updaters: [ { interval: 1s } ]";
+        assert_eq!(checked_with("n[1-300]", peers), (500, Vec::new()));
+        assert_eq!(checked_with("10.0.[1-4].[1-250]", peers), (500, Vec::new()));
+        let (reconnect_ms, notes) = checked_with("n[1-301]", peers);
+        assert!(reconnect_ms == 2_000 && notes[0].contains("`reconnect: 500ms`"), "{notes:?}");
     }
 
     #[test]
