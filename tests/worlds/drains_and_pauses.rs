@@ -80,7 +80,8 @@ fn manual_changes_to_a_paused_daemon_last_until_the_pause_ends() {
     world.end_pauses();
     world.run_for(5 * SECOND_US);
     if world.variant == Variant::Sets {
-        // maestro has also seen the stop of the plugin while its sampler was paused.
+        // maestro has also seen the stop of the plugin while its sampler was paused. Its next poll confirms the recovery.
+        world.run_for(10 * SECOND_US);
         assert_eq!(recoveries(&world).len(), 1);
     } else {
         let reverted = world.history.reported::<ExternalChangeReverted>();

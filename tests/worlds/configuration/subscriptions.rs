@@ -125,6 +125,7 @@ fn subscriptions_counted_by_a_daemon_are_not_seen_as_foreign_commands() {
 
 #[test]
 fn removed_subscription_is_reported_once() {
+    not_in(&[Variant::Sets], "the heavy sampler is then split, which ends the only connection of its aggregator");
     use_variants(&[Variant::Aliased]);
     use_versions(&[LdmsVersion::Main]);
     let mut world = converged_world(1, fixture("streams-current"));

@@ -95,22 +95,20 @@ fn drain_completes_without_the_sets_that_the_file_does_not_pull() {
 }
 
 #[test]
-fn options_that_maestro_did_not_send_are_noted_until_the_daemon_restarts() {
+fn options_that_maestro_did_not_send_get_one_event_and_no_note() {
     use_variants(&[Variant::Aliased]);
     let (mut world, _) = taken_over(LdmsVersion::V45, TREE, &TREE.replace("/data", "/other"));
-    let noted = |world: &World| world.status().findings.iter().map(|found| found.names.folded()).collect::<Vec<_>>();
-    assert_eq!(noted(&world), ["node-[1-6],top"]);
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    let events = world.history.events.iter().filter(|(_, event)| event.code.to_string() == "PLUGIN_OPTIONS_UNKNOWN");
+    assert_eq!(events.filter(|(_, event)| event.daemons.contains(&name("top"))).count(), 1);
+    assert!(world.status().findings.is_empty());
     assert_eq!(world.verdict().0, Verdict::Ok);
 
-    world.start_maestro();
-    world.kill(&name("node-6"));
-    world.restart(&name("node-6"));
-    world.run_for(60 * SECOND_US);
-    assert_eq!(noted(&world), ["node-[1-5],top"]);
-
+    let edited_us = world.now_us();
     world.configure(read(&TREE.replace("/data", "/third")));
     world.run_for(30 * SECOND_US);
-    assert_eq!(noted(&world), ["node-[1-5]"], "a later edit reloads the store");
+    assert!(world.sent_since(edited_us).iter().any(|command| command.contains("/third")), "an edit reloads the store");
 }
 
 #[test]

@@ -58,10 +58,13 @@ fn aggregators_restarted_in_turn_are_configured_at_once_each_time() {
             world.kill(&daemon);
             world.run_for(SECOND_US);
             world.restart(&daemon);
-            world.run_for(4 * SECOND_US);
+            world.run_for(2 * SECOND_US);
+            assert!(!world.updaters_on(&daemon).is_empty(), "{daemon} is not configured");
+            world.run_for(2 * SECOND_US);
         }
     });
-    assert!(lost.iter().all(|of_round| *of_round <= lost[0] + 2), "{lost:?}");
+    // The manual's figures for three crashes, and for the restart of the only store.
+    assert!(lost.iter().all(|of_round| *of_round <= 3 * 2 + 3), "{lost:?}");
     assert_eq!(world.history.count::<CrashLoop>(), 0);
     assert_eq!(world.end(), [""; 0]);
 }

@@ -7,6 +7,7 @@ use maestro::controller::Rebalance;
 use maestro::placement::Weight;
 use maestro::util::Name;
 
+use super::bystanders::is_broken;
 use super::world::{SECOND_US, World};
 
 /// The maximum load of an aggregator, in percent of the optimum. The margin is wide because small clusters can only be
@@ -90,7 +91,10 @@ impl World {
                 other => faults.push(format!("{set} is ready on {other:?}")),
             }
         }
-        let mean = sets.values().map(|set| set.weight).sum::<Weight>().scaled(1, group.aggregators.len());
+        // The manual gives a node that is off the weight of an average one.
+        let working = group.producers.keys().filter(|producer| !is_broken(producer)).count().max(1);
+        let total: Weight = sets.values().map(|set| set.weight).sum();
+        let mean = total.scaled(group.producers.len(), working * group.aggregators.len());
         // An advertising sampler cannot be split.
         let whole = |producer: &Producer| {
             let own = sets.iter().filter(|(set, _)| set.split('/').next() == Some(&producer.daemon));

@@ -197,14 +197,12 @@ impl World {
         }
     }
 
-    /// Returns whether a producer is a broken bystander, or an aggregator that has been given no other producers.
+    /// Returns whether a producer is a broken bystander, or an aggregator with no other samplers upstream of it.
     pub(super) fn has_only_broken_sources(&mut self, producer: &Name) -> bool {
-        if is_broken(producer) {
-            return true;
-        }
-        let all = self.producers_on(&self.daemon_of(producer));
-        let mut started = all.values().filter(|found| found.state.is_started()).peekable();
-        started.peek().is_some() && started.all(|found| is_broken(&found.name))
+        let daemon = self.daemon_of(producer);
+        is_broken(producer)
+            || (self.group_of(&daemon).is_some()
+                && self.collected_on(&daemon).iter().all(|source| self.has_only_broken_sources(source)))
     }
 
     pub(super) fn break_second_tree(&mut self, bystander: Bystander) {

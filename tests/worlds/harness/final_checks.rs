@@ -11,11 +11,11 @@ use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict}
 use maestro::report::{Condition, Severity};
 use maestro::util::Name;
 
-use super::bystanders::{is_broken, is_bystander, is_own_condition};
+use super::bystanders::{SLOW_PLUGIN, is_broken, is_bystander, is_own_condition, is_slow_updater};
 use super::history::Sent;
 use super::judgement::{Judgement, Rule};
 use super::totals::Measure;
-use super::world::{SECOND_US, World};
+use super::world::{MS_US, SECOND_US, World};
 
 /// The convergence deadline after repeated aggregator failures. It covers the longest delay before an aggregator is
 /// trusted again, and the resulting moves.
@@ -125,18 +125,25 @@ impl World {
             self.run_for(5 * SECOND_US);
             let now_us = self.now_us();
             // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
-            let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { 0 });
+            let healed_us = self.history.disturbed_us.values().copied().max().unwrap_or(0);
+            let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { healed_us });
             // The last command of a move may wait for a tick.
             let is_calm = self.all_connected()
                 && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US)
-                && !self.has_returning_aggregator();
-            let is_late = now_us - begin_us >= rest_us;
+                && !self.has_returning_aggregator()
+                && !self.awaits_slow_tick();
+            // A single duplicate stays in the flow for a whole period.
+            let is_late = now_us - begin_us >= rest_us.max(2 * self.flow_period_us());
             if !is_calm && !is_late {
                 continue;
             }
-            let (faults, missing) = (self.faults_of_state(), self.samples_missing(now_us - CALM_US));
+            let recently_us = now_us - CALM_US.max(self.flow_period_us());
+            let (faults, missing) = (self.faults_of_state(), self.samples_missing(recently_us));
             let doubled = self.flow().doubled;
-            if is_late || (faults.is_empty() && missing.is_empty() && doubled.is_empty()) {
+            let mut routes =
+                self.history.routes.iter().filter(|route| route.until_us.is_none() && !is_bystander(&route.set));
+            let has_first_rows = routes.all(|route| self.arrivals(route).next().is_some());
+            if is_late || (has_first_rows && faults.is_empty() && missing.is_empty() && doubled.is_empty()) {
                 self.violations(Rule::WrongState, faults);
                 self.violations(Rule::RowsStayMissing, missing);
                 self.violations(Rule::RowsStayDoubled, doubled.iter().map(|set| format!("{set} arrives twice")));
@@ -147,6 +154,18 @@ impl World {
                 return;
             }
         }
+    }
+
+    /// Returns whether a slow updater may have been replaced between a multiple of its interval and its tick. The old one
+    /// then runs until that tick.
+    fn awaits_slow_tick(&mut self) -> bool {
+        let groups = self.topology.groups.values().filter(|group| group.updaters.iter().any(is_slow_updater));
+        let aggregators: Vec<Name> = groups.map(|group| group.aggregators[0].clone()).collect();
+        let (now_us, acted_us) = (self.now_us(), self.history.last_act_us());
+        aggregators.iter().flat_map(|aggregator| self.updaters_on(aggregator).into_values()).any(|updater| {
+            let phase_us = now_us % updater.interval_us.unsigned_abs();
+            now_us - phase_us < acted_us && phase_us < updater.offset_us.unwrap_or(0).unsigned_abs() + 5 * SECOND_US
+        })
     }
 
     /// Returns whether an aggregator is waiting out its return delay. The end of that delay can move producers, even if
@@ -162,7 +181,8 @@ impl World {
         let begin_us = self.now_us();
         let size = self.controller_size();
         self.run_for(us);
-        let mut acts = self.sent_since(begin_us);
+        let sent = self.history.commands_since(begin_us).filter(|sent| !self.ends_slow_move(sent, begin_us));
+        let mut acts: Vec<String> = sent.map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect();
         let reported = self.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
         acts.extend(reported.filter(|(_, event)| !self.is_about_inflated_rows(event)).map(|(_, event)| event.line()));
         self.violations(Rule::NoRest, acts);
@@ -170,6 +190,22 @@ impl World {
         if grown > size + size / 10 {
             self.violation(Rule::MemoryGrows, format!("the controller has grown from {size} to {grown}"));
         }
+    }
+
+    /// Returns whether a command belongs to a boost of the slow plugin that has waited for its tick since before `time_us`.
+    fn ends_slow_move(&self, sent: &Sent, time_us: u64) -> bool {
+        let name = sent.command.get(Attribute::Name);
+        let requested_ms = name.and_then(|name| name.strip_prefix("boost-")?.split('-').next()?.parse::<u64>().ok());
+        let own = self.history.commands_since(0).filter(|other| {
+            other.daemon == sent.daemon
+                && other.command.verb == Verb::UpdtrMatchAdd
+                && other.command.get(Attribute::Name) == name
+        });
+        let mut sets =
+            own.filter_map(|other| other.command.get(Attribute::Regex)).flat_map(|all| all.split('|')).peekable();
+        requested_ms.is_some_and(|ms| ms * MS_US < time_us)
+            && sets.peek().is_some()
+            && sets.all(|set| set == "^_" || set.contains(SLOW_PLUGIN))
     }
 
     /// Restarts all instances. The placement must not change, and the instances may resend only settings that daemons
@@ -185,8 +221,11 @@ impl World {
         let commands = self.history.commands_since(begin_us).filter(|sent| !blind.contains(&sent.command.verb));
         // A new maestro fetches the sets that have no sample yet, and a slow plugin may not have taken one.
         let has_slow_sets = self.history.routes.iter().any(|route| is_bystander(&route.set));
+        // It must also assume that the first late responses of an aggregator mean a late tick.
+        let has_late_responses =
+            self.slow.iter().any(|(daemon, us)| self.group_of(daemon).is_some() && *us >= SECOND_US - 10 * MS_US);
         let is_boost = |sent: &Sent| sent.command.get(Attribute::Name).is_some_and(|name| name.starts_with("boost-"));
-        let commands = commands.filter(|sent| !(has_slow_sets && is_boost(sent)));
+        let commands = commands.filter(|sent| !((has_slow_sets || has_late_responses) && is_boost(sent)));
         let mut failed: Vec<String> =
             commands.map(|sent| format!("a new maestro sends {}: {}", sent.daemon, sent.command)).collect();
         if owners_in(self) != owners {

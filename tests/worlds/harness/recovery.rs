@@ -37,7 +37,7 @@ pub(crate) struct Flow {
 
 impl World {
     /// Returns a period in which every working level has fetched a sample of each set.
-    fn flow_period_us(&self) -> u64 {
+    pub(super) fn flow_period_us(&self) -> u64 {
         2 * self.slowest_us() + 3 * SECOND_US
     }
 
@@ -158,7 +158,7 @@ impl World {
         let stranded = self.stranded_samplers(aggregator);
         before.sets.retain(|_, (sampler, _)| !stranded.contains(sampler));
         // Rows are due as long as one remaining member would store them.
-        let members = self.group_of(aggregator).into_iter().flat_map(|(_, group)| group.aggregators.clone());
+        let members = self.group_of(aggregator).into_iter().flat_map(|(_, group)| group.aggregators);
         let others: Vec<_> = members
             .filter(|member| member != aggregator)
             .filter_map(|member| self.network.daemon(&self.hosts[&member]))

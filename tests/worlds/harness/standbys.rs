@@ -7,6 +7,7 @@ use maestro::ldmsd::Numbering;
 use maestro::ldmsd::observation::ProducerState;
 use maestro::util::Name;
 
+use super::bystanders::is_broken;
 use super::world::World;
 
 impl World {
@@ -34,7 +35,8 @@ impl World {
                 if collected.contains(&producer) || found.sets.iter().any(|set| set.state.is_ready()) {
                     faults.push(format!("{aggregator} collects {producer}, which stands by there: {found:?}"));
                 }
-                if found.state != ProducerState::Connected || found.sets.is_empty() {
+                let lacks_sets = found.sets.is_empty() && !self.has_only_broken_sources(&producer);
+                if lacks_sets || (found.state != ProducerState::Connected && !is_broken(&producer)) {
                     faults.push(format!("{producer} is not connected to {aggregator}, where it stands by: {found:?}"));
                 }
                 standbys.entry(producer).or_default().push(aggregator);

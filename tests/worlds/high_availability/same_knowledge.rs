@@ -19,7 +19,7 @@ use crate::harness::clusters::{TREE, read};
 use crate::harness::faults::FaultKind;
 use crate::harness::instances::succession::Successor;
 use crate::harness::scenarios::name;
-use crate::harness::variants::{Variant, in_each, is_exhaustive, use_variants};
+use crate::harness::variants::{Variant, in_each, is_exhaustive, not_in, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 /// With three instances, each of them manages one of these samplers.
@@ -169,7 +169,10 @@ impl Case {
             }
         };
         if moment == Moment::BeforeFault {
+            let replaced_us = run.world.now_us();
             replace_at(&mut run, Moment::BeforeFault);
+            // The fault must be as far from the ticks as in the run with which this one is compared.
+            run.world.run_until(replaced_us + (run.world.now_us() - replaced_us).next_multiple_of(SECOND_US));
             run.watch(20);
         }
         let begin_us = run.world.now_us();
@@ -327,6 +330,7 @@ fn changed_columns() {
 
 #[test]
 fn unreadable_sets() {
+    not_in(&[Variant::Sets], "a share whose only set is hidden is at first an uncollected producer");
     use_variants(&[Variant::Advertise]);
     let bad = TREE.replace("[ { schema: meminfo }", "[ { schema: meminfo, perm: '0444' }");
     let good = bad.replace("[ { schema: loadavg }", "[ { schema: loadavg, perm: '0444' }");

@@ -31,6 +31,8 @@ const DEFAULT_SEED_COUNT: usize = 7;
 /// The time for a handover of producers with temporary updaters. If the new owner cannot collect them, maestro gives up
 /// after a minute.
 const MOVE_US: u64 = 30 * SECOND_US;
+/// The manual lets a store refuse the current metrics for this long before it loses its producers.
+const REFUSAL_US: u64 = 60 * SECOND_US;
 /// How many more times to wait for [`MOVE_US`], because one handover may follow another.
 const MOVES: usize = 6;
 /// The time to converge after the handovers, if only maestro has configured the daemons.
@@ -66,6 +68,9 @@ fn judge(state: &InitialState, within_us: u64, check_more: impl Fn(&mut World)) 
     let before = foreign_objects(&mut world);
     for _ in 0..=MOVES {
         world.run_for(MOVE_US);
+        if has_refusing_store(&world) {
+            world.run_for(REFUSAL_US);
+        }
         if !is_handing_over(&world) {
             break;
         }
@@ -112,6 +117,13 @@ fn check_steady_state(world: &mut World, daemon: &Name, begin_us: u64) {
     });
     let redundant: Vec<String> = redundant.map(|command| format!("{daemon} still receives {command}")).collect();
     world.violations(Rule::NoRest, redundant);
+}
+
+fn has_refusing_store(world: &World) -> bool {
+    let sets = world.flow().sets;
+    let policies = || world.cluster.groups.values().flat_map(|group| group.stores.keys());
+    let mut daemons = world.cluster.daemons.keys().filter_map(|name| world.network.daemon(world.host(name)));
+    daemons.any(|daemon| policies().any(|policy| sets.values().any(|(_, set)| daemon.refuses(policy, set))))
 }
 
 fn is_handing_over(world: &World) -> bool {

@@ -323,11 +323,13 @@ impl World {
     pub(crate) fn check_sending(&mut self, daemon: &Name) {
         let (instance, now_us, started_us) = (self.instance, self.now_us(), self.history.maestro_started_us);
         let Some(since_revision) = self.member().map(|member| member.since_revision) else { return };
+        // An edit of the samplers also moves some to another instance.
+        let configured_us = self.history.configured_us;
         let etcd = self.etcd();
         let is_long = |since_us: Option<u64>| since_us.is_some_and(|since_us| now_us > since_us + LEASE_US);
         let has_quorum = !is_long(etcd.few_since_us) && !is_long(etcd.down_since_us);
         let holds_lease = etcd.has_lease(instance, since_revision);
-        let changed_us = etcd.shared_us.max(started_us);
+        let changed_us = etcd.shared_us.max(started_us).max(configured_us);
         let before = etcd.commanders.insert(daemon.clone(), (instance, now_us));
         if !holds_lease {
             self.violation(Rule::UnauthorizedCommand, format!("{instance} sends to {daemon} without a lease"));

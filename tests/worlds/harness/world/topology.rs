@@ -10,6 +10,7 @@ use maestro::util::Name;
 
 use super::super::variants::{HEAVY_FACTOR, Variant};
 use super::World;
+use crate::harness::bystanders::SLOW_PLUGIN;
 
 impl World {
     pub(crate) fn update_topology(&mut self) {
@@ -57,7 +58,9 @@ impl World {
         let Some(changed) = event.details.get::<FileColumnsChanged>() else { return false };
         let mut heavy = self.history.routes.iter().filter(|route| self.is_heavy(&route.sampler));
         heavy.any(|route| {
-            self.history.rows.get(&route.set).is_some_and(|rows| rows.contains_key(changed.policy.as_str()))
+            // A store has the slow set for minutes before its first row.
+            (route.set.ends_with(SLOW_PLUGIN) && changed.policy.starts_with("slow-"))
+                || self.history.rows.get(&route.set).is_some_and(|rows| rows.contains_key(changed.policy.as_str()))
         })
     }
 
