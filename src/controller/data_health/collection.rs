@@ -55,7 +55,10 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
             continue;
         };
         let Some(sampler) = check.sampler_of(newest.copy) else { continue };
-        if check.is_behind_upstream(newest.copy) && !(level.is_unchecked)(newest.aggregator) {
+        // Every set is behind between the ticks of two levels, which must not interrupt the check of a third.
+        let awaits_tick =
+            || newest.copy.fetched_after.is_some() && Some(newest.unchanged_for()) < level.due_within(set, newest.copy);
+        if check.is_behind_upstream(newest.copy) && !awaits_tick() && !(level.is_unchecked)(newest.aggregator) {
             missing.extend(check.diagnose_stale(newest));
             continue;
         }
