@@ -70,7 +70,15 @@ pub(in crate::controller) fn flows(
             fetch_interval: fetch_interval(state, group_name, set, copy),
             may_be_behind: source_may_have_newer(state, group_name, set, copy),
         });
-        let mut flow = next_flow(previous.flow, &progress, &Vec::from_iter(watched), last_survey, now);
+        let mut watched = Vec::from_iter(watched);
+        // The copies of a failed source are forgotten, so a slow hinted set would pass for a fast one that does not hang.
+        let hangs = |set: &WatchedSet<'_>| {
+            set.copy.pending_polls > 0 && state.daemons.contact(source_daemon(state, group_name, set.copy)).is_hung()
+        };
+        if watched.iter().any(hangs) {
+            watched.retain(hangs);
+        }
+        let mut flow = next_flow(previous.flow, &progress, &watched, last_survey, now);
         let source = group.producers.get(&producer).and_then(|producer| state.daemons.up(&producer.daemon));
         let is_fetching = flow.pending_since.is_some_and(|since| now.mono < since + tick_time);
         if is_fetching || source.is_some_and(|source| source.contact.is_excused(now.mono)) {
