@@ -74,6 +74,8 @@ pub struct Session {
     /// When the waiting order arrived.
     ordered_at: MonoTime,
     batches_since_probe: u8,
+    /// How many orders have gone before the waiting listing of metric sets.
+    orders_before_listing: u8,
     /// Whether the last batch took longer than the deadline of a probe.
     was_blocked: bool,
     /// The order that is being carried out.
@@ -112,6 +114,7 @@ impl Session {
             waiting: Work::default(),
             ordered_at: now,
             batches_since_probe: 1,
+            orders_before_listing: 0,
             was_blocked: false,
             execution: None,
             exchange: None,

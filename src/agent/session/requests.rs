@@ -19,6 +19,8 @@ struct Request {
 
 /// A blocked aggregator answers one batch after each tick. Most of these go to its counters, which show its loss.
 const READINGS_PER_PROBE: u8 = 3;
+/// While a node is off, a slow aggregator always has a query of its producers waiting. That must not stop the surveys.
+const MAX_ORDERS_BEFORE_LISTING: u8 = 3;
 
 impl Session {
     /// Returns the next commands to send, or `None` if a batch is in flight or nothing is due. Call this after each
@@ -54,7 +56,9 @@ impl Session {
             if self.is_turn_of_probe(now) {
                 return Some(self.periodic_request(now));
             }
-            self.start_next_order(now);
+            if self.orders_before_listing < MAX_ORDERS_BEFORE_LISTING || self.waiting.has_changes() {
+                self.start_next_order(now);
+            }
         }
         if self.execution.is_some() {
             return self.order_request();
@@ -63,6 +67,7 @@ impl Session {
             return Some(self.stale_status_request());
         }
         if let Some(listing) = self.waiting.listing.take() {
+            self.orders_before_listing = 0;
             return Some(self.set_listing_request(&listing));
         }
         if now >= self.schedule.next_probe() {
@@ -83,6 +88,7 @@ impl Session {
 
     fn start_next_order(&mut self, now: MonoTime) {
         let Some(order) = self.waiting.order.take() else { return };
+        self.orders_before_listing = self.orders_before_listing.saturating_add(self.waiting.listing.is_some().into());
         let Order { mut request, lease } = *order;
         let is_expired = request.within.is_some_and(|within| now > self.ordered_at + within);
         if is_expired {

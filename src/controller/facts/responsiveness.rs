@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::contact::{SilenceLimits, Suspect};
+use super::update_schedule::TICK_MARGIN;
 use crate::util::MonoTime;
 
 /// A silence is remembered for this long, or for [`MIN_REMEMBERED_LIMITS`] times its limit if that is longer.
@@ -70,6 +71,13 @@ impl Responsiveness {
             Some(silence) => silence.since < recovered_at + interval,
             None => now < recovered_at + interval && self.between_silences.is_some_and(|time| time < interval),
         }
+    }
+
+    /// Returns whether a silence is only the delay that every response has had lately, and so says nothing about a tick.
+    pub(in crate::controller) fn is_usual(&self, silence: &Suspect, probe_interval: Duration, now: MonoTime) -> bool {
+        let pauses = [self.between_silences, self.recovered_at.map(|time| silence.since - time)];
+        pauses.iter().all(|pause| pause.is_some_and(|pause| pause < probe_interval))
+            && silence.duration(now) < self.last_silence + TICK_MARGIN
     }
 
     /// Returns whether the process has not been silent recently.

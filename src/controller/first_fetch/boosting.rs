@@ -97,17 +97,27 @@ pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Na
         let fetched_at = downstream.filter_map(|group| state.schedule.next_slow_tick(group, tick)).min()?;
         let was_silent = now.mono >= silent_since + LATE_REPLY_AGE
             && now.wall_at(silent_since) <= tick + state.settings.agents.probe_interval + TICK_MARGIN;
-        Some(was_silent && fetched_at <= now.wall + TICK_MARGIN)
+        Some(was_silent && fetched_at <= now.wall + TICK_MARGIN && !is_always_slow(state, aggregator, now.mono))
     };
     if is_late() == Some(true) { for_downstream(state, aggregator, &Arc::default(), None) } else { Vec::new() }
+}
+
+/// Each response of such an aggregator ends a silence, so the boosts for its silences would never cease.
+fn is_always_slow(state: &ClusterState, aggregator: &Name, now: MonoTime) -> bool {
+    let Some(view) = state.daemons.up(aggregator) else { return false };
+    let probe_interval = state.settings.agents.probe_interval;
+    view.contact.silence().is_some_and(|silence| view.responsiveness.is_usual(silence, probe_interval, now))
 }
 
 /// Returns the boosts that test the connections to an unresponsive aggregator.
 ///
 /// Only a fetch that hangs shows that the aggregator has failed, and a slow updater may not fetch for a long time. The
 /// boosts fetch just the sets that are probed.
-pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name) -> Vec<BoostRequest> {
+pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name, now: MonoTime) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
+    if is_always_slow(state, suspect, now) {
+        return requests;
+    }
     for (aggregator, producer) in collectors(&state.site, suspect) {
         let Some(reconciler) = state.daemons.get(aggregator) else { continue };
         let Some(view) = state.daemons.running(aggregator, producer) else { continue };

@@ -144,7 +144,7 @@ impl Controller {
         }
         self.emit(verdicts.warnings);
         for suspect in &verdicts.new_suspects {
-            self.apply_boosts(boosting::for_suspect(&self.state, suspect), now);
+            self.apply_boosts(boosting::for_suspect(&self.state, suspect, now.mono), now);
         }
         for (suspect, since) in verdicts.to_probe {
             for connection in self.state.connections_to(&suspect) {

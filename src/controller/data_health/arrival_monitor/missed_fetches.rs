@@ -140,6 +140,13 @@ impl MissedFetches {
                 let upstream =
                     |producer: &Name| self.aggregators.get(state.site.cluster.daemon_behind(group, producer)?);
                 let is_blocked = is_blocked_by_store(state, group, &name, account.read_at);
+                if is_blocked {
+                    // The skips of a single reading may also be the start of a hang upstream.
+                    account.sets.retain(|_, ledger| {
+                        let source = state.site.cluster.daemon_behind(group, &ledger.producer);
+                        source.is_none_or(|source| state.daemons.contact(source).silence().is_none())
+                    });
+                }
                 account.record(&sets, upstream, read_at, is_blocked, now);
             }
             account.forget_idle(now.mono);
