@@ -9,7 +9,7 @@ use std::time::Duration;
 use self::pending::PendingHandover;
 use super::handover::needs_boost;
 use super::holds::Wait;
-use super::lookup_races::MAX_OBSERVATION_DELAY;
+use super::lookup_races::{MAX_OBSERVATION_DELAY, links_from};
 use super::overdue_stops;
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase};
 use crate::config::model::Coverage;
@@ -113,7 +113,8 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             }
             Step::Stop { may_race } => {
                 state.stop_previous(&key, may_race);
-                let moves = if has_delivered(context, &key, is_planned) { &mut taken_over } else { &mut released };
+                let is_exact = has_delivered(context, &key, is_planned) && !has_new_link(state, context, &key);
+                let moves = if is_exact { &mut taken_over } else { &mut released };
                 for (successor, owner) in state.successors(context.group, &key.producer) {
                     moves.add(&key.from, owner, successor);
                     if is_planned {
@@ -239,6 +240,17 @@ fn has_delivered(context: PlanContext<'_>, key: &HandoverKey, is_planned: bool) 
     context.views.running(&key.from, &key.producer).is_some_and(|view| view.state() == CollectionState::Fresh)
         && returned_at.is_none_or(|time| time + context.schedule.all_ticked_after(context.name) < context.now.mono)
         && context.first_fetch_start(&key.from, &key.producer).is_none_or(|start| context.now.mono < start)
+}
+
+/// Returns whether an aggregator downstream has connected during a handover, and so has looked the sets up on both paths.
+/// The new path must then not wait for a tick: a set that its sampler deletes meanwhile would be lost permanently.
+fn has_new_link(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
+    let Some(handover) = state.handovers().get(key) else { return false };
+    links_from(context, &key.from).iter().any(|link| {
+        // After a silence, only the views of the connections are new.
+        let recovered_at = context.views.of(link.aggregator).and_then(|view| view.responsiveness.recovered_at);
+        link.view.is_connected && link.view.connection_since > recovered_at.max(Some(handover.since))
+    })
 }
 
 /// Returns whether an LDMS 4.4 has yet to disconnect from a replaced aggregator that is back. It would stop updating

@@ -3,9 +3,11 @@
 //! While two owners collect a producer, its sets travel on two paths, which meet on some level. Normally the old path
 //! holds the names there. If the sets were looked up again meanwhile, for whatever reason, the new path may have won.
 //! The old connection must then be closed before its sets are deleted ([`crate::ldmsd::operations::moving`]).
+//!
+//! ldmsd does not show whether two lookups have raced. Any moving set that is not ready on the old path is in doubt.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::config::model::{Coverage, SetCoverage, Updater};
@@ -13,7 +15,7 @@ use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop};
 use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
-use crate::util::{MonoTime, Name};
+use crate::util::Name;
 
 /// The longest time until a new connection or a ready set shows in the views.
 pub(super) const MAX_OBSERVATION_DELAY: Duration = Duration::from_secs(1);
@@ -25,67 +27,34 @@ pub(super) struct Link<'a> {
     pub(super) producer: &'a Name,
     pub(super) view: &'a ProducerView,
     updaters: &'a [Updater],
-    /// When the aggregator had looked the moving sets up on this path, unless their names were taken.
-    looked_up_by: MonoTime,
-    /// Since when this path has offered the moving sets, if that is known.
-    offered_since: Option<MonoTime>,
 }
 
-/// An aggregator that collects the moving sets.
-#[derive(Clone, Copy)]
-pub(super) struct Owner<'a> {
-    pub(super) name: &'a Name,
-    pub(super) view: &'a ProducerView,
-}
-
-impl Owner<'_> {
-    /// Returns when the first of the sets became ready. An aggregator that maestro could not reach may have had its sets
-    /// for much longer than the view shows.
-    fn offered_since(self, context: PlanContext<'_>) -> Option<MonoTime> {
-        let returned_at = context.views.up(self.name).and_then(|view| view.since);
-        Some(self.view.readiness_since).filter(|since| Some(*since) > returned_at)
-    }
-}
-
-/// Returns the links on which the path from the `previous` owner meets that of a successor. There is no race where the
-/// successor's sets had been looked up before the previous owner had any.
+/// Returns the links on which the path from the `previous` owner meets that of one of the `others`.
 pub(super) fn contested_links<'a>(
     context: PlanContext<'a>,
-    previous: Owner<'a>,
-    successors: impl Iterator<Item = Owner<'a>>,
+    previous: &'a Name,
+    others: impl Iterator<Item = &'a Name>,
 ) -> Vec<Link<'a>> {
-    let offered_since = previous.offered_since(context);
-    let rivals = successors.flat_map(|owner| links_from(context, owner));
-    let rivals: Vec<Link<'_>> = rivals.filter(|link| Some(link.looked_up_by) > offered_since).collect();
+    let rivals: Vec<Link<'_>> = others.flat_map(|owner| links_from(context, owner)).collect();
     let mut links = links_from(context, previous);
     links.retain(|old| rivals.iter().any(|new| new.aggregator == old.aggregator && new.producer != old.producer));
     links
 }
 
 /// Returns the links of all levels downstream of an owner.
-fn links_from<'a>(context: PlanContext<'a>, owner: Owner<'a>) -> Vec<Link<'a>> {
+pub(super) fn links_from<'a>(context: PlanContext<'a>, owner: &'a Name) -> Vec<Link<'a>> {
     let carrying_view = |hop: &Hop<'_>| {
         let view = context.views.running(hop.aggregator, hop.producer);
         view.filter(|view| !view.is_idle && (view.is_connected || context.views.is_up(hop.upstream)))
     };
     // An aggregator that maestro cannot reach may still be passing the sets on.
     let may_carry_sets = |hop: &Hop<'_>| !context.views.is_up(hop.aggregator) || carrying_view(hop).is_some();
-    let mut has_sets_by = BTreeMap::from([(owner.name, owner.view.ready_since)]);
-    let (mut links, offered_since) = (Vec::new(), owner.offered_since(context));
-    for hop in downstream::walk(context.site, owner.name, Edges::Configured, may_carry_sets) {
+    let link = |hop: Hop<'a>| {
         let Hop { upstream, aggregator, producer } = hop;
-        let mut looked_up_by = has_sets_by[upstream];
-        if let Some(view) = carrying_view(&hop) {
-            let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
-            let connected_at = view.connection_since.filter(|_| view.is_connected).unwrap_or(context.now.mono);
-            let group = context.site.relations.group_of(aggregator);
-            let lookups = group.map_or(Duration::ZERO, |group| context.schedule.intervals(group).all_arrived_after());
-            looked_up_by = looked_up_by.max(connected_at) + lookups + MAX_OBSERVATION_DELAY;
-            links.push(Link { upstream, aggregator, producer, view, updaters, looked_up_by, offered_since });
-        }
-        has_sets_by.entry(aggregator).or_insert(looked_up_by);
-    }
-    links
+        let updaters = context.site.group_of(aggregator).map_or(&[][..], |group| &group.updaters);
+        Some(Link { upstream, aggregator, producer, view: carrying_view(&hop)?, updaters })
+    };
+    downstream::walk(context.site, owner, Edges::Configured, may_carry_sets).into_iter().filter_map(link).collect()
 }
 
 impl Link<'_> {
@@ -106,24 +75,8 @@ impl Link<'_> {
                 || running.iter().any(|sets| sets.as_ref().is_none_or(|sets| sets.has(instance, schema)))
         };
         let mut unready = found.into_iter().flat_map(|found| &found.sets).filter(|set| !set.state.is_ready());
-        let taken = LazyCell::new(|| self.names_taken_earlier(context));
-        !self.view.is_connected
-            || unready.any(|set| {
-                moving.contains(&*set.instance)
-                    && is_fetched(&set.instance, &set.schema)
-                    && !taken.contains(&*set.instance)
-            })
-    }
 
-    /// Returns the sets that other producers have held since before this path offered any. A lookup of those fails at
-    /// once, which does no harm.
-    fn names_taken_earlier<'c>(&self, context: PlanContext<'c>) -> HashSet<&'c str> {
-        let is_older = |producer: &Name| {
-            let view = context.views.running(self.aggregator, producer);
-            view.is_some_and(|view| Some(view.ready_since + MAX_OBSERVATION_DELAY) < self.offered_since)
-        };
-        let producers = context.views.observed(self.aggregator).into_iter().flat_map(|observed| &observed.producers);
-        let sets = producers.filter(|(name, _)| is_older(name)).flat_map(|(_, found)| &found.sets);
-        sets.filter(|set| set.state.is_ready()).map(|set| &*set.instance).collect()
+        !self.view.is_connected
+            || unready.any(|set| moving.contains(&*set.instance) && is_fetched(&set.instance, &set.schema))
     }
 }

@@ -175,10 +175,12 @@ impl Daemon {
         }
     }
 
-    /// Returns whether this daemon loses a metric set permanently if a producer drops it while it is connected.
-    pub fn has_lost_lookup_race(&self, producer: &str) -> bool {
-        let mut sets = self.producers.get(producer).into_iter().flat_map(|producer| producer.sets.values());
-        sets.any(|set| set.state == SetState::Start && set.lost_lookup_race)
+    /// Returns whether a producer offers a metric set whose name the copy of another producer holds.
+    pub fn has_contested_set(&self, producer: &str) -> bool {
+        let mut sets = self.producers.get(producer).into_iter().flat_map(|producer| &producer.sets);
+        sets.any(|(name, set)| {
+            set.state == SetState::Start && (set.lost_lookup_race || self.looked_up.contains_key(name))
+        })
     }
 
     /// Returns whether a copy of one of a producer's sets waits for an update that will never end.

@@ -148,9 +148,9 @@ impl World {
                 .history
                 .faults_since(source, self.now_us() - TCP_BACKOFF_US)
                 .any(|category| category == FaultCategory::Silent);
-        // Only a disconnection keeps such a set from being lost permanently.
-        let has_lost_race =
-            self.network.daemon(self.host(aggregator)).is_some_and(|daemon| daemon.has_lost_lookup_race(name));
+        // If the two lookups have raced, which ldmsd does not show, only a disconnection saves the set.
+        let may_have_raced =
+            self.network.daemon(self.host(aggregator)).is_some_and(|daemon| daemon.has_contested_set(name));
         // On the development branch, maestro renews the connections to a daemon that several groups collect from, or
         // that a hung partner is still connected to.
         let groups = self.topology.groups.values();
@@ -163,7 +163,7 @@ impl World {
         has_changed
             || may_be_dead
             || stands_in
-            || has_lost_race
+            || may_have_raced
             || needs_renewal
             || self.has_other_attributes(aggregator, name, group)
             || self.may_look_up_twice(aggregator, source)

@@ -13,7 +13,7 @@ use crate::controller::facts::workload::tick_work;
 use crate::controller::group::balancer::load_of;
 use crate::controller::group::handover::begins_with_boost;
 use crate::controller::group::holds::Wait;
-use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, Owner, contested_links};
+use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, contested_links};
 use crate::controller::group::plan::{Disconnection, PlanContext};
 use crate::controller::group::state::{GroupState, Handover, HandoverKey, is_split};
 use crate::ldmsd::observation::ObservedProducerSet;
@@ -302,8 +302,8 @@ impl PendingHandover<'_> {
         let owners = successors
             .into_iter()
             .chain(leaving)
-            .filter_map(|(successor, name)| Some(Owner { name, view: self.context.views.running(name, successor)? }));
-        contested_links(self.context, Owner { name: &self.key.from, view: self.previous }, owners)
+            .filter_map(|(successor, name)| self.context.views.running(name, successor).and(Some(name)));
+        contested_links(self.context, &self.key.from, owners)
     }
 
     /// Returns the step that obtains a current report about `links`; `None` if there is one. The previous report of an
