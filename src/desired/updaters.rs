@@ -124,13 +124,13 @@ fn part_label(wanted: &UpdaterWanted, parts: &[&UpdaterWanted]) -> Name {
 /// Returns the updaters of an aggregator: those of its group, plus a copy of each for every share (a subset of a
 /// producer's metric sets) that it collects.
 pub(super) fn updaters_of(group: &AggregatorGroup, assignment: &Assignment) -> Vec<UpdaterWanted> {
-    let Assignment { started, kept, names_producers, .. } = assignment;
+    let Assignment { started, kept, restarting, names_producers, .. } = assignment;
     if !names_producers {
         return group.updaters.iter().cloned().map(UpdaterWanted::from).collect();
     }
     let share_of = |name: &Name| group.producers.get(name).and_then(|producer| producer.share.as_ref());
     let (shares, whole): (BTreeSet<&Name>, BTreeSet<&Name>) =
-        started.iter().chain(kept).partition(|name| share_of(name).is_some());
+        started.iter().chain(kept).chain(restarting).partition(|name| share_of(name).is_some());
     let whole: BTreeSet<Name> = whole.into_iter().cloned().collect();
     let of_updater = |updater: &Updater| {
         // If an expression cannot be compiled here, every set passes, since the daemon may understand the expression.

@@ -95,7 +95,7 @@ impl Reconnections {
             return Arc::clone(assignment);
         }
         let mut adjusted = Assignment::clone(assignment);
-        adjusted.started.retain(|producer| !stopping.contains(producer));
+        adjusted.restarting = adjusted.started.extract_if(.., |producer| stopping.contains(producer)).collect();
         adjusted.kept.retain(|producer| !stopping.contains(producer));
         adjusted.stopped.extend(stopping.into_iter().cloned());
         Arc::new(adjusted)

@@ -8,7 +8,8 @@ use super::advertised::Roster;
 use super::handover::begins_with_boost;
 use super::state::{GroupState, HandoverKey};
 use super::{overdue_stops, retirement, standbys};
-use crate::controller::facts::view::{CollectionState, ProducerView};
+use crate::controller::facts::contact::Contact;
+use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::desired::Assignment;
 use crate::util::{MonoTime, Name};
@@ -164,14 +165,20 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
 /// is stopped only when its fetch is confirmed to be stuck. A stopped producer stays stopped, because a new connection
 /// to an unresponsive host can be neither used nor closed.
 pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, collector: &Name) -> bool {
-    let is_replaced = !context.replaced.is_empty()
-        && context.group.producers.get(producer).is_some_and(|producer| context.replaced.contains(&producer.daemon));
-    let is_stuck = |view: &ProducerView| view.state() == CollectionState::Stuck { is_confirmed: true };
-    // A lookup that hangs also holds the name of its set.
-    let has_no_ready_sets =
-        |view: &ProducerView| matches!(view.state(), CollectionState::NoSets | CollectionState::NotReady);
-    is_replaced
-        && context.views.running(collector, producer).is_none_or(|view| is_stuck(view) || has_no_ready_sets(view))
+    if context.replaced.is_empty() {
+        return false;
+    }
+    let Some(source) = context.daemon_of(producer).filter(|daemon| context.replaced.contains(*daemon)) else {
+        return false;
+    };
+    context.views.running(collector, producer).is_none_or(|view| match view.state() {
+        CollectionState::Stuck { is_confirmed } => is_confirmed,
+        // A lookup that hangs also holds the name of its set. At maestro's start, nothing suggests a hang yet.
+        CollectionState::NoSets | CollectionState::NotReady => {
+            !matches!(context.views.contact(source), Contact::Unknown)
+        }
+        _ => false,
+    })
 }
 
 /// Returns whether a share (one part of a split producer) must wait because the unsplit producer still runs on the same

@@ -8,7 +8,7 @@
 //!
 //! A sampler with job sets is not split, because each job would replace the updaters of its shares.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, parse_share_name};
@@ -113,17 +113,18 @@ impl ProducerSplits {
         let group = context.group;
         let mut found: BTreeMap<Name, Shares> = BTreeMap::new();
         let observed = group.aggregators.iter().filter_map(|aggregator| context.views.observed(aggregator));
-        for updater in observed.flat_map(|observed| observed.updaters.values()) {
-            let mut shares = updater.producers.iter().filter_map(parse_share_name);
-            let Some((producer, number)) = shares.next() else { continue };
+        for (observed, updater) in observed.flat_map(|found| found.updaters.values().map(move |each| (found, each))) {
+            let mut shares = updater.producers.iter().filter_map(|name| Some((name, parse_share_name(name)?)));
+            let Some((name, (producer, number))) = shares.next() else { continue };
             if shares.next().is_none() {
-                let sets = updater.matches.iter().flat_map(|(_, regex)| names_in(regex));
-                found
-                    .entry(producer)
-                    .or_default()
-                    .entry(number)
-                    .or_default()
-                    .extend(sets.map(|set| (set, String::new())));
+                // Without its schema, a set would be given to every updater that selects by schema.
+                let offered = observed.producers.get(name).into_iter().flat_map(|share| &share.sets);
+                let schemas: HashMap<&str, &str> = offered.map(|set| (&*set.instance, &*set.schema)).collect();
+                let share = found.entry(producer).or_default().entry(number).or_default();
+                for set in updater.matches.iter().flat_map(|(_, regex)| names_in(regex)) {
+                    let schema = schemas.get(set.as_str()).copied().unwrap_or_default();
+                    share.insert(set, schema.to_owned());
+                }
             }
         }
         for (producer, number) in context.checkpoint.homes(context.name).keys().filter_map(parse_share_name) {
@@ -156,8 +157,12 @@ impl ProducerSplits {
                 // The updaters lose the names of ended jobs when the next job replaces them anyway.
                 shares.values_mut().for_each(|share| share.retain(|set, _| current.contains_key(set)));
             }
-            for assigned in shares.values().flat_map(SchemasBySet::keys) {
-                current.remove(assigned);
+            for (assigned, known) in shares.values_mut().flatten() {
+                // A share that was not connected at a restart has not shown its schemas.
+                if let Some(schema) = current.remove(assigned).filter(|schema| known.is_empty() && !schema.is_empty()) {
+                    schema.clone_into(known);
+                    has_new_sets = true;
+                }
             }
             has_new_sets |= add_to_lightest(shares.values_mut().collect(), current, sets);
         }
