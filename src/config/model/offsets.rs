@@ -210,7 +210,7 @@ impl OffsetPass {
                     let fetch = |ticks: &Ticks| Fetch { ticks: *ticks, on_offer_for: on_offer_for(*ticks, &below) };
                     pass.fetches.insert(updater.name.clone(), fetches.iter().map(fetch).collect());
                 }
-                if let Some(fetches) = ticks_if_in_step(updater, &fetches, &upstream) {
+                if let Some(fetches) = ticks_if_in_step(group, updater, &fetches, &upstream) {
                     pass.in_step.insert(updater.name.clone(), fetches);
                 }
                 own.extend(fetches);
@@ -253,14 +253,25 @@ impl OffsetPass {
 
 /// Returns the schedule that has all `fetches` of an updater, if it follows the schedules of all `upstream` levels closely
 /// enough. Schedules with another interval do not matter, as for [`collision_delay_us`].
-fn ticks_if_in_step(updater: &Updater, fetches: &BTreeSet<Ticks>, upstream: &BTreeSet<Ticks>) -> Option<Ticks> {
+fn ticks_if_in_step(
+    group: &AggregatorGroup,
+    updater: &Updater,
+    fetches: &BTreeSet<Ticks>,
+    upstream: &BTreeSet<Ticks>,
+) -> Option<Ticks> {
     let ticks = *fetches
         .iter()
         .min_by_key(|ticks| ticks.interval_us)
         .filter(|ticks| IN_STEP_INTERVALS.contains(&ticks.interval()))?;
+    // Slower sets are assumed to belong to the updater that has their interval.
+    let has_own_updater = |other: &Ticks| {
+        other.interval_us > ticks.interval_us
+            && group.updaters.iter().any(|each| each.interval.duration() == Some(other.interval()))
+    };
     let is_periodic = matches!(updater.mode, UpdaterMode::Pull | UpdaterMode::Auto)
         && fetches
             .iter()
+            .filter(|other| !has_own_updater(other))
             .all(|other| other.interval_us.is_multiple_of(ticks.interval_us) && after_us(ticks, *other) == 0)
         && updater.interval.duration() == Some(ticks.interval());
     let delays_us = MIN_DELAY_US..=ticks.interval_us.checked_sub(FIRST_FETCH_WINDOW_US)?;
