@@ -39,7 +39,8 @@ pub(in crate::controller) fn subscribed_sources(
 
 /// Returns whether any aggregator subscribes to a daemon.
 pub(in crate::controller) fn has_subscribers(state: &ClusterState, source: &Name) -> bool {
-    state.site.relations.subscriptions(&state.site.cluster, source).next().is_some()
+    let mut groups = state.site.relations.groups_above(source).filter_map(|group| state.group(group));
+    groups.any(|group| !group.subscriptions.is_empty())
 }
 
 /// Returns how many commands subscriptions may have added to the counter of a daemon. Only aggregators that are
