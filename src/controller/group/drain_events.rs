@@ -6,6 +6,7 @@ use super::handover_events::Departures;
 use super::state::GroupState;
 use crate::controller::facts::drains::{Drain, DrainCause};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::placement::{Candidate, Readiness};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::aggregator_drains::{
     AggregatorDrainEnded, AggregatorDrainStarted, DrainComplete, DrainEffect, Refill, StoreDrainEnded,
@@ -29,12 +30,12 @@ struct ReportedDrain {
 
 impl DrainEvents {
     /// Adds an event for each drain that has changed. An aggregator whose drain has ended is marked as due to get its
-    /// producers back. `has_spare` says whether any aggregator can take over from a drained one.
+    /// producers back.
     pub(super) fn report(
         &mut self,
         state: &mut GroupState,
         context: PlanContext<'_>,
-        has_spare: bool,
+        candidates: &[Candidate],
         outcome: &mut PlanOutcome,
     ) {
         // The drain of an aggregator that is being removed never ends, and is not reported.
@@ -43,7 +44,9 @@ impl DrainEvents {
         self.reported.retain(|name, _| context.group.aggregators.contains(name) && !is_being_removed(name));
         for aggregator in context.group.aggregators.iter().filter(|aggregator| !is_being_removed(aggregator)) {
             let event = match context.drains.of(aggregator) {
-                Some(drain) => self.on_drained(state, context, aggregator, drain, has_spare),
+                Some(drain) => {
+                    self.on_drained(state, context, aggregator, drain, has_successor(candidates, aggregator))
+                }
                 None => self.on_not_drained(state, context, aggregator),
             };
             outcome.events.extend(event);
@@ -105,6 +108,13 @@ impl DrainEvents {
             Some(AggregatorDrainEnded { group, aggregator, refill }.into())
         }
     }
+}
+
+/// Returns whether another aggregator takes over from a drained one. If that cannot store, even a drained one does.
+fn has_successor(candidates: &[Candidate], drained: &Name) -> bool {
+    let cannot_store = candidates.iter().any(|each| each.name == *drained && each.readiness().cannot_store);
+    let mut all = candidates.iter().map(Candidate::readiness);
+    all.any(|other| Readiness { is_drained: other.is_drained && !cannot_store, ..other }.is_spare())
 }
 
 /// Returns the event for a drain that has just begun, or that began before this maestro instance started. The
