@@ -139,14 +139,9 @@ impl MissedFetches {
                 let sets = judged_sets(state, &name, arrived, &stats, account.read_at, now);
                 let upstream =
                     |producer: &Name| self.aggregators.get(state.site.cluster.daemon_behind(group, producer)?);
-                let is_blocked = is_blocked_by_store(state, group, &name, account.read_at);
-                if is_blocked {
-                    // The skips of a single reading may also be the start of a hang upstream.
-                    account.sets.retain(|_, ledger| {
-                        let source = state.site.cluster.daemon_behind(group, &ledger.producer);
-                        source.is_none_or(|source| state.daemons.contact(source).silence().is_none())
-                    });
-                }
+                let since = account.read_at;
+                let is_slow = is_blocked_by_store(state, group, &name, since);
+                let is_blocked = |producer: &Name| is_slow && !has_been_silent(state, group, producer, since);
                 account.record(&sets, upstream, read_at, is_blocked, now);
             }
             account.forget_idle(now.mono);
@@ -165,7 +160,7 @@ impl Account {
         sets: &[JudgedSet<'_>],
         upstream: impl Fn(&Name) -> Option<&'a Account>,
         read_at: MonoTime,
-        is_blocked: bool,
+        is_blocked: impl Fn(&Name) -> bool,
         now: Now,
     ) {
         let mut previous = std::mem::take(&mut self.sets);
@@ -193,7 +188,8 @@ impl Account {
                 self.sets.insert(Arc::clone(set.name), Ledger::new(producer.clone(), set.interval, *counts, now.mono));
                 continue;
             };
-            if is_blocked && let Some(gap) = ledger.take_skips().filter(|gap| begins_here(gap, set, upstream(producer)))
+            if is_blocked(producer)
+                && let Some(gap) = ledger.take_skips().filter(|gap| begins_here(gap, set, upstream(producer)))
             {
                 of_blocked_ticks.push((gap, set));
             }
@@ -315,6 +311,12 @@ fn is_blocked_by_store(state: &ClusterState, group: &Name, aggregator: &Name, si
     state.group(group).is_some_and(|group| !group.stores.is_empty())
         && responsiveness.recovered_at > Some(since)
         && responsiveness.between_silences.is_some_and(|time| time < state.schedule.intervals(group).first_loss_after())
+}
+
+/// Returns whether the aggregator behind a producer has been silent after `since`, which also explains skipped fetches.
+fn has_been_silent(state: &ClusterState, group: &Name, producer: &Name, since: MonoTime) -> bool {
+    let source = state.site.cluster.daemon_behind(group, producer).and_then(|source| state.daemons.of(source));
+    source.is_some_and(|view| view.contact.silence().is_some() || view.responsiveness.recovered_at > Some(since))
 }
 
 /// Explains most of an aggregator's misses from `producers`, or from all its producers if that is empty.
