@@ -50,8 +50,8 @@ fn remedies(cluster: &Cluster, group: &AggregatorGroup, fetches: &BTreeMap<Name,
         .max(group.safe_reconnect().duration());
     if shortest.is_some() && connecting().any(|producer| producer.reconnect.duration() > safe) {
         remedies.push(if group.default_reconnect(&cluster.daemons).duration() > safe {
-            let reconnect = group.safe_reconnect();
-            format!("write `reconnect: {reconnect}` in the `peers` entries if all host names resolve")
+            let reconnect = group.safe_reconnect().duration().unwrap_or_default().as_millis();
+            format!("write `reconnect: {reconnect}ms` in the `peers` entries if all host names resolve")
         } else {
             "remove `reconnect` from the `peers` entries".to_owned()
         });
