@@ -241,7 +241,7 @@ pub struct Uncollected {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause_key: String,
     /// Whether an operator has drained the samplers of these producers.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(rename = "is_out_of_service", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_drained: bool,
     /// Whether the group has just started, and is still waiting for the first samples of these producers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
