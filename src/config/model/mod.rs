@@ -18,6 +18,7 @@ mod pace;
 mod plugin;
 mod policy_filter;
 mod pushing;
+mod reconnect;
 mod relations;
 mod routes;
 mod row_identity;
