@@ -1,3 +1,4 @@
+# Many other latencies have the defect of open/drain_without_a_gap_between_ticks_crashes_no_store.yaml.
 judge: lone_events
 cluster:
   Shape:
@@ -11,7 +12,7 @@ cluster:
     advertises: false
 version: Main
 variant: Aliased
-latencies: 10140342
+latencies: 4
 faults:
   - { at: 41.969022, until: 41.979022, fault: Dead, on: [node-1] }
   - { at: 116.462161, until: 129.462161, fault: Drained, on: [mid-1] }
