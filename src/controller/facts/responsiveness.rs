@@ -21,7 +21,7 @@ pub(in crate::controller) struct Responsiveness {
     /// When the process last ended a silence, however long that was.
     pub(in crate::controller) recovered_at: Option<MonoTime>,
     /// How long the latest silence lasted, unless the host was out of reach.
-    last_silence: Duration,
+    pub(in crate::controller) last_silence: Duration,
     /// How long the process responded between its last two silences.
     pub(in crate::controller) between_silences: Option<Duration>,
     /// When the host last accepted a connection on which the process did not respond at all. It was then not merely

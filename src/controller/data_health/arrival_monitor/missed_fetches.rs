@@ -22,7 +22,7 @@ use crate::config::model::UpdaterMode;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::Reconciler;
 use crate::controller::data_health::MissingSets;
-use crate::controller::facts::update_schedule::interval_of;
+use crate::controller::facts::update_schedule::{TICK_MARGIN, interval_of};
 use crate::controller::state::ClusterState;
 use crate::ldmsd::status::{CountedSet, FetchStats};
 use crate::report::catalog::metric_sets::{MissedFetch, SamplesMissed};
@@ -58,7 +58,8 @@ struct Account {
     read_at: MonoTime,
     /// The time between the last two readings.
     period: Duration,
-
+    /// The length of the aggregator's recurring silences at the last reading without misses. Only longer ones explain a miss.
+    harmless_silence: Option<Duration>,
     sets: HashMap<Arc<str>, Ledger>,
     all: Trend,
     /// Only the producers that have recently missed a fetch.
@@ -140,9 +141,13 @@ impl MissedFetches {
                 let upstream =
                     |producer: &Name| self.aggregators.get(state.site.cluster.daemon_behind(group, producer)?);
                 let since = account.read_at;
-                let is_slow = is_blocked_by_store(state, group, &name, since);
+                let silence = recurring_silence_of_store(state, group, &name, since);
+                let is_slow = silence > account.harmless_silence.map(|harmless| harmless + TICK_MARGIN);
                 let is_blocked = |producer: &Name| is_slow && !has_been_silent(state, group, producer, since);
                 account.record(&sets, upstream, read_at, is_blocked, now);
+                if account.all.was_clean_at(now.mono) {
+                    account.harmless_silence = silence;
+                }
             }
             account.forget_idle(now.mono);
             endings.extend(account.review(state, group, &name, unseen_until, now).map(Loss::end));
@@ -305,12 +310,19 @@ impl Loss {
     }
 }
 
-/// Returns whether a storing aggregator has been silent after `since`, and at the tick before that too.
-fn is_blocked_by_store(state: &ClusterState, group: &Name, aggregator: &Name, since: MonoTime) -> bool {
-    let Some(responsiveness) = state.daemons.of(aggregator).map(|view| &view.responsiveness) else { return false };
-    state.group(group).is_some_and(|group| !group.stores.is_empty())
+/// Returns the length of a storing aggregator's latest silence, if that has ended after `since` and the tick before it had
+/// one too.
+fn recurring_silence_of_store(
+    state: &ClusterState,
+    group: &Name,
+    aggregator: &Name,
+    since: MonoTime,
+) -> Option<Duration> {
+    let responsiveness = &state.daemons.of(aggregator)?.responsiveness;
+    let is_recurring = !state.group(group)?.stores.is_empty()
         && responsiveness.recovered_at > Some(since)
-        && responsiveness.between_silences.is_some_and(|time| time < state.schedule.intervals(group).first_loss_after())
+        && responsiveness.between_silences? < state.schedule.intervals(group).first_loss_after();
+    is_recurring.then_some(responsiveness.last_silence)
 }
 
 /// Returns whether the aggregator behind a producer has been silent after `since`, which also explains skipped fetches.

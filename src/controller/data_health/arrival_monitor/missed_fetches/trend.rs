@@ -110,6 +110,11 @@ impl Trend {
         self.is_lasting
     }
 
+    /// Returns whether the reading at `time` has counted fetches, and no gap has begun in it.
+    pub(super) fn was_clean_at(&self, time: MonoTime) -> bool {
+        self.due_at == time && self.suspected_at() != Some(time)
+    }
+
     /// Returns when the latest gap was seen.
     pub(super) fn suspected_at(&self) -> Option<MonoTime> {
         self.occasions.back().map(|newest| newest.seen_at)
