@@ -4,7 +4,7 @@ judge: timeline
 cluster: { Fixture: three-levels-current }
 version: V45
 variant: Aliased
-latencies: 43607446
+latencies: 101
 slow: { l1-agg-2: 0.530094, l2-agg-1: 1.197378 }
 faults:
   - { at: 29.39296, until: 29.46455, fault: Dead, on: [l1-agg-2] }
