@@ -71,7 +71,11 @@ pub(super) fn unstopped(state: &GroupState, context: PlanContext<'_>) -> NameSet
                     && state.substitute_owners(name).next().is_some()
             }
             (contact, _) => state.handovers().iter().filter(|(key, _)| key.from == **name).any(|(key, handover)| {
-                let is_slow = !handover.is_planned() && contact.has_timed_out();
+                let has_missed = state
+                    .overlaps
+                    .get(*name)
+                    .is_some_and(|overlap| view.responsiveness.delays > overlap.earlier_delays);
+                let is_slow = !handover.is_planned() && (has_missed || contact.has_timed_out());
                 is_overdue(state, context, key) || (is_slow && is_taken_over(name, &key.producer))
             }),
         }

@@ -68,6 +68,21 @@ fn late_store_of_the_development_branch_is_only_reported() {
 }
 
 #[test]
+fn warning_about_doubled_rows_outlasts_the_responses_of_a_late_store() {
+    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    world.slow.insert(name("top-1"), 8 * SECOND_US);
+    // Only the second silence shows that the first was no single hang.
+    world.run_for(25 * SECOND_US);
+    let begin_us = world.now_us();
+    for _ in 0..20 {
+        world.run_for(500 * MS_US);
+        let told = conditions(&mut world);
+        assert!(told.contains("stored twice"), "after {} us: {told}", world.now_us() - begin_us);
+    }
+    assert!(!world.samples_doubled(begin_us + 4 * SECOND_US).is_empty());
+}
+
+#[test]
 fn starved_store_is_said_to_double_rows_until_it_is_stopped() {
     for is_drained in [false, true] {
         let mut world = settled(TWO_STORES, LdmsVersion::V45);
