@@ -117,7 +117,8 @@ impl Reconciler {
     }
 
     /// Requests a restart of a producer whose connection is dead.
-    pub(in crate::controller) fn reconnect(&mut self, producer: &Name) {
+    pub(in crate::controller) fn reconnect(&mut self, producer: &Name, now: Now) {
+        self.returns.on_repair(producer, now.mono);
         self.reconnections.request_restart(producer.clone(), &self.observed);
     }
 

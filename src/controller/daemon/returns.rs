@@ -42,6 +42,8 @@ struct Expected {
     returned_at: Option<MonoTime>,
     /// From the view of the producer's daemon.
     served_until: Option<WallTime>,
+    /// When maestro found the connection dead. Only the sets of a later one are new.
+    repaired_at: Option<MonoTime>,
 }
 
 impl Returns {
@@ -51,7 +53,12 @@ impl Returns {
     }
 
     pub(super) fn on_source_returned(&mut self, producer: &Name, served_until: Option<WallTime>, now: MonoTime) {
-        self.expected.insert(producer.clone(), Expected { returned_at: Some(now), served_until });
+        let expected = self.expected.entry(producer.clone()).or_default();
+        (expected.returned_at, expected.served_until) = (Some(now), served_until);
+    }
+
+    pub(super) fn on_repair(&mut self, producer: &Name, now: MonoTime) {
+        self.expected.entry(producer.clone()).or_default().repaired_at = Some(now);
     }
 
     pub(super) fn forget(&mut self, producer: &Name) {
@@ -151,11 +158,12 @@ impl Reconciler {
     fn returned_producers(&mut self, site: &IndexedCluster, assignment: &Assignment) -> Vec<Name> {
         let aggregators = site.relations.group_of(self.name()).and_then(|group| site.aggregators_below(group));
         let mut returned = Vec::new();
-        self.returns.expected.retain(|producer, _| {
+        self.returns.expected.retain(|producer, expected| {
             if !collects(assignment, producer) || assignment.awaiting_tick.contains(producer) {
                 return false;
             }
-            let Some(state) = self.view.producers.get(producer).map(|view| view.state()) else { return true };
+            let view = self.view.producers.get(producer).filter(|view| view.connection_since >= expected.repaired_at);
+            let Some(state) = view.map(|view| view.state()) else { return true };
             if !state.has_sets() {
                 // The sets that an upstream aggregator gets later arrive through `on_upstream_sets_returned`.
                 return state != CollectionState::NoSets || aggregators.is_none_or(|all| !all.contains(producer));
@@ -167,8 +175,9 @@ impl Reconciler {
             if share.is_some_and(|share| !offered.any(|set| share.sets.contains_key(&set.instance))) {
                 return true;
             }
-            // A move may have requested such a boost, together with those of the downstream levels.
-            let is_needed = self.boosts.start_for(producer).is_none();
+            // A move may have requested such a boost, together with those of the downstream levels. That of a repair
+            // runs on this level alone.
+            let is_needed = expected.repaired_at.is_some() || self.boosts.start_for(producer).is_none();
             if is_needed {
                 returned.push(producer.clone());
             }

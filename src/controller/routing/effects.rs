@@ -193,7 +193,7 @@ impl Controller {
                 Repair::Reconnect { aggregator, producers, advertisers } => {
                     let Some(reconciler) = self.state.daemons.get_mut(&aggregator) else { continue };
                     for producer in &producers {
-                        reconciler.reconnect(producer);
+                        reconciler.reconnect(producer, now);
                     }
                     let request = BoostRequest {
                         aggregator: aggregator.clone(),

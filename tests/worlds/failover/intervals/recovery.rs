@@ -109,6 +109,27 @@ fn restarted_node_that_advertises_itself_loses_no_sample() {
 }
 
 #[test]
+fn node_whose_network_returns_loses_no_later_sample() {
+    use_variants(&[Variant::Advertise, Variant::Peers, Variant::Aliased]);
+    run_seeds(&numbers(24), |seed| {
+        let shape = Shape { interval_us: 10 * SECOND_US, reconnect_s: 20, ..SHAPE };
+        let mut world = shape.world(seed);
+        // The instance that repairs the connection cannot restart the advertisers of another instance's node.
+        world.start_instances(3);
+        shape.settle(&mut world, 8 * SECOND_US);
+        let node = &names("node", shape.nodes)[seed as usize / 2 % shape.nodes];
+        world.cut_off(node);
+        world.run_for(13 * SECOND_US + seed * 500 * MS_US);
+        world.rejoin(node);
+        let returned_us = world.now_us();
+        world.run_for(60 * SECOND_US);
+        let inexact = [world.samples_missing(returned_us), world.samples_doubled(returned_us)].concat();
+        world.assert_converges();
+        inexact
+    });
+}
+
+#[test]
 fn restart_of_the_only_aggregator_between_two_samples_loses_nothing() {
     use_variants(&[Variant::Peers, Variant::Advertise, Variant::Aliased, Variant::Sets]);
     run_seeds(&numbers(3), |seed| {
