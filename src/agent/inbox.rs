@@ -101,6 +101,11 @@ impl Work {
     pub(super) fn has_changes(&self) -> bool {
         self.order.as_ref().is_some_and(|order| !order.request.changes.is_empty())
     }
+
+    pub(super) fn queries_samples(&self) -> bool {
+        let scope = self.order.as_ref().map(|order| &order.request.scope);
+        scope.is_some_and(|scope| scope.all_samples || !scope.samples.is_empty())
+    }
 }
 
 impl SetProbe {

@@ -21,6 +21,8 @@ struct Request {
 const READINGS_PER_PROBE: u8 = 3;
 /// While a node is off, a slow aggregator always has a query of its producers waiting. That must not stop the surveys.
 const MAX_ORDERS_BEFORE_LISTING: u8 = 3;
+/// The same for the queries of a boost. A failover's next command waits for each of these, so they yield much later.
+const MAX_SAMPLE_QUERIES_BEFORE_LISTING: u8 = 12;
 
 impl Session {
     /// Returns the next commands to send, or `None` if a batch is in flight or nothing is due. Call this after each
@@ -56,7 +58,7 @@ impl Session {
             if self.is_turn_of_probe(now) {
                 return Some(self.periodic_request(now));
             }
-            if self.orders_before_listing < MAX_ORDERS_BEFORE_LISTING || self.waiting.has_changes() {
+            if !self.is_turn_of_listing() {
                 self.start_next_order(now);
             }
         }
@@ -84,6 +86,12 @@ impl Session {
             && !self.waiting.probe.sets.is_empty()
             && now >= self.schedule.next_probe()
             && !self.waiting.has_changes()
+    }
+
+    fn is_turn_of_listing(&self) -> bool {
+        let limit =
+            if self.waiting.queries_samples() { MAX_SAMPLE_QUERIES_BEFORE_LISTING } else { MAX_ORDERS_BEFORE_LISTING };
+        self.orders_before_listing >= limit && !self.waiting.has_changes()
     }
 
     fn start_next_order(&mut self, now: MonoTime) {
