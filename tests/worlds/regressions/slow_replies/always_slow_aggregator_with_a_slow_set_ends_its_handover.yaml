@@ -1,5 +1,5 @@
 judge: timeline
-cluster: { Fixture: three-levels-current }
+cluster: { StaggeredFixture: three-levels-current }
 bystanders:
   - { SlowPlugin: { interval_s: 300, has_updater: true } }
 version: Main
