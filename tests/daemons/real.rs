@@ -452,9 +452,11 @@ async fn stalled_daemon_survives_the_attempts_to_reach_it() {
     let options = ConnectOptions::new("127.0.0.1", daemon.port(), auth);
     for _ in 0..3 {
         daemon.signal("STOP");
-        for _ in 0..20 {
+        // On a busy host, the daemon can answer an attempt before the signal stops it.
+        let mut unanswered = 0;
+        while unanswered < 20 {
             let impatient = ConnectOptions { connect_timeout: Duration::from_millis(50), ..options.clone() };
-            Client::connect(impatient).await.unwrap_err();
+            unanswered += usize::from(Client::connect(impatient).await.is_err());
         }
         daemon.signal("CONT");
         let mut client = connect(&daemon, AuthMethod::None).await.expect("the daemon has survived");
