@@ -14,7 +14,7 @@ use regex::Regex;
 use serde_json::{Value, json};
 
 use crate::http::get;
-use crate::site::{Site, TIMEOUT, WITH_ETCD};
+use crate::site::{SLOW_INTERVALS, Site, TIMEOUT, WITH_ETCD};
 
 const ALERTS: &str = include_str!("../../config/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../config/grafana.json");
@@ -77,18 +77,18 @@ fn critical_result_without_a_configuration_has_a_critical_condition() {
 #[tokio::test]
 #[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 async fn healthy_pair_raises_no_alert() {
-    let site = Site::start().await;
+    let site = Site::of(&SLOW_INTERVALS).await;
     let _etcd = site.start_etcd().await;
     site.load();
     for arguments in [&WITH_ETCD[..], &["--ldms_config", "cluster.yaml"]] {
         let mut working = site.maestro(arguments);
         working.until_healthy().await;
-        let spare = site.maestro(arguments);
+        let mut spare = site.maestro(arguments);
         spare.until_waiting().await;
+        let status = spare.until("no warning is left", |status| status.assessment.severity == Severity::Well).await;
 
         assert_eq!(site.maestro_ctrl(&["status", "--address", &spare.address]).code, Some(0));
-        let status: Status = serde_json::from_str(&get(&spare.address, "/status", "").1).unwrap();
-        assert_eq!((&*status.words.verdict, status.assessment.severity), ("OK", Severity::Well), "{arguments:?}");
+        assert_eq!(&*status.words.verdict, "OK", "{arguments:?}");
         let metrics = get(&spare.address, "/metrics", "").1;
         assert!(metrics.contains("\nmaestro_result 0.0\n"), "{metrics}");
         assert!(metrics.contains("\nmaestro_instances 1.0\n"), "{metrics}");
