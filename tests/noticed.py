@@ -71,7 +71,8 @@ FUNCTIONS = [
     ("a mistyped file removes no cluster", "src/runtime/large_removals.rs", "excessive_removal", "None", ["lib", "programs large_removals", "programs"]),
     ("nor does it while maestro is stopped", "src/runtime/active_config.rs", "previous_configuration", "Ok(None)", ["programs large_removals refused_files", "programs"]),
     ("one maestro of a host works on a file", "src/runtime/file_claim.rs", "on",
-     "FileClaim { path: path.to_owned(), state: UnixListener::bind(socket_name(&path.join(std::process::id().to_string())))"
+     "FileClaim { path: path.to_owned(), working_address: Default::default(),"
+     " state: UnixListener::bind(socket_name(&path.join(std::process::id().to_string())))"
      ".map_or_else(State::Failed, State::Held) }", ["programs two_maestros", "programs"]),
     ("an instance that ends gives up its place", "src/runtime/peers.rs", "leave", "", ["programs members", "programs"]),
     ("so does a single maestro", "src/runtime/single.rs", "leave", "", ["programs two_maestros", "programs"]),
