@@ -21,7 +21,7 @@ struct Request {
 const READINGS_PER_PROBE: u8 = 3;
 /// While a node is off, a slow aggregator always has a query of its producers waiting. That must not stop the surveys.
 const MAX_ORDERS_BEFORE_LISTING: u8 = 3;
-/// The same for the queries of a boost. A failover's next command waits for each of these, so they yield much later.
+/// A failover's next command waits for each query of a boost, so many more of these may go before a survey.
 const MAX_SAMPLE_QUERIES_BEFORE_LISTING: u8 = 12;
 
 impl Session {

@@ -221,7 +221,7 @@ impl World {
         let commands = self.history.commands_since(begin_us).filter(|sent| !blind.contains(&sent.command.verb));
         // A new maestro fetches the sets that have no sample yet, and a slow plugin may not have taken one.
         let has_slow_sets = self.history.routes.iter().any(|route| is_bystander(&route.set));
-        // It must also assume that the first late responses of an aggregator mean a late tick.
+        // A new maestro must also assume that the first late responses of an aggregator mean a late tick.
         let has_late_responses =
             self.slow.iter().any(|(daemon, us)| self.group_of(daemon).is_some() && *us >= SECOND_US - 10 * MS_US);
         let is_boost = |sent: &Sent| sent.command.get(Attribute::Name).is_some_and(|name| name.starts_with("boost-"));
