@@ -163,8 +163,13 @@ async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
     let _etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--rebalance", "sets"]].concat());
-    let is_ready = |status: &Status| !status.refusals.is_empty() && status.groups.iter().all(|group| group.is_placed);
-    maestro.until("a daemon has refused something", is_ready).await;
+    maestro.until("a daemon has refused something", |status| !status.refusals.is_empty()).await;
+    // The failure of an aggregator that has delivered nothing yet needs no takeover.
+    let delivers = |status: &Status| {
+        let mut aggregators = status.groups.iter().flat_map(|group| &group.aggregators);
+        aggregators.any(|aggregator| aggregator.name.as_str() == "agg-3" && aggregator.newest.is_some())
+    };
+    maestro.until("agg-3 has a sample", delivers).await;
     site.sim_command("kill", &["agg-3"]);
 
     let rules: Value = serde_yaml::from_str(ALERTS).unwrap();
