@@ -8,7 +8,7 @@ use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion, NodeImage};
 
 use crate::harness::bystanders::{Bystander, is_bystander};
-use crate::harness::clusters::Layout;
+use crate::harness::clusters::{Layout, read};
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::timeline::Timeline;
@@ -160,6 +160,48 @@ fn failover_owes_nothing_for_a_node_that_was_off() {
     assert_eq!((world.history.count::<FailoverComplete>(), world.history.count::<FailoverIncomplete>()), (1, 0));
     assert_eq!(reported_loss(&world), 0);
     world.assert_converges();
+}
+
+/// Returns a world of unmanaged nodes, in which `agg-1` has failed while maestro is stopped.
+fn unseen_failure(aggregators: usize, off: &[&str]) -> World {
+    let shape = Shape { nodes: 2 * aggregators, aggregators, interval_us: 5 * SECOND_US, ..SHAPE };
+    let mut world = World::new(1, LdmsVersion::V45, read(&shape.yaml()));
+    shape.settle(&mut world, 0);
+    world.configure(read(&shape.yaml().replacen("maestro_comm: true", "maestro_comm: false", 1)));
+    off.iter().for_each(|node| world.kill(&name(node)));
+    world.run_for(70 * SECOND_US);
+    world.stop_maestro();
+    world.kill(&name("agg-1"));
+    world
+}
+
+#[test]
+fn inherited_failover_does_not_await_unmanaged_nodes_that_are_off() {
+    as_written("an unmanaged node that is off has no advertised producer");
+    for aggregators in [2, 3, 8] {
+        for (off, completed) in [(&["node-1"][..], 1), (&["node-1", "node-2"], 0)] {
+            let mut world = unseen_failure(aggregators, off);
+            world.start_maestro();
+            world.run_for(100 * SECOND_US);
+            let events = (world.history.count::<FailoverComplete>(), world.history.count::<FailoverIncomplete>());
+            assert_eq!(events, (completed, 0), "{aggregators} aggregators, {off:?}");
+            let warnings = world.history.warnings();
+            assert!(warnings.iter().all(|line| !line.contains("Samples are being lost")), "{warnings:#?}");
+            assert!(world.entries.daemons.values().all(|entry| !entry.failover_open));
+            world.skip_convergence_check();
+        }
+    }
+}
+
+#[test]
+fn inherited_failover_tries_another_aggregator_for_unmanaged_nodes() {
+    as_written("the aggregators make the connections");
+    let mut world = unseen_failure(3, &[]);
+    world.set_conditions(&name("agg-2"), Conditions { lacks_munged: true, ..Conditions::default() });
+    world.start_maestro();
+    world.run_for(40 * SECOND_US);
+    assert_eq!(["agg-2", "agg-3"].map(|aggregator| world.sets_on(&name(aggregator)).len()), [2, 4]);
+    world.skip_convergence_check();
 }
 
 #[test]

@@ -31,11 +31,7 @@ impl GroupPlanner {
                 }
             }
             // Nothing shows whether an unmanaged node was on, so the others decide when the failover is complete.
-            let is_managed = |producer: &&Name| {
-                let daemon = context.daemon_of(producer).and_then(|name| context.site.cluster.daemons.get(name));
-                daemon.is_some_and(|daemon| daemon.control_endpoint().is_some())
-            };
-            let (managed, unmanaged): (Vec<_>, Vec<_>) = producers.iter().partition(is_managed);
+            let (managed, unmanaged): (Vec<_>, Vec<_>) = producers.iter().partition(|each| context.is_managed(each));
             self.takeovers.follow(context, aggregator, if managed.is_empty() { unmanaged } else { managed });
             if self.state.owned_by(aggregator).next().is_some()
                 && let Some(reason) = context.views.of(aggregator).and_then(|view| view.source.down.clone())

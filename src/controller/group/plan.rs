@@ -184,6 +184,11 @@ impl<'a> PlanContext<'a> {
         self.source(producer).is_some_and(|view| view.contact.is_down())
     }
 
+    /// Returns whether maestro configures the daemon behind a producer.
+    pub(in crate::controller) fn is_managed(self, producer: &Name) -> bool {
+        self.daemon_of(producer).is_some_and(|daemon| self.site.cluster.is_managed(daemon))
+    }
+
     /// Returns whether the daemon behind a producer authenticates with munge.
     pub(in crate::controller) fn source_uses_munge(self, producer: &Name) -> bool {
         let daemon =

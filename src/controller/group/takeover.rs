@@ -13,7 +13,7 @@ use crate::controller::facts::update_schedule::move_timeout;
 use crate::controller::facts::view::ProducerView;
 use crate::controller::facts::workload::move_work;
 use crate::controller::group::plan::{CompletedTakeover, PlanContext, PlanOutcome};
-use crate::ldmsd::observation::{ObservedProducer, ProducerState};
+use crate::ldmsd::observation::{Observation, ObservedProducer, ProducerState};
 use crate::ldmsd::timing::{SETTLING_TIME, TICK_TIME};
 use crate::placement::Candidate;
 use crate::report::ClusterEvent;
@@ -34,6 +34,8 @@ struct Takeover {
     aggregator: Name,
     failed_at: MonoTime,
     owed: BTreeMap<Name, Owed>,
+    /// This maestro instance has not seen what the aggregator was delivering, so `owed` follows from the configuration.
+    is_presumed: bool,
     /// When a producer last became ready or got another owner. A large takeover may take long while it makes progress.
     last_progress: MonoTime,
     retries: u32,
@@ -104,6 +106,7 @@ impl Takeovers {
             aggregator: aggregator.clone(),
             failed_at: context.now.mono,
             owed,
+            is_presumed: report_before_failure(context, aggregator).is_none(),
             last_progress: context.now.mono,
             retries: 0,
             awaited_until: context.now.mono + TAKEOVER_TIMEOUT,
@@ -329,14 +332,14 @@ fn has_nothing_to_deliver(
             && report.is_some_and(|report| report.profile.sets.is_empty()))
 }
 
+fn report_before_failure<'a>(context: PlanContext<'a>, failed: &Name) -> Option<&'a Observation> {
+    context.views.observed(failed).filter(|observed| !observed.producers.is_empty() && !context.views.is_up(failed))
+}
+
 /// Returns whether a failed aggregator was delivering a producer, or may have been.
 fn was_delivered(context: PlanContext<'_>, failed: &Name, producer: &Name) -> bool {
     let Some(daemon) = context.daemon_of(producer) else { return false };
-    let last_report = context
-        .views
-        .observed(failed)
-        .filter(|observed| !observed.producers.is_empty() && !context.views.is_up(failed));
-    let Some(observed) = last_report else {
+    let Some(observed) = report_before_failure(context, failed) else {
         // A sampler is usually drained because it is off.
         let is_retired = context.drains.commanded_drain(daemon).is_some() && !context.views.is_up(daemon);
         return should_deliver(context, producer) && !is_retired;

@@ -2,6 +2,9 @@
 //!
 //! Only the owner's own view counts, so a fault downstream never moves a producer. Each aggregator is tried once. If
 //! all of them fail, the fault is probably the producer's, and it stays where it is.
+//!
+//! An unmanaged daemon that maestro has not seen deliver gets one retry. If that does not connect either, the daemon
+//! counts as off, and the takeover no longer owes it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,6 +42,12 @@ impl Takeover {
             for (stall, moves) in self.reassign_stalled(candidates, state, context) {
                 moves.into_grouped().for_each(|moving| self.report(moving, stall, context, outcome));
             }
+        }
+        if self.is_presumed {
+            self.owed.retain(|producer, owed| match owed {
+                Owed::Pending { owner, tried } => !(tried.contains(owner) && may_be_off(producer, owner, context)),
+                Owed::Ready(_) => true,
+            });
         }
         if self.has_untried_owner() {
             let deadlines = [
@@ -85,11 +94,14 @@ impl Takeover {
         for (producer, owed) in &mut self.owed {
             let Owed::Pending { owner, tried } = owed else { continue };
             let from = owner.clone();
-            let Some(stall) = find_stall(producer, &from, deadline, context).filter(|_| !tried.contains(&from)) else {
-                continue;
+            let stall = match find_stall(producer, &from, deadline, context).filter(|_| !tried.contains(&from)) {
+                Some(_) if self.is_presumed && may_be_off(producer, &from, context) => Stall::MayBeOff,
+                Some(stall) => stall,
+                None => continue,
             };
+            let may_retry = stall != Stall::MayBeOff || tried.is_empty();
             tried.push(from.clone());
-            let Some(to) = next_owner(producer, tried, candidates, &loads, state, context) else {
+            let Some(to) = next_owner(producer, tried, candidates, &loads, state, context).filter(|_| may_retry) else {
                 state.avoided.retain(|aggregator, _| !tried.contains(aggregator));
                 continue;
             };
@@ -138,6 +150,11 @@ fn find_stall(producer: &Name, owner: &Name, deadline: MonoTime, context: PlanCo
         CollectionState::NotReady | CollectionState::StandsBy if has_lasted(lookup_deadline) => Some(Stall::NoLookup),
         _ => None,
     }
+}
+
+/// Returns whether nothing shows that the daemon behind a started producer is running.
+fn may_be_off(producer: &Name, owner: &Name, context: PlanContext<'_>) -> bool {
+    !context.is_managed(producer) && context.views.running(owner, producer).is_some_and(|view| !view.is_connected)
 }
 
 /// Returns the best aggregator for a producer that has not been `tried`: the most ready, then one that has not failed

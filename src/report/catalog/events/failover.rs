@@ -20,6 +20,8 @@ pub enum Stall {
     Paused,
     NotStarted,
     NotConnected,
+    /// Like `NotConnected`, but nothing shows that the producer's daemon is running.
+    MayBeOff,
     NoLookup,
 }
 
@@ -265,13 +267,20 @@ events! {
         let (problem, check) = match stall {
             Stall::Paused => ("has not started", "whether the pause is still needed"),
             Stall::NotStarted => ("has not started", "the ldmsd log"),
-            Stall::NotConnected if *uses_munge => ("cannot connect to", "that munged is running, and check the network"),
-            Stall::NotConnected => ("cannot connect to", "the network and the ldmsd log"),
+            Stall::NotConnected | Stall::MayBeOff if *uses_munge => {
+                ("cannot connect to", "that munged is running, and check the network")
+            }
+            Stall::NotConnected | Stall::MayBeOff => ("cannot connect to", "the network and the ldmsd log"),
             Stall::NoLookup => ("cannot look up the metric sets of", "the ldmsd log and the memory for metric sets"),
         };
         let what = format!("aggregator {from} {problem} {count} ({}) that it took over", list(producers));
+        let advice = if *stall == Stall::MayBeOff {
+            format!("An unmanaged node may be off. maestro is trying {to} instead. If that works, check {check} on {from}.")
+        } else {
+            format!("Samples are being lost, so maestro is trying {to} instead. On {from}, check {check}.")
+        };
         ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::warning(what) }
-            .advice(format!("Samples are being lost, so maestro is trying {to} instead. On {from}, check {check}."))
+            .advice(advice)
             .measured(MetricUpdate::Moves("loss"))
             .of([from, to])
             .in_group(group)

@@ -1,5 +1,4 @@
-# The producers of l1-agg-3 are unmanaged nodes that are off, and are still on other aggregators when the leader changes.
-# The new leader awaits their samples as part of a failover, and reports FAILOVER_INCOMPLETE after 60 s.
+# All producers of l1-agg-3 are unmanaged nodes that are off, and a new leader inherits its failover.
 judge: timeline
 cluster: { StaggeredFixture: three-levels-current }
 bystanders:
