@@ -9,13 +9,14 @@ use super::known_policies::KnownPolicies;
 use crate::config::model::{PolicyFilter, StoragePolicy};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
+use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::desired::{Change, DaemonConfig, IndexedCluster, Subject, Withheld, WriteAhead, record_store_change};
 use crate::ldmsd::observation::ObservedPolicy;
 use crate::ldmsd::{Attribute, PluginLibrary, PluginProperty, Verb};
 use crate::report::catalog::storage::{
     StoragePolicyCrashes, StoreChangeBlocked, StoreLocked, SuspectedPolicies, Suspicion,
 };
-use crate::util::{MonoTime, Name, NameSet};
+use crate::util::{MonoTime, Name};
 
 /// A locked container blocks ldmsd at the first row. That is noticed within two update intervals plus this margin.
 const FIRST_ROW_MARGIN: Duration = Duration::from_secs(120);
@@ -35,11 +36,12 @@ pub(super) struct StoreState {
 
 impl Reconciler {
     /// Returns whether the policies that refuse all current metrics have changed.
-    pub(in crate::controller) fn set_refusing_policies(&mut self, policies: &NameSet, now: MonoTime) -> bool {
-        let known = &mut self.view.refusing_policies;
-        let current =
-            policies.iter().map(|policy| (policy.clone(), known.get(policy).copied().unwrap_or(now))).collect();
-        std::mem::replace(known, current) != *known
+    pub(in crate::controller) fn set_refusing_policies(
+        &mut self,
+        policies: &BTreeMap<Name, RefusedSets>,
+        now: MonoTime,
+    ) -> bool {
+        self.view.refusing_policies.update(policies, now)
     }
 
     pub(in crate::controller) fn columns(&self) -> &Columns {

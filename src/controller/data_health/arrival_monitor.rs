@@ -36,6 +36,7 @@ use crate::controller::daemon::Reconciler;
 use crate::controller::data_health::{Cause, Missing, MissingSets, group_by_cause, producer_limits};
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
+use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::controller::state::{ClusterState, Connection};
 use crate::ldmsd::Observation;
@@ -43,7 +44,7 @@ use crate::ldmsd::codec::MetricList;
 use crate::ldmsd::status::FetchStats;
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
-use crate::util::{MonoTime, Name, NameSet, Now};
+use crate::util::{MonoTime, Name, Now};
 
 /// The time between two surveys (listings of all sets), for each metric set in the cluster. Listing 3,000 sets takes an
 /// aggregator 5 ms.
@@ -144,7 +145,7 @@ pub(in crate::controller) struct Evaluation {
     /// The columns to record for each aggregator that has begun or ceased to write to a table.
     pub(in crate::controller) changed_columns: Vec<(Name, Columns)>,
     /// The storage policies of each aggregator that refuse all current metrics.
-    pub(in crate::controller) refusing_policies: Vec<(Name, NameSet)>,
+    pub(in crate::controller) refusing_policies: Vec<(Name, BTreeMap<Name, RefusedSets>)>,
 }
 
 impl ArrivalMonitor {

@@ -3,11 +3,14 @@
 //! A policy keeps the metrics of its first set while its aggregator is drained. The check of stored sets does not fit,
 //! because it judges only the sets that an aggregator has.
 
+use std::collections::BTreeMap;
+
 use super::intake::SetKind;
 use super::{Demand, Intake, Level};
 use crate::controller::facts::finding::Finding;
+use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::report::catalog::storage::SpareStoreMismatch;
-use crate::util::{Name, NameSet};
+use crate::util::Name;
 
 pub(in crate::controller) fn mismatched_spares(level: &Level<'_>, intakes: &[Intake]) -> Vec<Finding> {
     let would_refuse = |spare: &&Intake| {
@@ -24,15 +27,28 @@ pub(in crate::controller) fn mismatched_spares(level: &Level<'_>, intakes: &[Int
     intakes.iter().filter(|intake| intake.kinds.is_empty()).filter(would_refuse).map(finding).collect()
 }
 
-/// Returns the policies of an aggregator that refuse all their metric sets in the group. A policy that accepts some does
-/// not count, because no other member can accept several kinds either.
-pub(in crate::controller) fn refusing_policies(level: &Level<'_>, intakes: &[Intake], aggregator: &Name) -> NameSet {
-    let refuses_all = |policy: &&Name| {
-        let Some(demand) = level.demands.get(&(aggregator, *policy)) else { return false };
-        let mut kinds = kinds_of(intakes, policy).peekable();
-        kinds.peek().is_some() && kinds.all(|kind| refuses(level, *demand, kind))
+/// Returns the running policies of an aggregator that accept none of their metric sets in the group. A policy that
+/// accepts some does not count, because no other member can accept several kinds either.
+pub(in crate::controller) fn refusing_policies(
+    level: &Level<'_>,
+    intakes: &[Intake],
+    aggregator: &Name,
+) -> BTreeMap<Name, RefusedSets> {
+    let refused_sets = |policy: &Name| {
+        let demand = level.demands.get(&(aggregator, policy))?;
+        let mut holders =
+            intakes.iter().filter(|intake| intake.policy == *policy && !intake.kinds.is_empty()).peekable();
+        if holders.peek().is_none() {
+            Some(RefusedSets::NoneArrive)
+        } else if !kinds_of(intakes, policy).all(|kind| refuses(level, *demand, kind)) {
+            None
+        } else if holders.any(|intake| intake.aggregator == *aggregator) {
+            Some(RefusedSets::Own)
+        } else {
+            Some(RefusedSets::OfOthers)
+        }
     };
-    level.group.stores.keys().filter(refuses_all).cloned().collect()
+    level.group.stores.keys().filter_map(|policy| Some((policy.clone(), refused_sets(policy)?))).collect()
 }
 
 fn kinds_of<'i>(intakes: &'i [Intake], policy: &Name) -> impl Iterator<Item = &'i SetKind> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::util::{Name, WallTime};
 
-/// The minimum length of a drain after a store failure, because a store that works again may fail again.
+/// The minimum length of a drain for [`StoreFailure::Broken`], because a store that works again may fail again.
 const MIN_STORE_FAILURE_DRAIN: Duration = Duration::from_secs(600);
 
 /// Why an aggregator must have no producers.
@@ -29,14 +29,30 @@ pub(in crate::controller) struct Drain {
     pub(in crate::controller) since: Option<WallTime>,
 }
 
+/// Why an aggregator cannot store, the graver cause last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::controller) enum StoreFailure {
+    /// A policy refuses the current metrics. The end of that shows without any producer, and ends the drain.
+    RefusesMetrics,
+    /// The disk is full, or a policy is rejected or not running.
+    Broken,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct StoreDrain {
+    since: WallTime,
+    /// The gravest cause during the drain.
+    failure: StoreFailure,
+}
+
 #[derive(Debug, Clone, Default)]
 pub(in crate::controller) struct Drains {
     /// The aggregators that the configuration drains or no longer has.
     configured: BTreeMap<Name, Drain>,
     /// The drains and pauses set with `maestro_ctrl`, including those of daemons that the configuration does not have.
     commanded: Exemptions,
-    /// The aggregators that cannot store, and since when they are drained.
-    store_failures: BTreeMap<Name, WallTime>,
+    /// The aggregators that cannot store.
+    store_failures: BTreeMap<Name, StoreDrain>,
 }
 
 impl Drains {
@@ -48,7 +64,7 @@ impl Drains {
         if let Some(drain) = self.commanded_drain(aggregator) {
             return Some(Drain { cause: DrainCause::Command, since: drain.since_ms.map(WallTime::from_millis) });
         }
-        let since = *self.store_failures.get(aggregator)?;
+        let since = self.store_failures.get(aggregator)?.since;
         Some(Drain { cause: DrainCause::StoreFailure, since: Some(since) })
     }
 
@@ -108,15 +124,19 @@ impl Drains {
     #[must_use]
     pub(in crate::controller) fn set_store_failures(
         &mut self,
-        failing: BTreeSet<Name>,
+        failing: BTreeMap<Name, StoreFailure>,
         now: WallTime,
     ) -> BTreeSet<Name> {
         let previous = self.clone();
         // The status publishes the start of a drain in milliseconds.
         let now = WallTime::from_millis(now.as_millis());
-        self.store_failures.retain(|name, since| failing.contains(name) || now < *since + MIN_STORE_FAILURE_DRAIN);
-        for aggregator in failing {
-            self.store_failures.entry(aggregator).or_insert(now);
+        self.store_failures.retain(|name, drain| {
+            failing.contains_key(name)
+                || (drain.failure == StoreFailure::Broken && now < drain.since + MIN_STORE_FAILURE_DRAIN)
+        });
+        for (aggregator, failure) in failing {
+            let drain = self.store_failures.entry(aggregator).or_insert(StoreDrain { since: now, failure });
+            drain.failure = drain.failure.max(failure);
         }
         self.changed_since(&previous)
     }
@@ -142,10 +162,10 @@ mod tests {
         let aggregator = Name::from("top-1");
         let only_it = BTreeSet::from([aggregator.clone()]);
         let mut drains = Drains::default();
-        assert_eq!(drains.set_store_failures(only_it.clone(), at(100)), only_it);
-        assert_eq!(drains.set_store_failures(BTreeSet::new(), at(699)), BTreeSet::new());
+        assert_eq!(drains.set_store_failures([(aggregator.clone(), StoreFailure::Broken)].into(), at(100)), only_it);
+        assert_eq!(drains.set_store_failures(BTreeMap::new(), at(699)), BTreeSet::new());
         assert!(drains.is_drained(&aggregator));
-        assert_eq!(drains.set_store_failures(BTreeSet::new(), at(700)), only_it);
+        assert_eq!(drains.set_store_failures(BTreeMap::new(), at(700)), only_it);
         assert!(!drains.is_drained(&aggregator));
     }
 }

@@ -8,6 +8,7 @@
 //! | [`sampler_report`] | The metric sets and the plugins of a sampler |
 //! | [`copies`], [`store_progress`], [`sender_progress`] | Track the metric sets that an aggregator holds and stores |
 //! | [`drains`] | Holds the drains and pauses |
+//! | [`refusing_policies`] | Tracks the storage policies that refuse the current metrics |
 //! | [`update_schedule`] | Computes when updaters tick, and when sets can be deleted safely |
 //! | [`workload`], [`responsiveness`] | Estimate how long a daemon is busy, from its metric sets and from its silences |
 //! | [`boost_request`] | Says which metric sets a boost should fetch, and why |
@@ -18,6 +19,7 @@ pub(super) mod contact;
 pub(super) mod copies;
 pub(super) mod drains;
 pub(super) mod finding;
+pub(super) mod refusing_policies;
 pub(super) mod responsiveness;
 pub(super) mod sampler_report;
 pub(super) mod sender_progress;

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::contact::Contact;
 use super::responsiveness::Responsiveness;
+use crate::controller::facts::refusing_policies::RefusingPolicies;
 use crate::ldmsd::Observation;
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
@@ -44,8 +45,7 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) source: SourceView,
     /// The configured storage policies that were not running when the daemon last had all its changes, and since when.
     pub(in crate::controller) idle_policies: BTreeMap<Name, MonoTime>,
-    /// The running storage policies that refuse the metrics of all their sets in the group, and since when.
-    pub(in crate::controller) refusing_policies: BTreeMap<Name, MonoTime>,
+    pub(in crate::controller) refusing_policies: RefusingPolicies,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
 }
@@ -61,9 +61,9 @@ impl DaemonView {
         self.contact.silence().is_some()
     }
 
-    /// Returns the storage policies for which the daemon stores nothing, and since when.
-    pub(in crate::controller) fn failing_policies(&self) -> impl Iterator<Item = (&Name, &MonoTime)> {
-        self.idle_policies.iter().chain(&self.refusing_policies)
+    /// Returns the storage policies for which the daemon stores nothing.
+    pub(in crate::controller) fn failing_policies(&self) -> impl Iterator<Item = &Name> {
+        self.idle_policies.keys().chain(self.refusing_policies.names())
     }
 
     /// Counts the metric sets that the started producers offer.

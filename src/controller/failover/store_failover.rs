@@ -4,17 +4,17 @@
 //! running or refuses the current metrics.
 //! Such an aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::facts::drains::StoreFailure;
+use crate::controller::facts::refusing_policies::REFUSAL_GRACE;
 use crate::controller::facts::view::DaemonView;
 use crate::controller::state::ClusterState;
 use crate::util::{MonoTime, Name, NameSet, Now, WallTime};
 
-/// How long an aggregator must have been without a storage policy before its producers are taken away.
-const REFUSAL_GRACE: Duration = Duration::from_secs(60);
 /// The minimum time between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -36,53 +36,84 @@ impl StoreFailover {
 
     /// Returns all aggregators that should be drained, or `None` if no check is due.
     #[must_use]
-    pub(in crate::controller) fn poll(&mut self, state: &ClusterState, now: Now) -> Option<BTreeSet<Name>> {
+    pub(in crate::controller) fn poll(
+        &mut self,
+        state: &ClusterState,
+        now: Now,
+    ) -> Option<BTreeMap<Name, StoreFailure>> {
         if now.mono < self.last_check_at + CHECK_INTERVAL {
             return None;
         }
         self.last_check_at = now.mono;
 
-        let mut to_drain = BTreeSet::new();
+        let mut to_drain = BTreeMap::new();
         for group in state.planners.keys().filter_map(|name| state.group(name)) {
             if group.stores.is_empty() || group.aggregators.len() < 2 {
                 continue;
             }
-            let failures = group
-                .aggregators
-                .iter()
-                .filter(|aggregator| state.daemons.is_up(aggregator))
-                .map(|aggregator| (aggregator, self.failed_policies(state, group, aggregator, now)))
+            let up = group.aggregators.iter().filter_map(|name| Some((name, state.daemons.up(name)?)));
+            let members: BTreeMap<&Name, FailedPolicies> = up
+                .map(|(name, view)| {
+                    (name, FailedPolicies::of(view, self.broken_policies(state, group, name, now), now.mono))
+                })
                 .collect();
-            to_drain.extend(strictly_worse_aggregators(&failures).cloned());
+            for (name, own) in &members {
+                let failure = members.values().filter_map(|other| own.failure_beside(other)).max();
+                to_drain.extend(failure.map(|failure| ((*name).clone(), failure)));
+            }
         }
         Some(to_drain)
     }
 
-    /// Returns the storage policies for which an aggregator stores nothing.
-    fn failed_policies(&self, state: &ClusterState, group: &AggregatorGroup, aggregator: &Name, now: Now) -> NameSet {
+    /// Returns the storage policies for which an aggregator stores nothing, whatever the metrics.
+    fn broken_policies(&self, state: &ClusterState, group: &AggregatorGroup, aggregator: &Name, now: Now) -> NameSet {
         if self.full_disks.contains(aggregator) {
             return group.stores.keys().cloned().collect();
         }
-        let failing = state.daemons.up(aggregator).into_iter().flat_map(DaemonView::failing_policies);
-        let mut failed: NameSet = failing
-            .filter(|(_, since)| now.mono >= **since + REFUSAL_GRACE)
-            .map(|(policy, _)| policy.clone())
-            .collect();
+        let idle = state.daemons.up(aggregator).into_iter().flat_map(|view| &view.idle_policies);
+        let mut broken: NameSet =
+            idle.filter(|(_, since)| now.mono >= **since + REFUSAL_GRACE).map(|(policy, _)| policy.clone()).collect();
         for refusal in state.refusals_of(aggregator) {
             if now.wall >= WallTime::from_millis(refusal.since_ms) + REFUSAL_GRACE {
-                failed.extend(refusal.policies.iter().cloned());
+                broken.extend(refusal.policies.iter().cloned());
             }
         }
-        failed
+        broken
     }
 }
 
-/// Returns the aggregators whose failed policies are a strict superset of those of another aggregator.
-///
-/// At least one aggregator is never returned, so a group is never drained completely.
-fn strictly_worse_aggregators<'n>(failures: &BTreeMap<&'n Name, NameSet>) -> impl Iterator<Item = &'n Name> {
-    let is_worse = |own: &NameSet| failures.values().any(|other| other.len() < own.len() && other.is_subset(own));
-    failures.iter().filter(move |(_, own)| is_worse(own)).map(|(name, _)| *name)
+/// The storage policies for which an aggregator stores nothing.
+struct FailedPolicies {
+    broken: NameSet,
+    /// The policies that have refused sets which the aggregator held.
+    refusing: NameSet,
+    /// Includes the policies that would refuse the sets of the other members.
+    all: NameSet,
+}
+
+impl FailedPolicies {
+    fn of(view: &DaemonView, broken: NameSet, now: MonoTime) -> FailedPolicies {
+        FailedPolicies {
+            refusing: view.refusing_policies.proven(now).cloned().collect(),
+            all: broken.iter().chain(view.refusing_policies.names()).cloned().collect(),
+            broken,
+        }
+    }
+
+    /// Returns why the member with the `other` failures should have this aggregator's producers.
+    ///
+    /// That member must fail in strictly fewer policies, so a group is never drained completely.
+    fn failure_beside(&self, other: &FailedPolicies) -> Option<StoreFailure> {
+        if !other.all.is_subset(&self.all) {
+            None
+        } else if !self.broken.is_subset(&other.all) {
+            Some(StoreFailure::Broken)
+        } else if !self.refusing.is_subset(&other.all) {
+            Some(StoreFailure::RefusesMetrics)
+        } else {
+            None
+        }
+    }
 }
 
 #[cfg(test)]
@@ -102,26 +133,26 @@ mod tests {
         let mut failover = StoreFailover::default();
 
         failover.on_full_disks([name("a-1")].into_iter().collect());
-        assert_eq!(failover.poll(&state, at(10)), Some([name("a-1")].into()));
+        assert_eq!(failover.poll(&state, at(10)), Some([(name("a-1"), StoreFailure::Broken)].into()));
         failover.on_full_disks([name("a-1"), name("a-2")].into_iter().collect());
         assert_eq!(failover.poll(&state, at(14)), None, "no check is due");
-        assert_eq!(failover.poll(&state, at(15)), Some(BTreeSet::new()));
+        assert_eq!(failover.poll(&state, at(15)), Some(BTreeMap::new()));
 
         failover.on_full_disks([name("a-1")].into_iter().collect());
         bring_down(&mut state, "a-2", DownReason::Silent(String::from("test").into()), 16);
         assert_eq!(
             failover.poll(&state, at(20)),
-            Some(BTreeSet::new()),
+            Some(BTreeMap::new()),
             "an aggregator that is down cannot store either"
         );
     }
 
     #[test]
     fn one_aggregator_of_a_group_always_keeps_its_producers() {
-        let drained = |failures: [&[&str]; 2]| -> Vec<String> {
-            let names = ["t1", "t2"].map(Name::from);
+        let drained = |failures: [&[&str]; 2]| -> Vec<&str> {
             let policies = failures.map(|policies| policies.iter().map(|policy| name(policy)).collect());
-            strictly_worse_aggregators(&names.iter().zip(policies).collect()).map(ToString::to_string).collect()
+            let [t1, t2] = policies.map(|broken| FailedPolicies::of(&DaemonView::default(), broken, at(0).mono));
+            t1.failure_beside(&t2).map(|_| "t1").into_iter().chain(t2.failure_beside(&t1).map(|_| "t2")).collect()
         };
         assert_eq!(drained([&[], &["a"]]), ["t2"]);
         assert_eq!(drained([&["a", "b"], &["a"]]), ["t1"]);

@@ -151,7 +151,7 @@ fn store_that_refuses_the_current_metrics_gets_no_producers() {
 
     world.kill(&name("top-2"));
     world.restart(&name("top-2"));
-    world.run_for(600 * SECOND_US);
+    world.run_for(60 * SECOND_US);
     assert_eq!((world.sets_on(&name("top-2")).len(), world.verdict().0), (4, Verdict::Ok));
 }
 
@@ -161,4 +161,27 @@ fn stores_that_each_refuse_some_sets_keep_their_producers() {
     change_metrics(&mut world, 6);
     world.run_for(100 * SECOND_US);
     assert_eq!(["top-1", "top-2"].map(|top| world.sets_on(&name(top)).len()), [4, 4]);
+}
+
+#[test]
+fn store_whose_nodes_are_off_keeps_them_although_it_would_refuse_the_others() {
+    let shape = Shape { nodes: 4, levels: 1, ..TWO_STORES };
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));
+    world.history.expected_findings.push(SpareStoreMismatch::CODE);
+    world.skip_convergence_check();
+    let gpu_nodes = names("node", 2);
+    for node in &gpu_nodes {
+        let image = NodeImage { added_metrics: 1, revision: 0 };
+        world.set_conditions(node, Conditions { image, ..Conditions::default() });
+    }
+    shape.settle(&mut world, 0);
+
+    gpu_nodes.iter().for_each(|node| world.kill(node));
+    world.run_for(200 * SECOND_US);
+    gpu_nodes.iter().for_each(|node| world.restart(node));
+    world.run_for(10 * SECOND_US);
+    assert_eq!(world.sets_on(&name("top-1")).len(), 2);
+    let begin_us = world.now_us();
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.inexact_samples(begin_us), [""; 0]);
 }

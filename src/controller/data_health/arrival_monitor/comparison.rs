@@ -16,10 +16,11 @@ use crate::controller::data_health::{
 };
 use crate::controller::facts::copies::{Columns, SetCopies};
 use crate::controller::facts::finding::Finding;
+use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::controller::state::{ClusterState, Connection};
 use crate::desired::is_made_by_maestro;
 use crate::ldmsd::observation::ObservedUpdater;
-use crate::util::{Name, NameSet};
+use crate::util::Name;
 
 /// The metric sets that have reached a group, by set name.
 pub(in crate::controller) type ArrivedSets = BTreeMap<Arc<str>, Arrived>;
@@ -30,7 +31,7 @@ pub(super) struct Comparison {
     pub(super) arrived: ArrivedSets,
     pub(super) intakes: Vec<Intake>,
     pub(super) findings: Vec<Finding>,
-    pub(super) refusing_policies: Vec<(Name, NameSet)>,
+    pub(super) refusing_policies: Vec<(Name, BTreeMap<Name, RefusedSets>)>,
     /// The columns of each aggregator's store tables, if they differ from the recorded ones.
     pub(super) changed_columns: Vec<(Name, Columns)>,
 }

@@ -133,7 +133,7 @@ events! {
             .in_group(group)
     }
 
-    /// maestro has ended the drain of an aggregator that could not store data. Such a drain lasts at least 10 minutes.
+    /// maestro has ended the drain of an aggregator that could not store data.
     AGGREGATOR_CANNOT_STORE = StoreDrainEnded { group: Name, aggregator: Name, refill: Refill } => {
         ClusterEvent::resolved(format!("aggregator {aggregator} is no longer drained for its store failure"))
             .advice(refill.describe(aggregator))
