@@ -10,6 +10,7 @@
 
 mod edits;
 mod job_sets;
+mod schedules;
 mod steps;
 #[cfg(test)]
 mod tests;
@@ -20,21 +21,20 @@ use std::borrow::Cow;
 
 pub(super) use self::unloading::is_used_up;
 
+use self::schedules::schedule_differences;
 use self::steps::{
     IDLE_SAMPLER_CONFIGURED, LOADED, SAMPLER_CONFIGURED, configure, load, load_and_start, restart, start, unload,
 };
 use self::uncertainty::tolerates_config;
 use self::unloading::{StoreUsers, reload, set_names, term_needs_config};
-use super::applied_key::AppliedKey;
 use super::change::{AppliedEntry, Change, Step};
-use super::comparison::Difference;
 use super::config::{DaemonConfig, PluginWanted, Schedule};
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
 use super::store_plugins::{self, Restriction};
 use super::subject::Subject;
 use crate::config::model::Ticks;
-use crate::ldmsd::observation::{ObservedPlugin, UpdateHint};
+use crate::ldmsd::observation::ObservedPlugin;
 use crate::ldmsd::{
     Attribute, Command, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, PluginRole, Verb,
 };
@@ -185,6 +185,10 @@ impl<'a> DaemonPlugins<'a> {
     }
 
     fn change_of(&self, plugin: &Instance<'a>) -> Option<Change> {
+        // This comes first, because ldmsd refuses to unload a running plugin.
+        if let Some(stop) = self.end_of_schedule(plugin) {
+            return Some(stop);
+        }
         let Instance { name, wanted, entry, .. } = plugin;
         let steps = match self.state_of(plugin) {
             State::Restricted(restriction) => {
@@ -271,16 +275,6 @@ impl<'a> DaemonPlugins<'a> {
             return if self.last_applied.holds(entry) { Vec::new() } else { vec![start(name, schedule)] };
         }
         restart(name, schedule)
-    }
-
-    /// Returns the change that restarts a sampler whose schedule differs, without touching its configuration.
-    fn new_schedule(&self, plugin: &Instance<'a>, found: &ObservedPlugin) -> Option<Change> {
-        let schedule = plugin.wanted.schedule.as_ref()?;
-        let entry = schedule_entry(&plugin.name, schedule);
-        if schedule_differences(self.config, found, schedule).is_empty() && !self.last_applied.contradicts(&entry) {
-            return None;
-        }
-        plugin.change(restart(&plugin.name, schedule), entry)
     }
 
     /// Returns the plugins that keep a configuration other than the desired one until ldmsd restarts.
@@ -381,13 +375,6 @@ pub fn samplers(
     })
 }
 
-/// Returns the [`LastApplied`] entry that records a plugin's schedule. Sets that a plugin creates after its start have
-/// no update hint, so they do not reveal the schedule.
-fn schedule_entry(name: &Name, schedule: &Schedule) -> AppliedEntry {
-    let offset = schedule.offset.as_ref().map_or("", Interval::as_written);
-    AppliedEntry::new(AppliedKey::Schedule(name.clone()), &format!("{} {offset}", schedule.interval.as_written()))
-}
-
 /// Returns the [`LastApplied`] entry for a configured plugin. A plugin that works with the options that an earlier
 /// maestro release sent counts as configured.
 fn entry(
@@ -469,7 +456,6 @@ fn adapt_to_release(wanted: &PluginWanted, numbering: Numbering) -> Cow<'_, Plug
 
 /// Fills gaps in `last_applied`. A loaded plugin that neither samples nor stores is assumed to be configured as
 /// desired, unless a `config` can find that out, or a wrong assumption would permit a fatal `term`.
-/// A sampler whose sets do not reveal its schedule is assumed to run on the desired schedule.
 ///
 /// The configuration of a plugin whose job set is about to be deleted becomes unknown, so that the plugin is reloaded
 /// even if that happens only in a later batch.
@@ -483,17 +469,13 @@ pub(super) fn review(
         let name = instance_name(instance, &wanted.plugin, numbering);
         let Some(found) = observed.plugins.get(&name) else { continue };
         let version = observed.ldms_version(numbering);
+        schedules::review(config, &name, &adapt_to_release(wanted, numbering), found, last_applied);
         match &wanted.schedule {
             None if config.has_policy_for(instance) => {}
             None if found.sets.is_empty()
                 && (tolerates_config(wanted, version) || term_needs_config(&wanted.plugin, version)) => {}
             None => last_applied.assume(entry(&name, wanted, Some(found), last_applied)),
-            Some(schedule) => {
-                let hides_schedule = schedule.is_adjustable || found.sets.iter().all(|set| set.hint.is_none());
-                if hides_schedule && last_applied.holds(&entry(&name, wanted, Some(found), last_applied)) {
-                    last_applied.assume(schedule_entry(&name, schedule));
-                }
-            }
+            Some(_) => {}
         }
     }
     for reader in DaemonPlugins::new(config, observed, last_applied, numbering).outdated_job_set_readers() {
@@ -507,19 +489,4 @@ pub(super) fn review(
 /// Returns whether the plugin instance on the daemon uses a different library than desired.
 fn has_other_library(wanted: &PluginWanted, found: &ObservedPlugin) -> bool {
     found.plugin.as_ref().is_some_and(|library| *library != wanted.plugin)
-}
-
-/// Compares the update hints of a sampler's sets with those that a start on this schedule would write.
-fn schedule_differences(config: &DaemonConfig, plugin: &ObservedPlugin, schedule: &Schedule) -> Vec<Difference> {
-    if schedule.is_adjustable {
-        return Vec::new();
-    }
-    let compare = |hint: UpdateHint| {
-        let comparison = config.compare().reported_time("interval", &schedule.interval, Some(hint.interval_us));
-        match &schedule.offset {
-            Some(offset) => comparison.time("offset", offset, hint.offset_us).differences,
-            None => comparison.differences,
-        }
-    };
-    plugin.sets.iter().filter_map(|set| set.hint).map(compare).find(|found| !found.is_empty()).unwrap_or_default()
 }

@@ -4,6 +4,7 @@
 //! loaded again. Such a plugin is never unloaded. It keeps its configuration, and is only stopped when it is removed.
 
 use super::DaemonPlugins;
+use super::schedules::stopped_entry;
 use super::steps::{load_and_start, stop, unload};
 use crate::desired::applied_key::AppliedKey;
 use crate::desired::change::{AppliedEntry, Change, Step, WriteAhead};
@@ -18,8 +19,6 @@ use crate::util::Name;
 
 /// Recorded instead of the configuration of a plugin instance that was unloaded.
 const UNLOADED: &str = "unloaded";
-/// Recorded instead of the schedule of a sampler that was removed but stays loaded.
-const STOPPED: &str = "stopped";
 
 impl DaemonPlugins<'_> {
     /// Returns whether a loaded instance, and every plugin that depends on it, works after a reload.
@@ -96,7 +95,7 @@ impl DaemonPlugins<'_> {
                 // A later instance of the same name must not inherit this instance's recorded configuration.
                 (steps, unloaded_entry(&name))
             } else {
-                let stopped = AppliedEntry::new(AppliedKey::Schedule(name.clone()), STOPPED);
+                let stopped = stopped_entry(&name);
                 if !may_run || self.last_applied.remembers(&stopped) {
                     continue;
                 }

@@ -7,6 +7,7 @@ mod edits;
 pub(crate) mod generated_files;
 pub(crate) mod initial_states;
 mod omitted_auth;
+mod optional_keys;
 mod removed_advertisers;
 pub(crate) mod set_deletions;
 mod set_names;
