@@ -63,7 +63,7 @@ record! {
         endpoint: Name as External;
         /// Time that an aggregator waits before it retries a lost connection. The default is half of the shortest
         /// `interval` of the group's updaters, between 500 ms and 2 s. It is 2 s in a group with more than 300 host
-        /// names. A new value applies when the producer is next unconnected.
+        /// names for each aggregator. A new value applies when the producer is next unconnected.
         /// Type: duration. Default: Automatic.
         reconnect: Interval as Plain(Interval::from_us(MAX_DEFAULT_RECONNECT_US)) = "reconnect", "prdcr_add reconnect=";
         /// With `active`, the aggregator connects to the daemon. With `advertised`, the daemon advertises itself to the

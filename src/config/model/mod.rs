@@ -60,6 +60,7 @@ pub(crate) use aggregator::{Subscription, share_name};
 pub(crate) use differences::DEFAULT_MAX_REMOVED_PERCENT;
 pub use differences::{Removal, changes};
 pub(crate) use pushing::Pushing;
+pub(crate) use reconnect::safe_reconnect;
 pub use relations::{Relations, levels};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::slow_reconnects::{FIRST_ATTEMPT_TIMEOUT, if_slow};
+use super::slow_reconnects::{FIRST_ATTEMPT_TIMEOUT, MAX_RECONNECT_WAIT, if_slow};
 use crate::controller::facts::view::{DaemonView, ProducerView};
 use crate::desired::{IndexedCluster, advertiser_in_use};
-use crate::ldmsd::observation::{Observation, ProducerState};
+use crate::ldmsd::observation::{Observation, ObservedProducer, ProducerState};
 use crate::ldmsd::timing::CONNECT_TIME;
 use crate::util::time::times;
 use crate::util::{MonoTime, Name};
@@ -51,7 +51,7 @@ impl AdvertiserHealth {
         }
     }
 
-    /// Requests a poll of those advertisers from `daemon` to `aggregator` that have a long `reconnect` interval.
+    /// Requests a poll of those advertisers from `daemon` to `aggregator` that may have a long `reconnect` interval.
     /// Returns whether there are any.
     pub(super) fn request_slow_reconnect_poll(
         &mut self,
@@ -63,7 +63,9 @@ impl AdvertiserHealth {
         let mut has_any = false;
         for (advertiser, wanted) in site.advertisers.get(daemon).into_iter().flatten() {
             let target = site.relations.aggregator_at(&wanted.target.host, wanted.target.port);
-            if target == Some(aggregator) && if_slow(&wanted.reconnect).is_some() {
+            // With an omitted value, the advertiser may have any interval, such as the 5 s of maestro 0.7.0.
+            let may_be_slow = wanted.reconnect.as_ref().is_none_or(|reconnect| if_slow(reconnect).is_some());
+            if target == Some(aggregator) && may_be_slow {
                 self.awaiting_poll.insert(advertiser.clone(), now);
                 has_any = true;
             }
@@ -117,13 +119,13 @@ impl AdvertiserHealth {
         }
         for (advertiser, since) in std::mem::take(&mut self.awaiting_poll) {
             let Some(report) = view_of(&advertiser) else { continue };
-            let state = observed.producers.get(advertiser_in_use(&advertiser, observed)).map(|observed| observed.state);
+            let found = observed.producers.get(advertiser_in_use(&advertiser, observed));
             // An advertiser that has just been started is DISCONNECTED until its first attempt.
             let is_new = report.connection_since.is_none();
             let since = if is_new { since.max(report.readiness_since + FIRST_ATTEMPT_TIMEOUT) } else { since };
             if report.seen_at <= Some(since) {
                 self.awaiting_poll.insert(advertiser, since);
-            } else if state == Some(ProducerState::Disconnected) {
+            } else if found.is_some_and(waits_long) {
                 restarts.push(advertiser);
             }
         }
@@ -137,6 +139,12 @@ impl AdvertiserHealth {
         }
         restarts
     }
+}
+
+/// Returns whether an advertiser is waiting for a `reconnect` interval that a restart would shorten.
+fn waits_long(advertiser: &ObservedProducer) -> bool {
+    advertiser.state == ProducerState::Disconnected
+        && advertiser.reconnect_us.is_none_or(|us| Duration::from_micros(us) > MAX_RECONNECT_WAIT)
 }
 
 /// Returns the advertisers of a daemon, each with the aggregator to which it advertises.

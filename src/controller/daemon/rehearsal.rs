@@ -1,5 +1,7 @@
 //! The first reconciliation of a daemon without its commands, for a [`Rehearsal`](crate::controller::Rehearsal).
 
+use std::collections::BTreeSet;
+
 use super::{ReconcileOutcome, Reconciler};
 use crate::controller::daemon::open_listeners::OpenListeners;
 use crate::controller::facts::finding::Finding;
@@ -8,7 +10,7 @@ use crate::desired::{DaemonConfig, IndexedCluster, LastApplied};
 use crate::ldmsd::{Numbering, Observation};
 use crate::report::catalog::daemon_settings::DaemonBusy;
 use crate::report::catalog::storage::SuspectedPolicies;
-use crate::util::{NameSet, Now};
+use crate::util::{Name, NameSet, Now};
 
 /// The input of [`crate::desired::changes`] for one daemon.
 pub(crate) struct Intent<'a> {
@@ -16,6 +18,8 @@ pub(crate) struct Intent<'a> {
     pub(crate) observed: &'a Observation,
     pub(crate) last_applied: &'a LastApplied,
     pub(crate) numbering: Numbering,
+    /// The loaded plugins whose options are only assumed to be as desired.
+    pub(crate) found_plugins: &'a BTreeSet<Name>,
 }
 
 impl Reconciler {
@@ -38,8 +42,13 @@ impl Reconciler {
         self.match_listeners(site, open_listeners, &mut config, outcome, now);
         self.review_record(&config, outcome, now);
         let findings = self.findings(site, &config, withheld, incompatible_aggregators);
-        let intent =
-            Intent { config, observed: &self.observed, last_applied: &self.last_applied, numbering: self.numbering };
+        let intent = Intent {
+            config,
+            observed: &self.observed,
+            last_applied: &self.last_applied,
+            numbering: self.numbering,
+            found_plugins: &self.found.plugins,
+        };
         (Some(intent), findings)
     }
 }

@@ -128,6 +128,8 @@ pub enum Consequence {
     OptionsNotVerified,
     SelectionNotVerified,
     AccessNotVerified,
+    TimersMayBeLate,
+    HostNamesMustResolve,
 }
 
 /// An object in the configuration of a daemon, such as a plugin.
@@ -247,6 +249,11 @@ impl Consequence {
             Self::OptionsNotVerified => "Rows stop if the store plugin rejects the change.",
             Self::SelectionNotVerified => "Only ldmsd can tell which metric sets are still selected.",
             Self::AccessNotVerified => "Collection stops unless the aggregator's user may still read the metric sets.",
+            Self::TimersMayBeLate => {
+                "With this many host names for each aggregator, the default `reconnect` can cost samples while other \
+                 nodes are down. Add an aggregator, or write the previous value if all names resolve."
+            }
+            Self::HostNamesMustResolve => "A short `reconnect` costs samples if hundreds of host names do not resolve.",
             Self::NoTakeover => "No other aggregator takes over the producers.",
             Self::MessagesDuplicated => "Streams and messages are delivered twice for a few seconds during a handover.",
             Self::KeepsRunning => "ldmsd keeps running with its current configuration until you stop it.",

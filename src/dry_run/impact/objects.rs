@@ -325,6 +325,9 @@ fn assess(
         {
             (Loss::Data, Some(Consequence::SamplesSkipped))
         }
+        (Plugin(_), _, Some(new)) if samples && !new.contains_key("interval") => {
+            (Loss::Data, Some(Consequence::SamplingEnds))
+        }
         // A reload re-creates the sets.
         (Plugin(_), Some(old), Some(new)) if samples && (is_renamed || !applies_at_runtime(old, new)) => {
             let loss = losses::of_new_set(site, daemon, interval_us(new));
@@ -393,7 +396,11 @@ pub(super) fn advertiser_to(host: &str, port: impl Display) -> Subject {
 pub(super) fn objects(config: &DaemonConfig) -> Objects {
     let changes = changes(config, &Observation::default(), &LastApplied::default(), Numbering::V45);
     let object = |change: desired::Change| {
-        let options = options(&change.steps);
+        let mut options = options(&change.steps);
+        // A running advertiser need not follow the default.
+        if matches!(&change.subject, Subject::Advertiser(name) if config.advertisers[name].reconnect.is_none()) {
+            options.remove("reconnect");
+        }
         match (&change.subject, options.get("host"), options.get("port")) {
             (Subject::Advertiser(_), Some(host), Some(port)) => (advertiser_to(host, port), options),
             _ => (change.subject, options),

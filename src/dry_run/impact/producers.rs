@@ -24,6 +24,12 @@ impl Comparison<'_> {
             let (was, is) = (&before.cluster.groups[previous].producers, &after.cluster.groups[group].producers);
             let (were, are) =
                 changed_producers(config_with_all_producers(before, previous), config_with_all_producers(after, group));
+            let had_many_names = before.cluster.groups[previous].has_many_host_names(&before.cluster.daemons);
+            let risk = match (had_many_names, after.cluster.groups[group].has_many_host_names(&after.cluster.daemons)) {
+                (false, true) => Some(Consequence::TimersMayBeLate),
+                (true, false) => Some(Consequence::HostNamesMustResolve),
+                _ => None,
+            };
             let mut new = BTreeMap::new();
             let mut old_names = Vec::new();
             let mut names = NameSet::default();
@@ -32,7 +38,7 @@ impl Comparison<'_> {
                 if let Some((was, is)) = were.get(&object).zip(are.get(&object)).filter(|(was, is)| was != is) {
                     self.changes.record_for_producers(
                         [&producer.name],
-                        settings_change(after, group, &producer.daemon, was, is),
+                        settings_change(after, group, &producer.daemon, was, is, risk),
                     );
                 } else if !was.contains_key(&producer.name) {
                     new.insert(&producer.daemon, &producer.name);
@@ -61,19 +67,23 @@ impl Comparison<'_> {
 }
 
 /// Returns the change that gives a group's producer for `daemon` other options. All but `reconnect` re-create it.
+/// `reconnect_risk` is what a new `reconnect` can cost later.
 pub(super) fn settings_change(
     site: &IndexedCluster,
     group: &Name,
     daemon: &Name,
     was: &Options,
     is: &Options,
+    reconnect_risk: Option<Consequence>,
 ) -> Change {
     let options = option_changes(was, is);
     let summary = format!("producer settings change in group {group} ({})", describe_options(&options));
     let keeps_connection = !options.is_empty() && options.iter().all(|option| option.name == "reconnect");
     let loss = if keeps_connection { Loss::Nothing } else { losses::of_new_connection(site, daemon) };
+    let risk = reconnect_risk.filter(|_| options.iter().any(|option| option.name == "reconnect"));
+    let loss = if risk.is_some() { loss.max(Loss::Unknown) } else { loss };
     let change = Change::new(ChangeKind::ProducerChanged, loss, &summary);
-    Change { options, ..change }.in_group(group).stating_loss()
+    Change { options, ..change }.in_group(group).stating_loss().causing(risk)
 }
 
 /// Returns the desired state of an aggregator of a group, with all producers of the group.

@@ -279,3 +279,31 @@ fn values_of_variables_addresses_and_offsets_are_shown() {
     assert_eq!(changes[0].options[0].values.as_ref().unwrap().old.as_deref(), Some("0s"));
     seen.compare("values");
 }
+
+#[test]
+fn edit_across_the_limit_of_host_names_for_each_aggregator_is_not_called_lossless() {
+    let cluster = |nodes: usize| {
+        read(&format!(
+            "daemons: [ {{ names: &all 'a[1-2],n[1-{nodes}]', hosts: *all, endpoints: [ {{ ports: 1, maestro_comm: true }} ] }} ]
+aggregators: [ {{ daemons: 'a[1-2]', peers: [ {{ daemons: 'n[1-{nodes}]', updaters: [ {{ interval: 1s }} ] }} ] }} ]"
+        ))
+    };
+    let producer_change = |before, after| {
+        let mut changes = predict_changes(cluster(before), cluster(after), None).into_iter();
+        changes.find(|change| change.kind == ProducerChanged).map(|change| (change.loss, change.options))
+    };
+    assert_eq!(producer_change(300, 600), None);
+    assert_eq!(producer_change(600, 601), Some((Loss::Unknown, vec![option("reconnect", "500ms", "2s")])));
+    assert_eq!(producer_change(601, 600), Some((Loss::Unknown, vec![option("reconnect", "2s", "500ms")])));
+}
+
+#[test]
+fn interval_of_a_plugin_ends_its_sampling_if_removed_and_restarts_no_advertiser() {
+    let yaml = "daemons: [ { names: 'a,n', hosts: 'a,n', endpoints: [ { ports: 1, maestro_comm: true } ] } ]
+aggregators: [ { daemons: a, prdcr_listen: [ { name: all, updaters: [ { interval: 1s, offset: 200ms } ] } ] } ]
+samplers: [ { daemons: n, plugins: [ meminfo ], advertise: [ { hosts: a, port: 1 } ] } ]
+plugins: { meminfo: { plugin: meminfo, interval: 2s } }";
+    let mut seen = Transcript::default();
+    seen.check(yaml, &[("2s", "3s")], &[(ObjectChanged, "n", Loss::Nothing, &[])]);
+    seen.check(yaml, &[(", interval: 2s", "")], &[(ObjectChanged, "n", Loss::Data, &[SamplingEnds])]);
+}

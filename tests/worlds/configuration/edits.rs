@@ -9,6 +9,7 @@ use maestro::util::Interval;
 
 use crate::harness::clusters::{TREE, fixture, read};
 use crate::harness::scenarios::{converged_world, name, sent};
+use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::{Variant, as_written, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
@@ -215,4 +216,29 @@ fn running_auto_updater_gets_the_default_offset_only_when_it_is_re_created() {
     let offsets = ["agg-1", "agg-2"].map(|each| world.updaters_on(&name(each)).into_values().next().unwrap().offset_us);
     assert_eq!(offsets, [Some(0), Some(100_000)]);
     world.assert_converges();
+}
+
+#[test]
+fn only_a_new_advertiser_gets_the_default_reconnect() {
+    as_written("its samplers advertise themselves");
+    use_versions(&[LdmsVersion::V45]);
+    let yaml = Shape { advertises: true, interval_us: 2 * SECOND_US, reconnect_s: 5, ..SHAPE }.yaml();
+    let with = |reconnect: &str| read(&yaml.replace("411, reconnect: 5s", &format!("411{reconnect}")));
+    let mut world = converged_world(1, read(&yaml));
+    let begin_us = world.now_us();
+    world.configure(with(""));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(world.sent_since(begin_us), [""; 0]);
+
+    world.kill(&name("node-1"));
+    world.restart(&name("node-1"));
+    world.run_for(20 * SECOND_US);
+    let found = ["node-1", "node-2"].map(|node| world.producers_on(&name(node)).pop_first().unwrap().1.reconnect_us);
+    assert_eq!(found, [Some(SECOND_US), Some(5 * SECOND_US)]);
+    assert_eq!(world.history.count::<CommandRejected>(), 0);
+
+    world.configure(with(", reconnect: 1s"));
+    world.run_for(20 * SECOND_US);
+    assert!(world.history.count::<CommandRejected>() > 0, "a written value is compared");
+    world.skip_convergence_check();
 }

@@ -387,3 +387,12 @@ fn moves_of_a_group_that_switches_between_peers_and_advertise_are_not_predicted(
         assert!(changes.iter().all(|change| change.moved_producers == 0), "{changes:#?}");
     }
 }
+
+#[test]
+fn plugins_whose_options_cannot_be_compared_are_named() {
+    let preview = serde_json::to_value(preview_between(read(TREE), read(&TREE.replace("/data", "/new")))).unwrap();
+    let remarks = preview["remarks"].as_array().unwrap();
+    let remark = remarks.iter().find(|remark| remark["code"] == "PLUGIN_OPTIONS_UNKNOWN").expect("a remark");
+    assert_eq!([&remark["kind"], &remark["daemons"]["names"]], ["condition", "node-[1-6],top"]);
+    assert!(remark["text"].as_str().unwrap().contains("csv,loadavg,meminfo"), "{remark}");
+}

@@ -332,9 +332,9 @@ fn check_advertising(
             ("host", target.host.clone()),
             ("port", target.port.to_string()),
             ("transport", target.xprt.clone()),
-            ("reconnect_us", us(&wanted.reconnect)),
         ];
-        for (key, value) in expected {
+        let reconnect = wanted.reconnect.as_ref().map(|written| ("reconnect_us", us(written)));
+        for (key, value) in expected.into_iter().chain(reconnect) {
             if text_of(entry, key) != value {
                 wrong(format!("{key} is {} instead of {value}", entry[key]));
             }

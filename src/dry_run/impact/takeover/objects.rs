@@ -16,7 +16,7 @@ use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Obj
 use crate::util::Name;
 
 pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, drops: Drops, changes: &mut Changes) {
-    let Intent { config, observed, last_applied, numbering } = intent;
+    let Intent { config, observed, last_applied, numbering, .. } = intent;
     let desired = LazyCell::new(|| objects(&DaemonConfig { producers: BTreeMap::new(), ..config.clone() }));
     for (subject, edit) in edits(config, observed, last_applied, *numbering) {
         let (object, drops_sets) = match &subject {
@@ -74,7 +74,7 @@ fn producer_change(site: &IndexedCluster, aggregator: &Name, wanted: &ProducerWa
     if let Edit::Change(differences) = edit {
         let (was, is) = before_and_after(Options::new(), differences);
         // Whether ldmsd can delete a producer depends on how it was started, which ldmsd does not report.
-        let change = settings_change(site, group, &wanted.producer.daemon, &was, &is);
+        let change = settings_change(site, group, &wanted.producer.daemon, &was, &is, None);
         return Some(change.causing([Consequence::ProducerMayNeedRestart]));
     }
     let summary = if wanted.producer.kind == ProducerKind::Bridge {

@@ -9,6 +9,7 @@ use crate::controller::{Intent, Rehearsal};
 use crate::desired::{IndexedCluster, LastApplied, Subject, changes};
 use crate::dry_run::impact::objects::advertiser_to;
 use crate::ldmsd::{Observation, Verb};
+use crate::report::catalog::daemon_settings::PluginOptionsUnknown;
 use crate::report::{Code, Condition};
 use crate::util::words::plural;
 use crate::util::{Name, NameSet, serde_hostlist};
@@ -34,7 +35,7 @@ pub enum RemarkKind {
     Untouched,
     /// Settings that cannot be compared.
     Unverified,
-    /// The status would report this after the takeover.
+    /// The status or the events would report this after the takeover.
     Condition,
     /// The preview, or a part of it, does not hold for these daemons.
     NotApplicable,
@@ -49,9 +50,14 @@ impl fmt::Display for Remark {
     }
 }
 
-/// Merges the remarks with the same text.
 #[derive(Default)]
-pub(super) struct Remarks(BTreeMap<(RemarkKind, String), NameSet>);
+pub(super) struct Remarks {
+    /// The remarks with the same text are merged.
+    by_text: BTreeMap<(RemarkKind, String), NameSet>,
+    /// The plugins whose options cannot be compared.
+    found_plugins: NameSet,
+    daemons_of_found_plugins: NameSet,
+}
 
 impl Remarks {
     pub(super) fn add_uncompared(&mut self, rehearsal: &Rehearsal) {
@@ -69,12 +75,20 @@ impl Remarks {
     }
 
     /// Adds the settings that a daemon does not report, and the objects with values that only the daemon can expand.
-    pub(super) fn add_unreported(&mut self, daemon: &Name, Intent { config, numbering, .. }: &Intent<'_>) {
+    pub(super) fn add_unreported(
+        &mut self,
+        daemon: &Name,
+        Intent { config, numbering, found_plugins, .. }: &Intent<'_>,
+    ) {
         use Subject::{AuthDomain, Environment, Listener, Service, Setting, Subscription};
+        if !found_plugins.is_empty() {
+            self.found_plugins.extend(found_plugins.iter().cloned());
+            self.daemons_of_found_plugins.insert(daemon.clone());
+        }
         let mut unreported = BTreeSet::new();
         let mut unexpanded = BTreeSet::new();
         for change in changes(config, &Observation::default(), &LastApplied::default(), *numbering) {
-            // The options of plugins have a condition of their own.
+            // The options of plugins have a remark of their own.
             let commands = change.steps.iter().map(|step| &step.command).filter(|command| command.verb != Verb::Config);
             let mut values = commands.flat_map(|command| &command.attributes);
             if matches!(
@@ -132,18 +146,36 @@ impl Remarks {
     }
 
     fn add(&mut self, kind: RemarkKind, daemon: &Name, text: String) {
-        self.0.entry((kind, text)).or_default().insert(daemon.clone());
+        self.by_text.entry((kind, text)).or_default().insert(daemon.clone());
+    }
+
+    /// Scripts find this remark by its kind and code, although the status has no such condition after the takeover.
+    fn of_found_plugins(&self) -> Option<Remark> {
+        if self.found_plugins.is_empty() {
+            return None;
+        }
+        let daemons = self.daemons_of_found_plugins.clone();
+        let text = format!(
+            "the options of {} {} on {} are not verified. ldmsd does not report them. The `config` in the YAML file \
+             takes effect when the ldmsd restarts without these plugins.",
+            plural(self.found_plugins.len(), "plugin", "plugins"),
+            self.found_plugins.folded(),
+            daemons.excerpt(),
+        );
+        Some(Remark { kind: RemarkKind::Condition, daemons, code: Some(PluginOptionsUnknown::CODE), text })
     }
 
     pub(super) fn into_list(self, conditions: &[Condition]) -> Vec<Remark> {
-        let remarks = self.0.into_iter().map(|((kind, text), daemons)| Remark { kind, daemons, code: None, text });
+        let of_found_plugins = self.of_found_plugins();
+        let remarks =
+            self.by_text.into_iter().map(|((kind, text), daemons)| Remark { kind, daemons, code: None, text });
         let conditions = conditions.iter().map(|condition| Remark {
             kind: RemarkKind::Condition,
             daemons: condition.daemons(),
             code: Some(condition.code.clone()),
             text: condition.line(),
         });
-        remarks.chain(conditions).collect()
+        remarks.chain(conditions).chain(of_found_plugins).collect()
     }
 }
 
