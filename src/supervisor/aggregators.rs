@@ -15,7 +15,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::control_port::ControlPort;
-use super::restarts::{ClaimedDaemon, supervise_claimed};
+use super::local_daemon::ClaimedDaemon;
+use super::restarts::supervise_claimed;
 use super::{LdmsdProgram, LocalDaemon, ThisHost, local_daemons, withheld_variables};
 use crate::config::model::{Cluster, Daemon};
 use crate::report::catalog::events::supervision::{LdmsdWithoutEndpoint, NothingToSupervise};

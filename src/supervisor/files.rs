@@ -18,6 +18,8 @@ const MAX_LINE_CHARACTERS: usize = 300;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DaemonPaths {
     pub(super) conf: PathBuf,
+    /// The last file with which an unmanaged daemon ran.
+    pub(super) good_conf: PathBuf,
     pub(super) log: PathBuf,
     pub(super) pid: PathBuf,
 }
@@ -26,7 +28,7 @@ impl DaemonPaths {
     pub(super) fn of(directory: &Path, daemon: &Name) -> DaemonPaths {
         let stem = daemon.file_stem();
         let path = |extension: &str| directory.join(format!("{stem}.{extension}"));
-        DaemonPaths { conf: path("conf"), log: path("log"), pid: path("pid") }
+        DaemonPaths { conf: path("conf"), good_conf: path("conf.good"), log: path("log"), pid: path("pid") }
     }
 }
 

@@ -15,10 +15,13 @@
 mod aggregators;
 mod control_port;
 mod failures;
+mod fallback;
+mod file_choice;
 mod files;
 mod full_disk;
 mod launch;
 mod ldmsd_program;
+mod local_daemon;
 mod pid_file;
 mod private_file;
 mod process;
@@ -27,10 +30,12 @@ mod store_disks;
 mod this_host;
 
 pub(crate) use aggregators::supervise_aggregators;
+pub(crate) use fallback::Fallback;
 pub(crate) use launch::{Launch, find_ldmsd, find_program, withheld_variables};
 pub(crate) use ldmsd_program::LdmsdProgram;
+pub(crate) use local_daemon::LocalDaemon;
 pub(crate) use private_file::replace_private_file;
-pub(crate) use restarts::{LocalDaemon, supervise};
+pub(crate) use restarts::supervise;
 pub(crate) use store_disks::{aggregators_with_unwritable_disks, watch_disks};
 
 pub(crate) use this_host::{ThisHost, local_daemons, local_hosts};

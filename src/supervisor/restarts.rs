@@ -1,33 +1,34 @@
 //! Supervises local daemons: starts each daemon, waits for it to exit, and restarts it with backoff.
 
-use std::env;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use super::Fallback;
 use super::failures::Failures;
-use super::files::{DaemonPaths, last_lines, rotate_log};
+use super::file_choice::FileChoice;
+use super::files::{last_lines, rotate_log};
+use super::local_daemon::{ClaimedDaemon, LocalDaemon};
 use super::pid_file::PidFile;
 use super::private_file::{self, replace_private_file};
 use super::process::{Process, raise_open_file_limit};
-use super::{Launch, LdmsdProgram};
-use crate::config::model::Daemon;
-use crate::desired::startup::default_memory_variable;
 use crate::report::catalog::events::supervision::{
-    Exit, LdmsdAdopted, LdmsdRecovered, LdmsdStarted, LogRotationFailed, PidFileNotWritten, SigkillIgnored,
-    SigtermIgnored, SupervisionStopping,
+    Exit, FallbackChosen, FullFileRetried, GoodFileNotSaved, LdmsdAdopted, LdmsdRecovered, LdmsdStarted,
+    LogRotationFailed, PidFileNotWritten, SigkillIgnored, SigtermIgnored, SupervisionStopping,
 };
 use crate::report::{ClusterEvent, EventRecorder};
 use crate::util::Name;
 
 /// The uptime after which a daemon counts as stable, which resets its failure count.
 const STABLE_UPTIME: Duration = Duration::from_secs(10);
+/// How long a stable fallback waits for maestro. That outlasts the first backoff of maestro for a daemon that crashes.
+const CONFIGURATION_WAIT: Duration = Duration::from_secs(5);
 /// How long a daemon has to exit after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have a
 /// lot of data to flush.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,89 +37,6 @@ const MAX_LOG_BYTES: u64 = 100_000_000;
 
 /// How often the log sizes are checked.
 const LOG_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-
-/// A daemon to supervise on this host, and its files.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct LocalDaemon {
-    name: Name,
-    launch: Launch,
-    paths: DaemonPaths,
-    /// The contents of the daemon's configuration file, or `None` if it starts without one.
-    conf: Option<String>,
-}
-
-impl LocalDaemon {
-    /// Describes a daemon that starts from a configuration file with the text `conf`. All its files are in `directory`,
-    /// an absolute path: `NAME.conf`, `NAME.log`, `NAME.pid`. `host_name` is the value of `${HOSTNAME}` for the
-    /// configuration, if the environment has none.
-    pub(crate) fn with_file(
-        program: &LdmsdProgram,
-        directory: &Path,
-        daemon: &Daemon,
-        host_name: Option<&str>,
-        conf: String,
-    ) -> LocalDaemon {
-        let paths = DaemonPaths::of(directory, &daemon.name);
-        let launch = Launch::with_file(program, daemon, &paths.conf, &paths.log);
-        LocalDaemon::new(daemon, launch, paths, host_name, Some(conf))
-    }
-
-    /// Describes a daemon that only listens and waits for maestro to configure it; see [`Launch::bare`]. Returns `None`
-    /// if the daemon has no control endpoint.
-    pub(crate) fn bare(
-        program: &LdmsdProgram,
-        directory: &Path,
-        daemon: &Daemon,
-        host_name: Option<&str>,
-    ) -> Option<LocalDaemon> {
-        let paths = DaemonPaths::of(directory, &daemon.name);
-        let launch = Launch::bare(program, daemon, &paths.log)?;
-        Some(LocalDaemon::new(daemon, launch, paths, host_name, None))
-    }
-
-    /// Returns the process that an earlier run of maestro started for this daemon, if it is still running.
-    pub(super) fn adoptable_process(&self) -> Option<Process> {
-        let LocalDaemon { launch, paths, conf, .. } = self;
-        let is_unchanged = |conf: &String| fs::read(&paths.conf).is_ok_and(|current| current == conf.as_bytes());
-        Process::adopt(PidFile::read(&paths.pid)?, launch, &paths.log, conf.as_ref().is_none_or(is_unchanged))
-    }
-
-    /// Locks the daemon's pid file. Blocks for up to a second.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written, or if another maestro instance supervises the daemon.
-    pub(super) fn claim(self) -> anyhow::Result<ClaimedDaemon> {
-        let pid_file = PidFile::lock(&self.paths.pid).with_context(|| format!("cannot supervise {}", self.name))?;
-        Ok(ClaimedDaemon { daemon: self, pid_file })
-    }
-
-    fn new(
-        daemon: &Daemon,
-        mut launch: Launch,
-        paths: DaemonPaths,
-        host_name: Option<&str>,
-        conf: Option<String>,
-    ) -> LocalDaemon {
-        if let Some(host_name) = host_name {
-            launch = launch.with_default("HOSTNAME", host_name);
-        }
-        // The set memory size is passed in the environment. Changing the command line or the configuration file would
-        // restart a running daemon.
-        if let Some((variable, size)) = default_memory_variable(daemon)
-            && env::var_os(variable).is_none()
-        {
-            launch = launch.with_default(variable, size);
-        }
-        LocalDaemon { name: daemon.name.clone(), launch, paths, conf }
-    }
-}
-
-/// A daemon that no other process supervises.
-#[derive(Debug)]
-pub(super) struct ClaimedDaemon {
-    daemon: LocalDaemon,
-    pid_file: PidFile,
-}
 
 /// Starts the daemons and restarts those that exit. `stop_requests` counts the operator's stop requests: the first
 /// stops the daemons with SIGTERM, the second kills them immediately. No daemon is left when this function returns.
@@ -160,6 +78,7 @@ pub(super) async fn supervise_claimed(
             stop_requests: &stop_requests,
             recorder,
             failures: Failures::default(),
+            choice: FileChoice::default(),
             log_start_offset: 0,
         });
     }
@@ -207,6 +126,7 @@ struct Supervisor<'a> {
     stop_requests: &'a watch::Receiver<u32>,
     recorder: &'a EventRecorder,
     failures: Failures,
+    choice: FileChoice,
     /// The size of the log in bytes when the process was started or adopted.
     log_start_offset: u64,
 }
@@ -226,11 +146,19 @@ impl Supervisor<'_> {
                 return;
             }
             tokio::select! {
-                daemon = current(self.name()) => self.daemon = daemon.unwrap_or(self.daemon),
+                daemon = current(self.name()) => self.update(daemon),
                 () = stop_requested(stop_requests, 1) => return,
             }
             process = self.start();
         }
+    }
+
+    fn update(&mut self, current: Option<LocalDaemon>) {
+        let Some(current) = current else { return };
+        if current.conf != self.daemon.conf {
+            self.choice = FileChoice::Full;
+        }
+        self.daemon = current;
     }
 
     /// Adopts the daemon's process if an earlier run of maestro started it and it is still running.
@@ -244,7 +172,7 @@ impl Supervisor<'_> {
     fn start(&mut self) -> anyhow::Result<Process> {
         let LocalDaemon { launch, paths, conf, .. } = &self.daemon;
         let cannot = |what: &str, path: &Path, error| anyhow!("cannot {what} {}: {error}", path.display());
-        if let Some(conf) = conf {
+        if let Some(conf) = self.choice.fallback().or(conf.as_ref()) {
             // The file is written just before the start, so that it always matches what the process has read.
             replace_private_file(&paths.conf, conf).map_err(|error| cannot("write", &paths.conf, error))?;
         }
@@ -264,19 +192,79 @@ impl Supervisor<'_> {
         Ok(process)
     }
 
-    /// Waits for a process to exit, and terminates it first if it is outdated. Returns the delay before the next start.
+    /// Waits for a process to exit, or terminates it once it must be replaced. Returns the delay before the next start.
     async fn watch(&mut self, process: &mut Process) -> Duration {
-        if process.is_outdated {
-            self.terminate(process).await;
-            process.wait().await;
-            return Duration::ZERO;
+        if !process.is_outdated {
+            let since = Instant::now();
+            tokio::select! {
+                exit = process.wait() => return self.on_exit(&exit, since.elapsed()),
+                () = self.follow_uptime() => {}
+            }
         }
-        let since = Instant::now();
-        if timeout(STABLE_UPTIME, process.wait()).await.is_err() && std::mem::take(&mut self.failures).count > 1 {
+        self.terminate(process).await;
+        process.wait().await;
+        Duration::ZERO
+    }
+
+    /// Records what the growing uptime of a process proves. Returns only if the full file is to replace the fallback.
+    async fn follow_uptime(&mut self) {
+        sleep(STABLE_UPTIME).await;
+        if std::mem::take(&mut self.failures).count > 1 {
             self.recorder.emit(LdmsdRecovered { daemon: self.name() });
         }
-        let exit = process.wait().await;
-        self.record_failure(exit, Some(since.elapsed()))
+        match (&self.daemon.fallback, &self.choice) {
+            (None, _) | (_, FileChoice::Kept(_)) => {}
+            (Some(fallback), FileChoice::Provisional(_)) => {
+                sleep(CONFIGURATION_WAIT).await;
+                if !fallback.is_completed_by_maestro().await {
+                    self.choice = FileChoice::Retried;
+                    return self.recorder.emit(FullFileRetried { daemon: self.name() });
+                }
+            }
+            (Some(fallback), FileChoice::Full | FileChoice::Suspected | FileChoice::Retried) => {
+                // The first samples can take hours, and a file that ldmsd accepts is better than none.
+                if !self.daemon.paths.good_conf.exists() {
+                    self.save_good_file();
+                }
+                sleep(fallback.first_samples).await;
+                self.save_good_file();
+                self.choice = FileChoice::Full;
+            }
+        }
+        std::future::pending::<()>().await;
+    }
+
+    fn save_good_file(&self) {
+        let LocalDaemon { paths, conf, fallback, .. } = &self.daemon;
+        if fallback.as_ref().is_some_and(Fallback::is_last_good_file)
+            && let Some(conf) = conf
+            && let Err(error) = replace_private_file(&paths.good_conf, conf)
+        {
+            let path = paths.good_conf.clone();
+            self.recorder.emit(GoodFileNotSaved { daemon: self.name(), path, error: error.to_string() });
+        }
+    }
+
+    /// Reports an exit, and chooses the file for the next start. Returns the delay before that start.
+    fn on_exit(&mut self, exit: &Exit, uptime: Duration) -> Duration {
+        let restart_delay = self.record_failure(exit.clone(), Some(uptime));
+        let LocalDaemon { name, paths, conf, fallback, .. } = &self.daemon;
+        if let Some(fallback) = fallback
+            && self.choice.fallback().is_none()
+            && uptime < STABLE_UPTIME + fallback.first_samples
+        {
+            self.choice.on_early_exit(exit, fallback.conf(paths).filter(|other| Some(other) != conf.as_ref()));
+            if self.choice.fallback().is_some() {
+                self.failures = Failures::default();
+                self.recorder.emit(FallbackChosen {
+                    daemon: name.clone(),
+                    exit: exit.clone(),
+                    is_last_good_file: fallback.is_last_good_file(),
+                    log: paths.log.clone(),
+                });
+            }
+        }
+        restart_delay
     }
 
     /// Records that the process has exited or could not be started. Returns the delay before the next start.

@@ -23,7 +23,7 @@ use crate::desired::startup::StartupFiles;
 use crate::ldmsd::Numbering;
 use crate::report::catalog::events::supervision::{SupervisionStarted, SupervisionStopped};
 use crate::report::{ClusterEvent, EventRecorder};
-use crate::supervisor::{self, LdmsdProgram, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
+use crate::supervisor::{self, Fallback, LdmsdProgram, LocalDaemon, ThisHost, find_ldmsd, withheld_variables};
 use crate::util::Name;
 use crate::util::words::pluralize;
 
@@ -69,7 +69,8 @@ pub async fn local(selection: &Selection, arguments: &LocalArguments) -> anyhow:
     let describe = |files: &StartupFiles, daemon: &Daemon| {
         let file = files.generate(&daemon.name)?;
         warn_about_omissions(&[(&daemon.name, file.omitted)]);
-        anyhow::Ok(LocalDaemon::with_file(program, &directory, daemon, host_name, file.text))
+        let fallback = Fallback::of(daemon, files)?;
+        anyhow::Ok(LocalDaemon::with_file(program, &directory, daemon, host_name, file.text, fallback))
     };
     let files = files_of(cluster);
     let daemons = local_daemons.iter().map(|daemon| describe(&files, daemon)).collect::<anyhow::Result<Vec<_>>>()?;

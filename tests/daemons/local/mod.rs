@@ -1,5 +1,7 @@
 //! Tests the supervision of local daemons, with a script standing in for ldmsd.
 
+mod fallback;
+mod shipped_unit;
 mod supervisor;
 
 use std::fs;

@@ -133,6 +133,23 @@ events! {
         ClusterEvent::resolved(format!("{daemon} has recovered and is staying up")).of([daemon])
     }
 
+    /// An ldmsd keeps exiting soon after it starts with its full configuration file, and gets another file.
+    LDMSD_FALLBACK = FallbackChosen { daemon: Name, exit: Exit, is_last_good_file: bool, log: PathBuf } => {
+        let action = if *is_last_good_file {
+            "Starting it with the last file with which it ran, which lacks the later changes."
+        } else {
+            "Starting it without its plugins and storage policies, which maestro then adds."
+        };
+        ClusterEvent::warning(format!("{daemon} keeps failing with its full configuration file (it {exit})"))
+            .advice(format!("{action} Look for the cause in {}.", log.display()))
+            .of([daemon])
+    }
+
+    /// An ldmsd stays up with its fallback, and maestro has not configured it.
+    LDMSD_FALLBACK = FullFileRetried { daemon: Name } => {
+        ClusterEvent::info(format!("restarting {daemon} to try its full configuration file once more")).of([daemon])
+    }
+
     /// A supervised ldmsd has not exited in time after SIGTERM.
     LDMSD_STOP_FAILED = SigtermIgnored { daemon: Name, waited: Duration } => {
         ClusterEvent::warning(format!("{daemon} has not exited within {} of SIGTERM", format_rounded_duration(*waited)))
@@ -161,6 +178,13 @@ events! {
     LDMSD_FILE_ERROR = PidFileNotWritten { daemon: Name, path: PathBuf, error: String } => {
         ClusterEvent::warning(format!("cannot write {}: {error}", path.display()))
             .advice(format!("After a restart, maestro may not recognize the process of {daemon}."))
+            .of([daemon])
+    }
+
+    /// The file with which an unmanaged ldmsd runs cannot be saved as its fallback.
+    LDMSD_FILE_ERROR = GoodFileNotSaved { daemon: Name, path: PathBuf, error: String } => {
+        ClusterEvent::warning(format!("cannot write {}: {error}", path.display()))
+            .advice(format!("If a later configuration fails, {daemon} cannot return to the current one."))
             .of([daemon])
     }
 
