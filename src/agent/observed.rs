@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use crate::ldmsd::Observation;
 use crate::ldmsd::observation::{
     NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PublishedSet,
     StartupSettings,
 };
 use crate::ldmsd::status::{CollectedSet, FetchStats, PolicyStats, SenderStats, SetMemory};
+use crate::ldmsd::{LdmsVersion, Observation};
 use crate::util::{MonoTime, Name};
 
 /// The parts of a daemon to query. The default scope is empty.
@@ -83,8 +83,7 @@ pub struct Collected {
 pub struct Observed {
     /// The number of configuration commands that the daemon has received since it started.
     pub cfg_cntr: Option<u64>,
-    /// Whether the daemon is from the development branch after LDMS 4.5.
-    pub is_development_branch: Option<bool>,
+    pub ldms: Option<LdmsVersion>,
     pub version: Option<String>,
     /// Whether the daemon refuses all changes and many queries. `Some(false)` only after a query of everything, because
     /// a busy daemon has left much unanswered.
@@ -110,7 +109,7 @@ pub struct Observed {
 impl Observed {
     /// Merges this result into the cached state of the daemon. Returns whether the cached state has changed.
     pub fn update(self, cached: &mut Observation) -> bool {
-        let mut has_changed = update_field(&mut cached.is_development_branch, self.is_development_branch);
+        let mut has_changed = update_field(&mut cached.ldms, self.ldms);
         has_changed |= update_field(&mut cached.version, self.version);
         has_changed |= update_field(&mut cached.producers, self.producers);
         for (name, producer) in self.some_producers {

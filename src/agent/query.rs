@@ -10,7 +10,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use super::{Observed, Scope, Sections};
 use crate::ldmsd::observation::{ObservedProducer, PluginSets, StartupSettings};
 use crate::ldmsd::status::{DaemonVersion, ProducerCounts, SetInfo, SetMemory};
-use crate::ldmsd::{Attribute, Command, Numbering, Observation, Response, Verb};
+use crate::ldmsd::{Attribute, Command, LdmsVersion, Numbering, Observation, Response, Verb};
 use crate::util::excerpt;
 
 pub(super) mod metric_sets;
@@ -20,8 +20,6 @@ pub(super) mod probe;
 const NO_POLICY: &str = "-";
 /// ENOENT: there is no such producer.
 const NO_SUCH_PRODUCER: i32 = 2;
-/// ENOSYS: the daemon does not know the command.
-const NOT_IMPLEMENTED: i32 = 38;
 
 /// Returns the scope that covers everything worth querying on a daemon with these roles.
 pub(crate) fn full_scope(sections: Sections) -> Scope {
@@ -68,6 +66,7 @@ impl Fingerprint {
 pub(crate) struct StatusQuery {
     scope: Scope,
     sections: Sections,
+    numbering: Numbering,
     /// Whether to send `strgp_pi_stats`. Only the development branch knows that command, and nothing else identifies
     /// that branch.
     queries_branch: bool,
@@ -80,7 +79,7 @@ impl StatusQuery {
         let is_v45 = numbering == Numbering::V45;
         let queries_version = is_v45 && needs_version && scope.plugins;
         let queries_branch = queries_version || (is_v45 && scope.all_producers && sections.aggregates);
-        StatusQuery { scope, sections, queries_branch, queries_version }
+        StatusQuery { scope, sections, numbering, queries_branch, queries_version }
     }
 
     /// Returns the commands to send. The counters of the [`Fingerprint`] come first, so that the next probe notices a
@@ -164,7 +163,9 @@ impl StatusQuery {
             observed.samples = Some(metric_sets::parse_sets(responses.by_ref().take(listings)));
         }
         if self.queries_branch {
-            observed.is_development_branch = responses.next().map(|response| response.code != NOT_IMPLEMENTED);
+            observed.ldms = responses.next().map(LdmsVersion::from_probe);
+        } else if self.numbering == Numbering::V44 {
+            observed.ldms = Some(LdmsVersion::V44);
         }
         if self.queries_version {
             observed.version = responses.next().and_then(parse_version);

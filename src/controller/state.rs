@@ -159,8 +159,7 @@ impl ClusterState {
         for (name, group) in &self.site.cluster.groups {
             let members = group.aggregators.iter().filter_map(|member| self.daemons.get(member));
             // A policy may outlast its configuration, and a daemon its connection to maestro.
-            let fragile = members
-                .filter(|member| member.observed().is_development_branch && !member.observed().policies.is_empty());
+            let fragile = members.filter(|member| member.observed().is_fragile_store());
             let running = fragile.flat_map(|member| member.running_ticks());
             outdated.extend(running.filter(|ticks| !self.schedule.has_ticks(name, *ticks)));
         }

@@ -9,7 +9,7 @@ use crate::config::parse;
 use crate::controller::fakes::{at, producer};
 use crate::desired::Change;
 use crate::ldmsd::observation::{ObservedProducer, ProducerState};
-use crate::ldmsd::{Attribute, Numbering, Verb};
+use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Verb};
 use crate::report::catalog::events::daemons::{ExternalChangeDetected, SettingUnsupported, Unsupported};
 
 /// The cluster of a reference case.
@@ -68,11 +68,11 @@ fn push_updater_pulls_on_the_development_branch() {
     let path = format!("{}/tests/fixtures/python-maestro/basic-current/input.yaml", env!("CARGO_MANIFEST_DIR"));
     let yaml = std::fs::read_to_string(&path).unwrap().replace("mode     : pull", "mode     : push");
     let cluster = Arc::new(parse::read_cluster(&path, &yaml).0.unwrap());
-    for (is_development_branch, pushes, told) in [(true, false, 1), (false, true, 0)] {
+    for (ldms, pushes, told) in [(LdmsVersion::Main, false, 1), (LdmsVersion::V45, true, 0)] {
         let mut controller = Controller::new(Settings::default());
         let now = at(1);
         controller.handle(Event::Configured(Arc::clone(&cluster)), now);
-        let observed = Observed { is_development_branch: Some(is_development_branch), ..Observed::default() };
+        let observed = Observed { ldms: Some(ldms), ..Observed::default() };
         let mut actions = controller.handle(up("l2-agg".into(), 1, observed), now);
         let later = at(2);
         actions.extend(controller.handle(Event::Wake, later));

@@ -38,6 +38,7 @@ use super::codec::Response;
 use super::command::Command;
 use super::observation::ObservedPolicy;
 use super::verb::{Numbering, Verb};
+use super::version::{LdmsVersion, StoreStatistics};
 use crate::util::Interval;
 
 /// The maximum number of alternatives in a regular expression. 5,000 take 387 MB and 0.9 s; 1,000 are negligible.
@@ -48,8 +49,6 @@ pub(crate) const MAX_MATCHES: usize = 5_000;
 
 /// ENOENT.
 const NO_SUCH_POLICY: i32 = 2;
-/// ENOSYS: the daemon does not know the command.
-const NOT_IMPLEMENTED: i32 = 38;
 
 /// A command that is not sent because of what it would do to the daemon.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -131,8 +130,8 @@ pub struct HazardAt {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HazardContext {
     numbering: Numbering,
-    /// Whether the daemon is of the development branch; `None` until the response to `strgp_pi_stats` has shown it.
-    is_development_branch: Option<bool>,
+    /// `None` until the response to `strgp_pi_stats` has shown it.
+    version: Option<LdmsVersion>,
     policies: Policies,
 }
 
@@ -147,15 +146,15 @@ struct Policies {
 impl HazardContext {
     /// Returns the state that is known immediately after connecting to a daemon.
     pub fn new(numbering: Numbering) -> HazardContext {
-        // The development branch uses the numbering of 4.5, so only 4.4 can be ruled out.
-        let is_development_branch = (numbering == Numbering::V44).then_some(false);
-        HazardContext { numbering, is_development_branch, policies: Policies::default() }
+        // The development branch uses the numbering of 4.5, so only 4.4 is known at once.
+        let version = (numbering == Numbering::V44).then_some(LdmsVersion::V44);
+        HazardContext { numbering, version, policies: Policies::default() }
     }
 
     /// Returns the queries whose responses [`HazardContext::learn`] needs to complete the state.
     pub fn questions(&self) -> Vec<Command> {
         let probe = Command::new(Verb::StrgpPiStats).with(Attribute::Name, "-");
-        let probe = self.is_development_branch.is_none().then_some(probe);
+        let probe = self.version.is_none().then_some(probe);
         probe.into_iter().chain([Command::new(Verb::StrgpStatus)]).collect()
     }
 
@@ -163,8 +162,7 @@ impl HazardContext {
     pub fn learn(&mut self, command: &Command, response: &Response) {
         let name = command.get(Attribute::Name).map(str::to_owned);
         match (command.verb, name) {
-            // Only the development branch implements this command, so any other result code identifies it.
-            (Verb::StrgpPiStats, _) => self.is_development_branch = Some(response.code != NOT_IMPLEMENTED),
+            (Verb::StrgpPiStats, _) => self.version = Some(LdmsVersion::from_probe(response)),
             (Verb::StrgpStatus, None) if response.is_ok() => {
                 if let Ok(policies) = response.json::<Vec<ObservedPolicy>>() {
                     let present = policies.into_iter().map(|policy| policy.name.to_string()).collect();
@@ -231,16 +229,20 @@ impl HazardContext {
                 }
                 offset.map(|offset| Hazard::NegativeOffset { offset: offset.to_owned() })
             }
-            Verb::UpdtrAdd if command.get(Attribute::Push).is_some() => match self.is_development_branch {
-                Some(false) => None,
-                Some(true) => Some(Hazard::Push),
-                None => Some(Hazard::PushToUnknownVersion),
-            },
+            Verb::UpdtrAdd if command.get(Attribute::Push).is_some() => {
+                match self.version.map(LdmsVersion::crashes_on_push) {
+                    Some(false) => None,
+                    Some(true) => Some(Hazard::Push),
+                    None => Some(Hazard::PushToUnknownVersion),
+                }
+            }
             Verb::PrdcrUnsubscribe if !is_v44 && command.get(Attribute::Stream).is_some() => Some(Hazard::Unsubscribe),
             Verb::XprtStats if !is_v44 => Some(Hazard::TransportStatistics),
             Verb::PrdcrSetStatus if command.get(Attribute::Producer).is_some() => Some(Hazard::SetsOfProducer),
             Verb::StoreTimeStats if command.get(Attribute::Name).is_some() => Some(Hazard::StatisticsOfPolicy),
-            Verb::StoreTimeStats if !is_v44 && self.is_development_branch != Some(true) => {
+            Verb::StoreTimeStats
+                if self.version.is_none_or(|version| version.store_statistics() == StoreStatistics::MayCrash) =>
+            {
                 Some(Hazard::StoreStatistics)
             }
             Verb::StreamNew => Some(Hazard::NoAnswer(command.verb)),

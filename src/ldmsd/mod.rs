@@ -33,3 +33,4 @@ pub use observation::Observation;
 pub(crate) use plugin_library::{Expectation, PluginLibrary, PluginProperty, PluginRole};
 pub use verb::{Numbering, Verb};
 pub use version::LdmsVersion;
+pub(crate) use version::StoreStatistics;

@@ -20,8 +20,8 @@ use crate::util::{Name, UpdaterMode};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {
-    /// Whether the daemon is of the development branch after 4.5, which crashes on the first set that is pushed to it.
-    pub is_development_branch: bool,
+    /// The line of LDMS releases to which the daemon belongs.
+    pub ldms: LdmsVersion,
     /// The version that the daemon reports; empty for LDMS 4.4.
     pub version: String,
     /// All producers, including those that advertised themselves.
@@ -397,7 +397,12 @@ impl Observation {
 
     /// Returns the LDMS version of a daemon that uses this numbering.
     pub fn ldms_version(&self, numbering: Numbering) -> LdmsVersion {
-        if self.is_development_branch { LdmsVersion::Main } else { numbering.into() }
+        if self.ldms.numbering() == numbering { self.ldms } else { numbering.into() }
+    }
+
+    /// Returns whether the daemon stores, and can crash if a metric set is deleted during its fetch.
+    pub(crate) fn is_fragile_store(&self) -> bool {
+        self.ldms.deletion_can_crash_store() && !self.policies.is_empty()
     }
 
     /// Returns whether `start` never waits for a hung plugin, and restarts a failed plugin without a preceding `stop`
@@ -405,7 +410,7 @@ impl Observation {
     pub(crate) fn start_is_safe(&self) -> bool {
         // 4.4 reports no version. Builds from a source archive report UNKNOWN, so the version alone is not enough. The
         // development branch, which calls itself 4.5.1.N, changed `start` some weeks before it got `strgp_pi_stats`.
-        !self.version.is_empty() && !self.is_development_branch && !self.version.starts_with("4.5.1.")
+        !self.version.is_empty() && !self.ldms.start_can_block() && !self.version.starts_with("4.5.1.")
     }
 
     /// Returns the sets in a directory that the daemon publishes itself.
@@ -515,16 +520,16 @@ mod tests {
 
     #[test]
     fn start_is_safe_on_4_5_releases_even_without_a_version_number() {
-        for (version, is_development_branch, is_safe) in [
-            ("4.5.1", false, true),
-            ("4.5.3.2-348a8", false, true),
-            ("UNKNOWN", false, true),
-            ("UNKNOWN", true, false),
-            ("4.5.1.150-1a2b3", false, false),
-            ("", false, false),
+        for (version, ldms, is_safe) in [
+            ("4.5.1", LdmsVersion::V45, true),
+            ("4.5.3.2-348a8", LdmsVersion::V45, true),
+            ("UNKNOWN", LdmsVersion::V45, true),
+            ("UNKNOWN", LdmsVersion::Main, false),
+            ("4.5.1.150-1a2b3", LdmsVersion::V45, false),
+            ("", LdmsVersion::V44, false),
         ] {
-            let observed = Observation { version: version.to_owned(), is_development_branch, ..Observation::default() };
-            assert_eq!(observed.start_is_safe(), is_safe, "{version} {is_development_branch}");
+            let observed = Observation { version: version.to_owned(), ldms, ..Observation::default() };
+            assert_eq!(observed.start_is_safe(), is_safe, "{version} {ldms:?}");
         }
     }
 }

@@ -157,7 +157,7 @@ impl Reconciler {
         let mut warn = |setting: Unsupported| {
             outcome.events.extend(self.warnings.report_deviation(&self.target.daemon, setting));
         };
-        if self.observed.is_development_branch {
+        if self.observed.ldms.crashes_on_push() {
             for wanted in &mut config.updaters {
                 if matches!(wanted.mode, UpdaterMode::Push | UpdaterMode::OnChange) {
                     wanted.updater.mode = UpdaterMode::Pull;

@@ -67,7 +67,7 @@ impl Reconciler {
 
     /// Returns the policies for which the daemon reports sent rows, by the names that the daemon knows.
     pub(in crate::controller) fn reporting_senders(&self) -> Vec<Name> {
-        if !self.observed.is_development_branch {
+        if !self.observed.ldms.reports_sent_rows() {
             return Vec::new();
         }
         let policies = self.running_policies_with_property(PluginProperty::ReportsSentRows);

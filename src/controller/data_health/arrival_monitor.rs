@@ -39,9 +39,9 @@ use crate::controller::facts::finding::Finding;
 use crate::controller::facts::refusing_policies::RefusedSets;
 use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::controller::state::{ClusterState, Connection};
-use crate::ldmsd::Observation;
 use crate::ldmsd::codec::MetricList;
 use crate::ldmsd::status::FetchStats;
+use crate::ldmsd::{Observation, StoreStatistics};
 use crate::report::{ClusterEvent, ConditionId, Endings};
 use crate::util::time::{earlier, times};
 use crate::util::{MonoTime, Name, Now};
@@ -279,17 +279,13 @@ impl ArrivalMonitor {
     /// Returns whether an aggregator's store statistics are due, and if so records that they are being queried.
     fn start_store_query(&mut self, aggregator: &Name, observed: &Observation, now: MonoTime) -> bool {
         let sets = offered_sets(observed);
-        if observed.policies.is_empty()
-            || sets == 0
-            || (observed.is_development_branch && sets > MAX_SETS_FOR_STORE_QUERY)
-        {
+        let is_by_set = observed.ldms.store_statistics() == StoreStatistics::BySet;
+        if observed.policies.is_empty() || sets == 0 || (is_by_set && sets > MAX_SETS_FOR_STORE_QUERY) {
             return false;
         }
         let last_query = self.stores_queried_at.entry(aggregator.clone()).or_insert(MonoTime::ORIGIN);
         let interval = times(STORE_QUERY_INTERVAL_PER_SET, sets);
-        // LDMS 4.4 reports one total for each policy, whatever the number of sets.
-        let is_due =
-            now >= *last_query + if observed.is_development_branch { interval } else { interval.min(MAX_INTERVAL) };
+        let is_due = now >= *last_query + if is_by_set { interval } else { interval.min(MAX_INTERVAL) };
         if is_due {
             *last_query = now;
         }

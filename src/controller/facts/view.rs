@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::contact::Contact;
 use super::responsiveness::Responsiveness;
 use crate::controller::facts::refusing_policies::RefusingPolicies;
-use crate::ldmsd::Observation;
+use crate::ldmsd::{Observation, StoreStatistics};
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
 use crate::util::time::timestamp;
@@ -319,7 +319,7 @@ pub(in crate::controller) fn offered_sets(observed: &Observation) -> usize {
 
 /// Returns whether an aggregator reports for each metric set whether it is stored.
 pub(in crate::controller) fn reports_rows_by_set(observed: &Observation) -> bool {
-    observed.is_development_branch && offered_sets(observed) <= MAX_SETS_FOR_STORE_QUERY
+    observed.ldms.store_statistics() == StoreStatistics::BySet && offered_sets(observed) <= MAX_SETS_FOR_STORE_QUERY
 }
 
 #[cfg(test)]

@@ -146,7 +146,8 @@ pub(super) fn begins_with_boost(context: PlanContext<'_>) -> bool {
 /// and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
     // On the development branch, a storing aggregator can crash if it stops another producer during a boost.
-    let is_fragile = |(name, _)| context.views.observed(name).is_some_and(|observed| observed.is_development_branch);
+    let is_fragile =
+        |(name, _)| context.views.observed(name).is_some_and(|observed| observed.ldms.deletion_can_crash_store());
     let is_safe = || context.group.stores.is_empty() || !context.up().any(is_fragile);
     let pushes = context.group.updaters.iter().any(|updater| updater.mode.push().is_some());
     context.intervals().leading_interval() > MAX_FAST_INTERVAL

@@ -31,7 +31,7 @@ pub(super) fn is_forced(state: &GroupState, context: PlanContext<'_>, key: &Hand
         let downstream =
             groups.filter_map(|name| context.site.cluster.groups.get(name)).flat_map(|group| &group.aggregators);
         let mut path = downstream.chain([&key.from]).filter_map(|name| context.views.observed(name));
-        path.any(|found| found.is_development_branch && !found.policies.is_empty())
+        path.any(|found| found.is_fragile_store())
     };
     is_overdue(state, context, key) && !has_fragile_store()
 }

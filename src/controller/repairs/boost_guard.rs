@@ -49,9 +49,10 @@ pub(in crate::controller) fn filter(state: &ClusterState, daemon: &Name, changes
 
 /// Returns the boosts that fetch over a hop into a store that can crash. Those of a paused store would never end.
 fn fragile_boosts<'a>(state: &'a ClusterState, hop: &Hop<'a>) -> impl Iterator<Item = &'a Name> + use<'a> {
-    let store = state.daemons.observed(hop.aggregator).filter(|observed| {
-        observed.is_development_branch && !observed.policies.is_empty() && !state.drains.is_paused(hop.aggregator)
-    });
+    let store = state
+        .daemons
+        .observed(hop.aggregator)
+        .filter(|observed| observed.is_fragile_store() && !state.drains.is_paused(hop.aggregator));
     let producer = hop.producer;
     let boosts = store.into_iter().flat_map(boosts_in);
     boosts.filter(move |boost| boost.running && boost.producers.contains(producer)).map(|boost| &boost.name)

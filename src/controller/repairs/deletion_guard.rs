@@ -281,7 +281,7 @@ impl DeletionGuard {
     /// Returns `None` if any number of sets can safely be deleted on `daemon`.
     fn refcount_loss(&self, state: &ClusterState, daemon: &Name) -> Option<RefcountLoss> {
         let observed = state.daemons.get(daemon)?.observed();
-        if !observed.is_development_branch {
+        if !observed.ldms.deletions_can_deadlock() {
             return None;
         }
         let fetching_aggregators = fetching_aggregators(state, daemon);
@@ -384,15 +384,15 @@ mod tests {
     use crate::agent::Observed;
     use crate::controller::fakes::{at, bring_up, bring_up_with, collecting, name, producers};
     use crate::desired::Subject;
-    use crate::ldmsd::{Command, Verb};
+    use crate::ldmsd::{Command, LdmsVersion, Verb};
 
     /// Returns a cluster in which both aggregators fetch from `s-1`, which has one plugin. Its version says nothing.
-    fn fetched_twice(is_development_branch: bool) -> ClusterState {
+    fn fetched_twice(ldms: LdmsVersion) -> ClusterState {
         let mut state = collecting();
         bring_up(&mut state, "a-2", &["s-1-ep"], 5);
         let observed = Observed {
             version: Some("4.6.0".into()),
-            is_development_branch: Some(is_development_branch),
+            ldms: Some(ldms),
             producers: Some(producers(&["x"], 9)),
             ..Observed::default()
         };
@@ -412,7 +412,7 @@ mod tests {
 
     #[test]
     fn dangerous_deletion_waits_until_the_aggregators_have_disconnected() {
-        let mut state = fetched_twice(true);
+        let mut state = fetched_twice(LdmsVersion::Main);
         let daemon = name("s-1");
         let mut guard = DeletionGuard::default();
         assert_eq!(delete(&mut guard, &state, 10), (false, vec![Transition::Started(daemon.clone())]));
@@ -439,6 +439,6 @@ mod tests {
 
     #[test]
     fn deletion_passes_on_a_version_without_the_defect() {
-        assert_eq!(delete(&mut DeletionGuard::default(), &fetched_twice(false), 10), (true, vec![]));
+        assert_eq!(delete(&mut DeletionGuard::default(), &fetched_twice(LdmsVersion::V45), 10), (true, vec![]));
     }
 }

@@ -64,9 +64,8 @@ impl PolicyFacts {
             self.metric_names.retain(|digest, _| used.contains(digest));
         }
         let mut inquiries = Vec::new();
-        // The development branch does not free a set that is deleted during a lookup.
         let is_safe = |intake: &&Intake| {
-            state.daemons.observed(&intake.aggregator).is_some_and(|observed| !observed.is_development_branch)
+            state.daemons.observed(&intake.aggregator).is_some_and(|observed| !observed.ldms.lookup_can_leak_set())
         };
         for intake in intakes.iter().filter(is_safe) {
             for kind in intake.kinds.iter().filter(|kind| !self.metric_names.contains_key(&kind.shape.digest)) {
@@ -96,7 +95,7 @@ fn about_first_set(state: &ClusterState, intake: &Intake, names: &BTreeMap<u64, 
         return Some(Inquiry::PollPolicies);
     }
     // The names may still show that the policy refuses these sets.
-    let is_judged = names.contains_key(&digest) || daemon.observed().is_development_branch;
+    let is_judged = names.contains_key(&digest) || daemon.observed().ldms.lookup_can_leak_set();
     let is_new = is_judged
         && daemon.first_digest(&intake.policy).is_none()
         && candidates.all(|kind| kind.shape.digest == digest);

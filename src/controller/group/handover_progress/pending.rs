@@ -241,9 +241,7 @@ impl PendingHandover<'_> {
         };
         let hops = downstream::walk(context.site, &self.key.from, Edges::Configured, collects);
         let path = hops.iter().map(|hop| hop.aggregator).chain([&self.key.from]);
-        let is_fragile = |name: &&Name| {
-            context.views.observed(name).is_some_and(|found| found.is_development_branch && !found.policies.is_empty())
-        };
+        let is_fragile = |name: &&Name| context.views.observed(name).is_some_and(|found| found.is_fragile_store());
         let busy_until = path
             .filter(|name| !is_fast || is_fragile(name))
             .filter_map(|name| context.views.of(name))
