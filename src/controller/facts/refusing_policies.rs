@@ -19,23 +19,34 @@ pub(in crate::controller) enum RefusedSets {
     NoneArrive,
 }
 
-/// Each policy has the time since which it has refused the aggregator's own sets, if it has.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::controller) struct RefusingPolicies(BTreeMap<Name, Option<MonoTime>>);
+#[derive(Debug, Default)]
+pub(in crate::controller) struct RefusingPolicies(BTreeMap<Name, Refusal>);
+
+#[derive(Debug, Clone, Copy)]
+struct Refusal {
+    since: MonoTime,
+    /// The aggregator holds refused sets, or did so when the grace period was over.
+    has_own_sets: bool,
+}
+
+impl Refusal {
+    fn is_proven(self, now: MonoTime) -> bool {
+        self.has_own_sets && now >= self.since + REFUSAL_GRACE
+    }
+}
 
 impl RefusingPolicies {
     /// Records a survey. Returns whether a refusal has begun or ended.
     pub(in crate::controller) fn update(&mut self, found: &BTreeMap<Name, RefusedSets>, now: MonoTime) -> bool {
         let previous = std::mem::take(&mut self.0);
         for (policy, sets) in found {
-            let since = previous.get(policy).copied().flatten();
-            let since = match sets {
-                RefusedSets::Own => since.or(Some(now)),
-                RefusedSets::NoneArrive if !previous.contains_key(policy) => continue,
-                // The drain takes the sets away, which must not end it.
-                RefusedSets::OfOthers | RefusedSets::NoneArrive => since.filter(|since| now >= *since + REFUSAL_GRACE),
-            };
-            self.0.insert(policy.clone(), since);
+            let known = previous.get(policy);
+            if known.is_none() && *sets == RefusedSets::NoneArrive {
+                continue;
+            }
+            // The drain takes the sets away, which must not end it.
+            let has_own_sets = *sets == RefusedSets::Own || known.is_some_and(|known| known.is_proven(now));
+            self.0.insert(policy.clone(), Refusal { since: known.map_or(now, |known| known.since), has_own_sets });
         }
         !self.names().eq(previous.keys())
     }
@@ -44,9 +55,9 @@ impl RefusingPolicies {
         self.0.keys()
     }
 
-    /// Returns the policies that have refused the aggregator's own sets for [`REFUSAL_GRACE`].
+    /// Returns the policies whose refusal has lasted for [`REFUSAL_GRACE`], and has hit the aggregator's own sets.
     pub(in crate::controller) fn proven(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
-        self.names().filter(move |policy| self.0[*policy].is_some_and(|since| now >= since + REFUSAL_GRACE))
+        self.names().filter(move |policy| self.0[*policy].is_proven(now))
     }
 
     pub(in crate::controller) fn clear(&mut self) {

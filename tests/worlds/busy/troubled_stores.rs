@@ -185,3 +185,18 @@ fn store_whose_nodes_are_off_keeps_them_although_it_would_refuse_the_others() {
     world.run_for(60 * SECOND_US);
     assert_eq!(world.inexact_samples(begin_us), [""; 0]);
 }
+
+#[test]
+fn outdated_spare_gives_its_producers_back_at_once_after_a_restart_of_the_good_store() {
+    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    world.drain(&name("top-2"));
+    world.run_for(20 * SECOND_US);
+    change_metrics(&mut world, TWO_STORES.nodes);
+    world.undrain(&name("top-2"));
+    world.run_for(20 * SECOND_US);
+    world.kill(&name("top-1"));
+    world.run_for(2 * SECOND_US);
+    world.restart(&name("top-1"));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.sets_on(&name("top-2")).len(), 0);
+}

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
@@ -74,6 +74,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// A storage policy that has not begun to work in this time needs an operator.
+const POLICY_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the status if an instance leads, and otherwise what to wait for.
 pub(super) async fn status_with_leader(maestro: &Finder) -> Result<Status, Awaited> {
@@ -92,13 +94,14 @@ pub(super) async fn query<T: DeserializeOwned>(maestro: &Finder, path: &str) -> 
 /// what the command has stored.
 ///
 /// # Errors
-/// `awaited` fails, or there is no leader for [`PATIENCE`].
+/// `awaited` fails, there is no leader for [`PATIENCE`], or a storage policy keeps failing.
 pub(super) async fn poll_until_done(
     change: &str,
     mut awaited: impl AsyncFnMut() -> anyhow::Result<Option<Awaited>>,
 ) -> anyhow::Result<()> {
     let mut previous = None;
     let mut last_answer = Instant::now();
+    let mut last_change = Instant::now();
     loop {
         // Sleep first, because maestro needs time to see the change that the command has just written.
         sleep(POLL_INTERVAL).await;
@@ -111,10 +114,14 @@ pub(super) async fn poll_until_done(
                 PATIENCE.as_secs()
             ),
             Awaited::Maestro(_) => {}
+            Awaited::Policies(name) if previous == current && last_change.elapsed() > POLICY_PATIENCE => {
+                return Err(cannot_store(name));
+            }
             _ => last_answer = Instant::now(),
         }
         if previous != current {
             errln!("{text}");
+            last_change = Instant::now();
         }
         previous = current;
     }
@@ -171,7 +178,7 @@ pub(super) fn pending_return(
     for name in names {
         let Some((group, aggregator)) = find_aggregator(status, name) else { continue };
         if aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable) {
-            bail!("{name} gets no producers, because it cannot store data. For the cause, run `maestro_ctrl status`");
+            return Err(cannot_store(name));
         }
         let is_applied = aggregator.drained.is_none() && !group.awaits_plan();
         let situation = if is_applied { placement.get(&group.name) } else { None };
@@ -213,6 +220,10 @@ pub(super) fn pending_return(
         );
     }
     Ok(None)
+}
+
+fn cannot_store(name: &Name) -> anyhow::Error {
+    anyhow!("{name} gets no producers, because it cannot store data. For the cause, run `maestro_ctrl status`")
 }
 
 fn change_not_applied(names: &BTreeSet<Name>) -> Awaited {
