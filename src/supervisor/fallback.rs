@@ -2,12 +2,13 @@
 //!
 //! Over the network, a rejected command costs only its own object. In a file, it ends the ldmsd.
 
-use std::fs::OpenOptions;
+use std::fs::{self, OpenOptions};
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use super::files::DaemonPaths;
-use super::private_file;
+use super::private_file::{self, replace_private_file};
 use crate::config::model::{AuthDomain, Daemon};
 use crate::desired::startup::{StartupError, StartupFiles};
 use crate::ldmsd::auth::{Auth, AuthMethod};
@@ -22,6 +23,8 @@ pub(crate) struct Fallback {
     source: Source,
     /// How long the daemon needs to take and to store its first samples.
     pub(super) first_samples: Duration,
+    /// Until maestro adds the plugins, the daemon delivers nothing, so that a restart costs nothing.
+    pub(super) is_useless_alone: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,21 +48,35 @@ impl Fallback {
             },
             None => Source::LastGoodFile,
         };
-        Ok(Fallback { source, first_samples: files.longest_interval(&daemon.name) * TRIAL_INTERVALS })
+        let is_useless_alone = source != Source::LastGoodFile && !files.passes_sets_on(&daemon.name);
+        Ok(Fallback { source, is_useless_alone, first_samples: files.longest_interval(&daemon.name) * TRIAL_INTERVALS })
     }
 
     pub(super) fn is_last_good_file(&self) -> bool {
         self.source == Source::LastGoodFile
     }
 
-    /// Returns the text of the file; `None` if the daemon has never run, and maestro cannot configure it.
-    pub(super) fn conf(&self, paths: &DaemonPaths) -> Option<String> {
+    /// Returns the text of the file; `None` if there is none that differs from the `full` one.
+    pub(super) fn conf(&self, paths: &DaemonPaths, full: &str) -> Option<String> {
         match &self.source {
-            Source::WithoutPlugins { conf, .. } => Some(conf.clone()),
-            Source::LastGoodFile => {
-                private_file::open(&paths.good_conf, OpenOptions::new().read(true)).and_then(io::read_to_string).ok()
-            }
+            Source::WithoutPlugins { conf, .. } => (conf != full).then(|| conf.clone()),
+            Source::LastGoodFile => [&paths.good_conf, &paths.older_conf]
+                .into_iter()
+                .filter_map(|path| read(path))
+                .find(|conf| conf != full),
         }
+    }
+
+    /// Saves the file with which an unmanaged daemon runs. Its predecessor stays, because a fatal policy passes for good
+    /// while no sample arrives.
+    pub(super) fn save(&self, paths: &DaemonPaths, full: &str) -> io::Result<()> {
+        if self.is_last_good_file() {
+            if read(&paths.good_conf).is_some_and(|previous| previous != full) {
+                fs::rename(&paths.good_conf, &paths.older_conf)?;
+            }
+            replace_private_file(&paths.good_conf, full)?;
+        }
+        Ok(())
     }
 
     /// Queries whether maestro has added plugins to the daemon, which runs with this fallback.
@@ -73,4 +90,8 @@ impl Fallback {
         // A daemon that is too busy to list its plugins has been given work.
         plugins.is_none_or(|plugins| !plugins.is_empty())
     }
+}
+
+fn read(path: &Path) -> Option<String> {
+    private_file::open(path, OpenOptions::new().read(true)).and_then(io::read_to_string).ok()
 }

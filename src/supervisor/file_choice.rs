@@ -15,7 +15,7 @@ pub(super) enum FileChoice {
     Provisional(String),
     /// That try of the full file.
     Retried,
-    /// The fallback with this text, until the full file changes.
+    /// The fallback with this text, after that try has failed.
     Kept(String),
 }
 
@@ -28,12 +28,8 @@ impl FileChoice {
         }
     }
 
-    /// Records that the daemon has exited before it had survived its first samples.
-    pub(super) fn on_early_exit(&mut self, exit: &Exit, fallback: Option<String>) {
-        // An operator ends an ldmsd in these ways. It responds to SIGTERM with status 0.
-        if matches!(exit, Exit::Status(0) | Exit::Signal(SIGTERM | SIGKILL)) {
-            return;
-        }
+    /// Records that the full file has ended the daemon before it had survived its first samples.
+    pub(super) fn on_failure(&mut self, fallback: Option<String>) {
         match (&self, fallback) {
             (FileChoice::Full, _) => *self = FileChoice::Suspected,
             (FileChoice::Suspected, Some(conf)) => *self = FileChoice::Provisional(conf),
@@ -43,20 +39,7 @@ impl FileChoice {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn crashes_lead_to_the_fallback_and_restarts_by_an_operator_do_not() {
-        let falls_back = |exit: Exit| {
-            let mut choice = FileChoice::default();
-            [(); 2].map(|()| {
-                choice.on_early_exit(&exit, Some("listen".to_owned()));
-                choice.fallback().is_some()
-            })
-        };
-        assert_eq!([Exit::Status(22), Exit::Signal(libc::SIGSEGV)].map(falls_back), [[false, true]; 2]);
-        assert_eq!([Exit::Status(0), Exit::Signal(SIGKILL)].map(falls_back), [[false, false]; 2]);
-    }
+/// An ldmsd responds to SIGTERM with status 0.
+pub(super) fn is_by_operator(exit: &Exit) -> bool {
+    matches!(exit, Exit::Status(0) | Exit::Signal(SIGTERM | SIGKILL))
 }

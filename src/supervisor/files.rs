@@ -18,8 +18,9 @@ const MAX_LINE_CHARACTERS: usize = 300;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DaemonPaths {
     pub(super) conf: PathBuf,
-    /// The last file with which an unmanaged daemon ran.
+    /// The last file with which an unmanaged daemon ran, and the one before.
     pub(super) good_conf: PathBuf,
+    pub(super) older_conf: PathBuf,
     pub(super) log: PathBuf,
     pub(super) pid: PathBuf,
 }
@@ -28,7 +29,13 @@ impl DaemonPaths {
     pub(super) fn of(directory: &Path, daemon: &Name) -> DaemonPaths {
         let stem = daemon.file_stem();
         let path = |extension: &str| directory.join(format!("{stem}.{extension}"));
-        DaemonPaths { conf: path("conf"), good_conf: path("conf.good"), log: path("log"), pid: path("pid") }
+        DaemonPaths {
+            conf: path("conf"),
+            good_conf: path("conf.good"),
+            older_conf: path("conf.good.1"),
+            log: path("log"),
+            pid: path("pid"),
+        }
     }
 }
 

@@ -10,9 +10,8 @@ use nix::sys::signal::Signal;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::Fallback;
 use super::failures::Failures;
-use super::file_choice::FileChoice;
+use super::file_choice::{FileChoice, is_by_operator};
 use super::files::{last_lines, rotate_log};
 use super::local_daemon::{ClaimedDaemon, LocalDaemon};
 use super::pid_file::PidFile;
@@ -29,6 +28,8 @@ use crate::util::Name;
 const STABLE_UPTIME: Duration = Duration::from_secs(10);
 /// How long a stable fallback waits for maestro. That outlasts the first backoff of maestro for a daemon that crashes.
 const CONFIGURATION_WAIT: Duration = Duration::from_secs(5);
+/// The same after the second try of the full file. A device or a mount can come minutes after the boot.
+const LONG_CONFIGURATION_WAIT: Duration = Duration::from_secs(300);
 /// How long a daemon has to exit after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have a
 /// lot of data to flush.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -213,9 +214,11 @@ impl Supervisor<'_> {
             self.recorder.emit(LdmsdRecovered { daemon: self.name() });
         }
         match (&self.daemon.fallback, &self.choice) {
-            (None, _) | (_, FileChoice::Kept(_)) => {}
-            (Some(fallback), FileChoice::Provisional(_)) => {
-                sleep(CONFIGURATION_WAIT).await;
+            (None, _) => {}
+            (Some(fallback), FileChoice::Kept(_)) if !fallback.is_useless_alone => {}
+            (Some(fallback), FileChoice::Provisional(_) | FileChoice::Kept(_)) => {
+                let is_first = matches!(self.choice, FileChoice::Provisional(_));
+                sleep(if is_first { CONFIGURATION_WAIT } else { LONG_CONFIGURATION_WAIT }).await;
                 if !fallback.is_completed_by_maestro().await {
                     self.choice = FileChoice::Retried;
                     return self.recorder.emit(FullFileRetried { daemon: self.name() });
@@ -236,9 +239,9 @@ impl Supervisor<'_> {
 
     fn save_good_file(&self) {
         let LocalDaemon { paths, conf, fallback, .. } = &self.daemon;
-        if fallback.as_ref().is_some_and(Fallback::is_last_good_file)
+        if let Some(fallback) = fallback
             && let Some(conf) = conf
-            && let Err(error) = replace_private_file(&paths.good_conf, conf)
+            && let Err(error) = fallback.save(paths, conf)
         {
             let path = paths.good_conf.clone();
             self.recorder.emit(GoodFileNotSaved { daemon: self.name(), path, error: error.to_string() });
@@ -249,20 +252,30 @@ impl Supervisor<'_> {
     fn on_exit(&mut self, exit: &Exit, uptime: Duration) -> Duration {
         let restart_delay = self.record_failure(exit.clone(), Some(uptime));
         let LocalDaemon { name, paths, conf, fallback, .. } = &self.daemon;
-        if let Some(fallback) = fallback
-            && self.choice.fallback().is_none()
-            && uptime < STABLE_UPTIME + fallback.first_samples
-        {
-            self.choice.on_early_exit(exit, fallback.conf(paths).filter(|other| Some(other) != conf.as_ref()));
-            if self.choice.fallback().is_some() {
-                self.failures = Failures::default();
-                self.recorder.emit(FallbackChosen {
-                    daemon: name.clone(),
-                    exit: exit.clone(),
-                    is_last_good_file: fallback.is_last_good_file(),
-                    log: paths.log.clone(),
-                });
+        let (Some(fallback), Some(full)) = (fallback, conf) else { return restart_delay };
+        if uptime >= STABLE_UPTIME + fallback.first_samples || is_by_operator(exit) {
+            return restart_delay;
+        }
+        let is_last_good_file = fallback.is_last_good_file();
+        if self.choice.fallback().is_some() {
+            // An old file can fail for a reason of its own, and only the full one may ever work again.
+            if is_last_good_file {
+                self.choice = FileChoice::Suspected;
             }
+            return restart_delay;
+        }
+        self.choice.on_failure(fallback.conf(paths, full));
+        if self.choice.fallback().is_some() {
+            // maestro needs several quick restarts to find a policy that crashes the daemon.
+            if !is_last_good_file {
+                self.failures = Failures::default();
+            }
+            self.recorder.emit(FallbackChosen {
+                daemon: name.clone(),
+                exit: exit.clone(),
+                is_last_good_file,
+                log: paths.log.clone(),
+            });
         }
         restart_delay
     }

@@ -143,6 +143,11 @@ impl StartupFiles {
         config.intervals().filter_map(Interval::duration).max().unwrap_or_default()
     }
 
+    /// Returns whether a daemon is an aggregator from which another collects.
+    pub(crate) fn passes_sets_on(&self, name: &Name) -> bool {
+        self.site.group_of(name).is_some() && self.site.relations.groups_above(name).next().is_some()
+    }
+
     fn write(&self, name: &Name, has_plugins: bool) -> Result<StartupFile, StartupError> {
         let Some(daemon) = self.site.cluster.daemons.get(name) else { return Err(StartupError::Unknown(name.clone())) };
         let version = self.version;

@@ -70,7 +70,8 @@ fn state(world: &mut World) -> BTreeSet<String> {
     let (node, top) = (name("node-1"), name("top"));
     let start = last_command(world, &node, "vmstat", &[Verb::Load, Verb::Start, Verb::Stop]);
     let start = start.filter(|command| command.verb == Verb::Start);
-    let config = last_command(world, &node, "vmstat", &[Verb::Config]);
+    // By the manual, only a plugin with an `interval` gets the default options, without which ldmsd rejects it.
+    let config = last_command(world, &node, "vmstat", &[Verb::Config]).filter(|_| start.is_some());
     let mut state: BTreeSet<String> = start.iter().chain(&config).map(Command::to_string).collect();
 
     let [updaters, matches, policies] =

@@ -136,7 +136,7 @@ events! {
     /// An ldmsd keeps exiting soon after it starts with its full configuration file, and gets another file.
     LDMSD_FALLBACK = FallbackChosen { daemon: Name, exit: Exit, is_last_good_file: bool, log: PathBuf } => {
         let action = if *is_last_good_file {
-            "Starting it with the last file with which it ran, which lacks the later changes."
+            "Starting it with the last file with which it ran, until you correct the cause and restart this service."
         } else {
             "Starting it without its plugins and storage policies, which maestro then adds."
         };
