@@ -165,7 +165,7 @@ impl Daemon {
             self.looked_up.remove(instance);
         } else if self.imitation == LdmsVersion::V44 {
             self.hang_copy(instance);
-        } else if set.lost_lookup_race {
+        } else if set.lost_lookup_race && self.imitation == LdmsVersion::Main {
             self.hang_copy(instance);
             self.leak_set_name(instance);
         }
@@ -193,7 +193,7 @@ impl Daemon {
     /// drops a set of the same name.
     ///
     /// On 4.4 this always happens (observed even without a prior failure), and restarting the copy's own producer fixes
-    /// it. On later versions it happens if both sets were looked up at the same time, and there is no fix.
+    /// it. On the development branch it happens if both sets were looked up at the same time, and there is no fix.
     fn hang_copy(&mut self, instance: &str) {
         let owner = self.looked_up.get(instance).and_then(|owner| self.producers.get_mut(owner));
         let Some(set) = owner.and_then(|owner| owner.sets.get_mut(instance)) else { return };

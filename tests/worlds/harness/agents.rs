@@ -157,6 +157,8 @@ impl World {
     }
 
     fn agent_reports(&mut self, name: &Name, reports: impl IntoIterator<Item = Report>) {
+        // As in the program, the agent chooses its next request before the controller has answered its reports.
+        self.poll_agent(name);
         for event in reports {
             if matches!(event, Report::Down { .. }) {
                 self.schedule_reconnect(name);

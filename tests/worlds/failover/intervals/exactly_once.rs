@@ -30,12 +30,16 @@ const EVENTS: [FaultKind; 6] = [
 ];
 
 fn shape_of(seed: u64) -> Shape {
+    let levels = [2, 3, 2, 1, 3][(seed / 2 % 5) as usize];
+    let interval_us = INTERVALS_MS[(seed / 5 % 9) as usize] * MS_US;
+    // Each `auto` level adds 100 ms to the offset. If that reaches the interval, a real ldmsd skips ticks at rest.
+    let fits_auto_offsets = levels as u64 * 100 * MS_US < interval_us;
     Shape {
         nodes: 4,
         tops: 2,
-        levels: [2, 3, 2, 1, 3][(seed / 2 % 5) as usize],
-        is_auto: seed % 11 == 3,
-        interval_us: INTERVALS_MS[(seed / 5 % 9) as usize] * MS_US,
+        levels,
+        is_auto: seed % 11 == 3 && fits_auto_offsets,
+        interval_us,
         reconnect_s: [20, 1][(seed / 4 % 2) as usize],
         ..SHAPE
     }

@@ -4,7 +4,7 @@ cluster:
     nodes: 4
     aggregators: 3
     tops: 2
-    levels: 3
+    levels: 2
     is_auto: true
     interval_us: 250000
     reconnect_s: 1
