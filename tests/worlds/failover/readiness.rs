@@ -2,8 +2,9 @@
 
 use maestro::dry_run::Scenario;
 use maestro::report::catalog::events::balancing::{HandoverComplete, HandoverStarted};
+use maestro::report::catalog::events::failover::FailoverRetried;
 use maestro::report::status::Verdict;
-use maestro::simulation::daemon::LdmsVersion;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use crate::harness::clusters::{TREE, read};
 use crate::harness::scenarios::{converged_world, name};
@@ -25,12 +26,17 @@ fn failover_avoids_an_aggregator_without_a_downstream_connection() {
             world.drain(&spare);
             world.run_for(20 * SECOND_US);
         }
+        // The store keeps its connections, but cannot make a new one.
+        world.set_conditions(&name("top"), Conditions { lacks_munged: true, ..Conditions::default() });
         world.kill(&restarted);
         world.run_for(SECOND_US);
         world.restart(&restarted);
         world.run_for(7 * SECOND_US);
         let begin_us = world.now_us();
         world.kill(&failing);
+        world.run_for(10 * SECOND_US);
+        assert_eq!(world.sets_on(&restarted).len(), 0);
+        world.set_conditions(&name("top"), Conditions::default());
         world.run_for(40 * SECOND_US);
         let (samples, sets) = world.count_missing(begin_us - SECOND_US);
         assert!(samples <= 3 * sets, "{samples} samples of {sets} metric sets are lost");
@@ -206,5 +212,21 @@ fn drain_waits_while_a_downstream_aggregator_is_paused() {
     world.run_for(15 * SECOND_US);
     assert_eq!(world.sets_on(&drained).len(), 0);
     assert_eq!(world.count_missing(begin_us).0, 0);
+    world.assert_converges();
+}
+
+#[test]
+fn owner_that_was_unreachable_gets_time_for_its_takeover() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
+    let mut world = converged_world(1, read(TREE));
+    let others = ["agg-2", "agg-3"].map(name);
+    others.iter().for_each(|other| world.hang(other));
+    world.kill(&name("agg-1"));
+    world.run_for(10 * SECOND_US);
+    others.iter().for_each(|other| world.resume(other));
+    world.run_for(30 * SECOND_US);
+    assert_eq!(world.history.count::<FailoverRetried>(), 0);
+    assert_eq!(world.sets_on(&name("top")).len(), 12);
     world.assert_converges();
 }

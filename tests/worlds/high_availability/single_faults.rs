@@ -474,3 +474,27 @@ fn aggregators_that_advertise_themselves_belong_to_the_instance_of_their_downstr
     assert_eq!(world.verdict().0, Verdict::Ok);
     world.skip_convergence_check();
 }
+
+#[test]
+fn instance_that_lost_its_lease_does_not_repeat_an_edit_that_another_has_applied() {
+    use_variants(&[Variant::Peers]);
+    for instance in 1..=3 {
+        let mut world = World::new(1, LdmsVersion::V45, read(TREE));
+        world.start_instances(3);
+        world.run_for(20 * SECOND_US);
+        world.inject_peer_fault(PeerFault::CutFromEtcd(instance));
+        world.run_for(30 * SECOND_US);
+        let edited_us = world.now_us();
+        world.configure(read(&TREE.replace("{ schema: meminfo }", "{ schema: meminfo, component_id: 7 }")));
+        world.run_for(30 * SECOND_US);
+        let reloads = |world: &World| {
+            world.history.commands_since(edited_us).filter(|sent| sent.command.verb == Verb::Term).count()
+        };
+        assert_eq!(reloads(&world), 6);
+
+        world.inject_peer_fault(PeerFault::ReachEtcd(instance));
+        world.run_for(60 * SECOND_US);
+        assert_eq!(reloads(&world), 6, "each further reload loses samples");
+        world.assert_converges();
+    }
+}

@@ -195,18 +195,22 @@ fn failover_reaches_the_stores_on_every_branch_of_a_diamond() {
         |(names, peers)| format!("  - {{ daemons: '{names}', peers: [ {{ daemons: '{peers}', {updaters} }} ] }}\n");
     let yaml = format!(
         "daemons:\n{}{}aggregators:\n{}samplers: [ {{ daemons: 'node-[1-6]', plugins: [ meminfo ] }} ]
-plugins: {{ meminfo: {{ interval: 20s }} }}\n",
+plugins: {{ meminfo: {{ interval: 20s }}, store_csv: {{ config: {{ path: /data }} }} }}
+stores: {{ meminfo: {{ daemons: top-1, plugin: store_csv, container: c, schema: meminfo }} }}\n",
         daemon("node-[1-6]"),
         levels.map(|(names, _)| daemon(names)).concat(),
         levels.map(group).concat(),
     );
-    let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
-    SHAPE.settle(&mut world, 2 * SECOND_US);
-    world.kill(&name("agg-1"));
-    assert_eq!(SHAPE.excess_losses(&mut world, 0), [""; 0]);
-    // `join` is offered each set twice, which maestro reports as a loss (see known_issues.md).
-    world.history.violations.retain(|violation| !violation.text.contains("everything arrives: join "));
-    world.skip_convergence_check();
+    // Just before a sample, the regular ticks come too late to look the sets up.
+    for phase_s in [2, 19] {
+        let mut world = World::new(1, LdmsVersion::V45, read(&yaml));
+        SHAPE.settle(&mut world, phase_s * SECOND_US);
+        world.kill(&name("agg-1"));
+        assert_eq!(SHAPE.excess_losses(&mut world, 0), [""; 0]);
+        // `join` is offered each set twice, which maestro reports as a loss (see known_issues.md).
+        world.history.violations.retain(|violation| !violation.text.contains("everything arrives: join "));
+        world.skip_convergence_check();
+    }
 }
 
 #[test]
