@@ -1,7 +1,7 @@
 //! Simulates hosts that lose network or power without closing their connections. The TCP behavior was measured with
 //! real daemons.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Packet, VirtualCluster};
 
@@ -36,6 +36,8 @@ impl End {
 #[derive(Debug, Default)]
 pub(super) struct Outages {
     hosts: BTreeMap<String, Outage>,
+    /// Since when the data network has been cut between two hosts. A pair can be listed in either order.
+    data_cuts: BTreeMap<(String, String), u64>,
     /// The messages that an end of a connection has not acknowledged.
     backlogs: BTreeMap<(u64, End), Backlog>,
 }
@@ -104,6 +106,10 @@ impl VirtualCluster {
 
     fn begin_outage(&mut self, name: &str, has_power: bool) {
         self.outages.hosts.insert(name.to_owned(), Outage { since_us: self.now_us, has_power });
+        self.start_keepalive_timers(name);
+    }
+
+    fn start_keepalive_timers(&mut self, name: &str) {
         for link in self.links_of_daemon(name) {
             for end in [End::Collector, End::Source] {
                 self.post_at(self.now_us + KEEPALIVE_US, Packet::KeepAlive { link, end });
@@ -111,16 +117,41 @@ impl VirtualCluster {
         }
     }
 
+    /// Sets the pairs of hosts whose daemons cannot reach each other. Requests from maestro still arrive.
+    pub fn set_data_cuts(&mut self, pairs: &BTreeSet<(String, String)>) {
+        self.outages.data_cuts.retain(|pair, _| pairs.contains(pair));
+        let mut newly_cut = BTreeSet::new();
+        for pair in pairs {
+            if !self.outages.data_cuts.contains_key(pair) {
+                self.outages.data_cuts.insert(pair.clone(), self.now_us);
+                newly_cut.insert(&pair.0);
+            }
+        }
+        newly_cut.into_iter().for_each(|host| self.start_keepalive_timers(host));
+    }
+
+    /// Returns whether the daemons of two hosts can exchange packets.
+    pub fn has_data_path(&self, one: &str, other: &str) -> bool {
+        self.separated_since_us(one, other).is_none()
+    }
+
+    fn separated_since_us(&self, one: &str, other: &str) -> Option<u64> {
+        let outages = [one, other].into_iter().filter_map(|host| self.outages.hosts.get(host));
+        let is_between = |(from, to): &(String, String)| (from == one && to == other) || (from == other && to == one);
+        let cuts = self.outages.data_cuts.iter().filter(|(pair, _)| is_between(pair));
+        outages.map(|outage| outage.since_us).chain(cuts.map(|(_, since_us)| *since_us)).min()
+    }
+
     /// Returns whether both ends of a connection are reachable.
     pub(super) fn is_open(&self, id: u64) -> bool {
-        self.links.get(&id).is_some_and(|link| !self.is_silent(&link.collector) && !self.is_silent(&link.source))
+        self.links.get(&id).is_some_and(|link| self.has_data_path(&link.collector, &link.source))
     }
 
     /// Returns the message to deliver now, or `None` if it awaits retransmission or its recipient has dropped the
     /// connection.
     pub(super) fn transmit(&mut self, mail: Packet) -> Option<Packet> {
         if let Packet::Connect { caller, host, .. } = &mail {
-            let arrives = !self.is_silent(caller) && !self.is_silent(host);
+            let arrives = self.has_data_path(caller, host);
             return if arrives { Some(mail) } else { self.retry_connect(mail) };
         }
         let Some((id, end)) = self.destination(&mail) else { return Some(mail) };
@@ -187,9 +218,8 @@ impl VirtualCluster {
         if link.forgotten_by == Some(end) || self.outages.backlogs.contains_key(&(id, end.other())) {
             return;
         }
-        let outages = [&link.collector, &link.source].map(|host| self.outages.hosts.get(host));
-        let is_long = outages.into_iter().flatten().any(|outage| outage.since_us + KEEPALIVE_US <= self.now_us);
-        if is_long {
+        let since_us = self.separated_since_us(&link.collector, &link.source);
+        if since_us.is_some_and(|since_us| since_us + KEEPALIVE_US <= self.now_us) {
             self.time_out(id, end);
         } else if self.is_open(id) && link.forgotten_by.is_some() {
             self.reset(id, end);

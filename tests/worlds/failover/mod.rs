@@ -11,3 +11,4 @@ mod readiness;
 pub(crate) mod restarts;
 mod single_faults;
 pub(crate) mod standby;
+mod two_networks;

@@ -112,9 +112,11 @@ impl<'a> RouteFaults<'a> {
         let after_us = match fault.category {
             FaultCategory::Crashes | FaultCategory::Hangs | FaultCategory::Paused | FaultCategory::Drained => 0,
             FaultCategory::Unmanaged | FaultCategory::Takeover => TAKEOVER_US,
-            FaultCategory::Silent | FaultCategory::OutOfReach | FaultCategory::Refuses(_) | FaultCategory::Impaired => {
-                (until_us - fault.since_us).clamp(SECOND_US, LONGEST_BACKOFF_US)
-            }
+            FaultCategory::Silent
+            | FaultCategory::DataCut
+            | FaultCategory::OutOfReach
+            | FaultCategory::Refuses(_)
+            | FaultCategory::Impaired => (until_us - fault.since_us).clamp(SECOND_US, LONGEST_BACKOFF_US),
         };
         fault.since_us..until_us + after_us
     }
@@ -134,7 +136,7 @@ impl<'a> RouteFaults<'a> {
     /// Returns the periods in which no failover can help.
     fn outages(&self) -> Vec<Range<u64>> {
         let stops_samples = |fault: &&&FaultPeriod| {
-            fault.category == FaultCategory::Impaired
+            matches!(fault.category, FaultCategory::Impaired | FaultCategory::DataCut)
                 || (fault.category.is_failure() && fault.daemon.as_ref() == Some(&self.route.sampler))
         };
         let mut causes: Vec<_> = self.faults.iter().filter(stops_samples).map(|fault| self.effect(fault)).collect();

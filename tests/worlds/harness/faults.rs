@@ -6,6 +6,7 @@ use maestro::util::{Interval, Name};
 use serde::{Deserialize, Serialize};
 
 use super::bystanders::is_bystander;
+use super::cuts::{Cut, Direction};
 use super::world::{SECOND_US, World};
 use crate::harness::instances::faults::PeerFault;
 
@@ -18,6 +19,8 @@ pub(crate) enum FaultKind {
     Dead,
     Hanging,
     WithoutNetwork,
+    /// The daemon reaches no other daemon, but still responds to maestro.
+    WithoutDataNetwork,
     WithoutPower,
     /// The daemon is unreachable from maestro only. Connections are refused if `refuses` is set, and otherwise time
     /// out.
@@ -61,6 +64,10 @@ pub(crate) enum Fault {
     Toggled,
     /// The interval of all sampler plugins changes to this number of seconds.
     SampleEvery(i64),
+    /// The data network is cut between the first daemon and the other listed daemons, or all if none is listed.
+    DataCut(Direction),
+    /// The management network is cut between each daemon and maestro, or only one of three instances.
+    ManagementCut { direction: Direction, instance: Option<usize> },
     /// The only maestro is killed.
     MaestroDown,
     /// A fault in a world with several maestro instances.
@@ -81,6 +88,7 @@ impl World {
             FaultKind::Dead => self.kill(daemon),
             FaultKind::Hanging => self.hang(daemon),
             FaultKind::WithoutNetwork => self.cut_off(daemon),
+            FaultKind::WithoutDataNetwork => self.begin_cut(Cut::of_data(daemon, Direction::Both, &[])),
             FaultKind::WithoutPower => self.power_off(daemon),
             FaultKind::OutOfReach { refuses } => self.cut(daemon, refuses),
             FaultKind::Refusing(verb) => self.refuse(daemon, verb),
@@ -93,6 +101,7 @@ impl World {
             FaultKind::Dead => self.restart(daemon),
             FaultKind::Hanging => self.resume(daemon),
             FaultKind::WithoutNetwork => self.rejoin(daemon),
+            FaultKind::WithoutDataNetwork => self.end_cut(&Cut::of_data(daemon, Direction::Both, &[])),
             FaultKind::WithoutPower => self.power_on(daemon),
             FaultKind::OutOfReach { .. } => self.heal(daemon),
             FaultKind::Refusing(_) => self.accept(daemon),
@@ -100,8 +109,8 @@ impl World {
         }
     }
 
-    pub(crate) fn inject(&mut self, fault: Fault, daemons: &[Name]) {
-        let daemons = daemons.iter();
+    pub(crate) fn inject(&mut self, fault: Fault, on: &[Name]) {
+        let daemons = on.iter();
         match fault {
             Fault::Daemon(kind) => daemons.for_each(|daemon| self.begin_fault(daemon, kind)),
             Fault::BrokenBatch(position) => daemons.for_each(|daemon| self.break_next_batch(daemon, position)),
@@ -109,6 +118,10 @@ impl World {
             Fault::Paused => daemons.for_each(|daemon| self.pause_daemons(Some(daemon))),
             Fault::Toggled => daemons.for_each(|daemon| self.toggle_sampler(daemon)),
             Fault::SampleEvery(seconds) => self.sample_every(seconds),
+            Fault::DataCut(direction) => self.begin_cut(Cut::of_data(&on[0], direction, &on[1..])),
+            Fault::ManagementCut { direction, instance } => {
+                daemons.for_each(|daemon| self.begin_cut(Cut::of_management(daemon, direction, instance)));
+            }
             Fault::MaestroDown => {
                 self.history.log(self.now_us(), || "*** maestro is killed".to_owned());
                 self.stop_maestro();
@@ -122,6 +135,10 @@ impl World {
         match fault {
             Fault::Daemon(kind) => daemons.iter().for_each(|daemon| self.recovers(daemon, kind)),
             Fault::Paused => self.end_pauses(),
+            Fault::DataCut(direction) => self.end_cut(&Cut::of_data(&daemons[0], direction, &daemons[1..])),
+            Fault::ManagementCut { direction, instance } => {
+                daemons.iter().for_each(|daemon| self.end_cut(&Cut::of_management(daemon, direction, instance)));
+            }
             Fault::MaestroDown if self.is_maestro_up() => {}
             Fault::MaestroDown => self.start_maestro(),
             Fault::Peer(fault) => self.inject_peer_fault(fault.end()),

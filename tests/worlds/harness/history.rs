@@ -73,6 +73,8 @@ pub(crate) enum FaultCategory {
     Hangs,
     /// The daemon's host has no power or no network.
     Silent,
+    /// The daemon responds to maestro, but cannot reach some or all other daemons.
+    DataCut,
     /// The daemon misbehaves, or another client has changed it.
     Impaired,
     /// The daemon is unreachable from maestro only.

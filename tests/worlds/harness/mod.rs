@@ -6,6 +6,7 @@ pub(crate) mod balance_of_sets;
 pub(crate) mod bystanders;
 pub(crate) mod clusters;
 pub(crate) mod costs;
+pub(crate) mod cuts;
 pub(crate) mod digest;
 pub(crate) mod drift_check;
 pub(crate) mod episodes;

@@ -115,7 +115,8 @@ impl World {
     /// Returns whether a daemon has failed, or was beyond maestro's control, within the last `us` microseconds.
     fn was_out_within(&self, daemon: &Name, us: u64) -> bool {
         let is_out = |category: FaultCategory| {
-            category.is_failure() || matches!(category, FaultCategory::OutOfReach | FaultCategory::Impaired)
+            category.is_failure()
+                || matches!(category, FaultCategory::OutOfReach | FaultCategory::Impaired | FaultCategory::DataCut)
         };
         self.history.faults_since(daemon, self.now_us() - us).any(is_out)
     }

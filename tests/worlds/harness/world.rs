@@ -33,6 +33,7 @@ pub(crate) use self::interruptions::Interruption;
 use super::agents::{Agent, HostService};
 use super::bystanders::Bystander;
 use super::costs::Costs;
+use super::cuts::Cut;
 use super::digest::Digest;
 use super::history::History;
 use super::variants::Variant;
@@ -92,7 +93,8 @@ pub(crate) struct World {
     queue: BTreeMap<(u64, u64), (usize, SimEvent)>,
     numbers: u64,
     /// Daemons that maestro cannot reach. The value is true if connections are refused, and false if they time out.
-    cut: BTreeMap<Name, bool>,
+    pub(crate) out_of_reach: BTreeMap<Name, bool>,
+    pub(crate) cuts: Vec<Cut>,
     /// Batches that reached a hung daemon and are executed when it resumes.
     held: BTreeMap<Name, Vec<Exchange>>,
     pub(crate) refusing: BTreeMap<Name, Verb>,
@@ -241,7 +243,8 @@ impl World {
             agents: BTreeMap::new(),
             queue: BTreeMap::new(),
             numbers: 0,
-            cut: BTreeMap::new(),
+            out_of_reach: BTreeMap::new(),
+            cuts: Vec::new(),
             held: BTreeMap::new(),
             refusing: BTreeMap::new(),
             breaking: BTreeMap::new(),

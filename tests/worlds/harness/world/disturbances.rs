@@ -6,6 +6,7 @@ use maestro::ldmsd::{Command, Verb};
 use maestro::simulation::daemon::Conditions;
 use maestro::util::Name;
 
+use super::super::cuts::Direction;
 use super::super::history::FaultCategory;
 use super::super::ldmsd_defects::{CRASH_ON_WAKING, LdmsdDefect};
 use super::World;
@@ -28,13 +29,12 @@ impl World {
 
     /// Returns whether the current instance cannot reach `daemon`.
     pub(crate) fn is_unreachable(&self, daemon: &Name) -> bool {
-        let is_blind = self.etcd.as_ref().is_some_and(|etcd| etcd.blind.contains(&self.instance));
-        is_blind || self.is_cut(daemon)
+        self.drops_management(daemon, Direction::Inbound) || self.drops_management(daemon, Direction::Outbound)
     }
 
     /// Returns whether `daemon` is cut off from maestro or from the whole network.
     pub(crate) fn is_cut(&self, daemon: &Name) -> bool {
-        self.cut.contains_key(daemon) || self.network.is_silent(self.host(daemon))
+        self.has_cut(daemon, FaultCategory::OutOfReach) || self.network.is_silent(self.host(daemon))
     }
 
     /// Kills a daemon, which loses all its state.
@@ -168,11 +168,11 @@ impl World {
 
     /// Makes a daemon unreachable from maestro only. The daemon and its peers are unaffected.
     pub(crate) fn cut(&mut self, daemon: &Name, refuses: bool) {
-        if self.cut.contains_key(daemon) {
+        if self.out_of_reach.contains_key(daemon) {
             return;
         }
         self.disturb(daemon, if refuses { "is cut from maestro, which notices" } else { "is cut from maestro" });
-        self.cut.insert(daemon.clone(), refuses);
+        self.out_of_reach.insert(daemon.clone(), refuses);
         self.history.record_fault_start(self.network.now_us, Some(daemon), FaultCategory::OutOfReach);
         if refuses {
             self.break_connections(daemon);
@@ -180,9 +180,9 @@ impl World {
     }
 
     pub(crate) fn heal(&mut self, daemon: &Name) {
-        if self.cut.remove(daemon).is_some() {
+        if self.out_of_reach.remove(daemon).is_some() {
             self.disturb(daemon, "can be reached again");
-            self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::OutOfReach);
+            self.record_if_uncut(daemon, FaultCategory::OutOfReach);
         }
     }
 
@@ -283,6 +283,9 @@ impl World {
         self.network.cached_hosts.clear();
         self.network.name_servers_down = false;
         self.network.taken_ports.clear();
+        for cut in self.cuts.clone() {
+            self.end_cut(&cut);
+        }
         for daemon in &daemons {
             if self.network.conditions(&self.hosts[daemon]) != Conditions::default() {
                 self.set_conditions(daemon, Conditions::default());

@@ -5,6 +5,7 @@ use maestro::ldmsd::Command;
 use maestro::simulation::daemon::{Reply, directory_text};
 use maestro::util::Name;
 
+use super::super::cuts::Direction;
 use super::super::history::FaultCategory;
 use super::{Answer, Exchange, Interruption, REFUSAL, SECOND_US, SimEvent, World};
 
@@ -40,7 +41,7 @@ impl World {
         self.switch_to(exchange.instance);
         let (daemon, connection) = (exchange.daemon.clone(), exchange.connection);
         let host = self.hosts[&daemon].clone();
-        if self.network.is_silent(&host) || self.is_unreachable(&daemon) {
+        if self.drops_management(&daemon, Direction::Inbound) {
             // maestro discards the unsent data of a connection that it closes.
             if self.is_current(&daemon, connection) {
                 self.at(next_retry_us(exchange.sent_us, self.now_us()), SimEvent::Arrival(exchange));
@@ -48,7 +49,7 @@ impl World {
             return;
         }
         let is_up = self.network.daemon(&host).is_some() && self.processes[&daemon] == exchange.process;
-        let refuses_connections = self.cut.get(&daemon).is_some_and(|refuses| *refuses);
+        let refuses_connections = self.out_of_reach.get(&daemon).is_some_and(|refuses| *refuses);
         if !is_up || refuses_connections {
             if self.is_current(&daemon, connection) {
                 self.break_connection(&daemon);
@@ -111,7 +112,7 @@ impl World {
     /// Delivers replies to the agent, or schedules a retransmission if the daemon is unreachable.
     pub(super) fn take_answer(&mut self, answer: Answer) {
         let daemon = &answer.daemon;
-        if self.network.is_silent(&self.hosts[daemon]) || self.is_unreachable(daemon) {
+        if self.drops_management(daemon, Direction::Outbound) {
             if self.processes[daemon] == answer.process && self.is_up(daemon) {
                 self.at(next_retry_us(answer.sent_us, self.now_us()), SimEvent::Answer(answer));
             }
