@@ -20,7 +20,7 @@ const SLOW_SCHEMA: &str = "_slow";
 /// No ldmsd has this library.
 const REJECTED_PLUGIN: &str = "nonesuch";
 /// The second tree works for this long before its fault begins.
-const SECOND_TREE_WORKS_US: u64 = 12 * SECOND_US;
+pub(crate) const SECOND_TREE_WORKS_US: u64 = 12 * SECOND_US;
 
 const SECOND_TREE: &str = "
 daemons:
@@ -169,7 +169,7 @@ pub(super) fn is_slow_updater(updater: &Updater) -> bool {
 }
 
 /// Returns whether a command concerns only broken bystanders. maestro may repeat it for ever, with backoff.
-pub(super) fn is_own_command(daemon: &Name, command: &Command) -> bool {
+pub(crate) fn is_own_command(daemon: &Name, command: &Command) -> bool {
     let objects = command.get(Attribute::Name).or(command.get(Attribute::Regex));
     is_broken(daemon) || objects.is_some_and(|objects| objects.replace('\\', "").split('|').all(is_broken))
 }
@@ -205,7 +205,7 @@ impl World {
                 && self.collected_on(&daemon).iter().all(|source| self.has_only_broken_sources(source)))
     }
 
-    pub(super) fn break_second_tree(&mut self, bystander: Bystander) {
+    pub(crate) fn break_second_tree(&mut self, bystander: Bystander) {
         let known_faults = self.history.fault_periods.len();
         if bystander == Bystander::OutOfReach {
             self.cut(&"side-agg-1".into(), false);

@@ -36,10 +36,10 @@ const AT_ONCE_US: u64 = 100 * MS_US;
 
 /// The start or the end of a fault, with the moves that follow from it.
 #[derive(Debug)]
-pub(super) struct Cause<'w> {
+pub(crate) struct Cause<'w> {
     pub(super) during_us: Range<u64>,
     /// `None` if the manual promises nothing.
-    pub(super) event: Option<Event>,
+    pub(crate) event: Option<Event>,
     pub(super) fault: Option<&'w FaultPeriod>,
     pub(super) is_on_route: bool,
 }

@@ -1,6 +1,9 @@
 //! Defines the faults that can be injected into a world.
 
+use std::collections::BTreeMap;
+
 use maestro::config::model::{Cluster, Producer};
+use maestro::ldmsd::observation::ObservedProducer;
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::util::{Interval, Name};
 use serde::{Deserialize, Serialize};
@@ -149,15 +152,9 @@ impl World {
     }
 
     fn meddle_with(&mut self, aggregator: &Name, which: u64) {
-        let producers = self.producers_on(aggregator);
-        let Some((name, found)) = producers.iter().nth(which as usize % producers.len().max(1)) else { return };
-        // Start by regular expression, because a producer that was started by name can never be deleted.
-        let command = if found.state.is_started() {
-            Command::new(Verb::PrdcrStop).with(Attribute::Name, name)
-        } else {
-            Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, format!("^{name}$"))
-        };
-        self.meddle(aggregator, &command);
+        if let Some(command) = meddling_command(&self.producers_on(aggregator), which) {
+            self.meddle(aggregator, &command);
+        }
     }
 
     pub(crate) fn toggle_sampler(&mut self, sampler: &Name) {
@@ -189,6 +186,17 @@ impl World {
         }
         self.configure(cluster);
     }
+}
+
+/// Returns the command of [`Fault::Meddling`] for an aggregator with these producers.
+pub(crate) fn meddling_command(producers: &BTreeMap<Name, ObservedProducer>, which: u64) -> Option<Command> {
+    let (name, found) = producers.iter().nth(which as usize % producers.len().max(1))?;
+    // Start by regular expression, because a producer that was started by name can never be deleted.
+    Some(if found.state.is_started() {
+        Command::new(Verb::PrdcrStop).with(Attribute::Name, name)
+    } else {
+        Command::new(Verb::PrdcrStartRegex).with(Attribute::Regex, format!("^{name}$"))
+    })
 }
 
 pub(crate) fn without(cluster: &mut Cluster, sampler: &Name) {

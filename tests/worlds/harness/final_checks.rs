@@ -23,7 +23,7 @@ pub(crate) const REST_US: u64 = 700 * SECOND_US;
 /// The convergence deadline of all other worlds.
 pub(super) const SOON_US: u64 = 100 * SECOND_US;
 /// A world is idle after this long without a command or an event.
-const CALM_US: u64 = 15 * SECOND_US;
+pub(crate) const CALM_US: u64 = 15 * SECOND_US;
 /// How long a converged world is observed, both before and after maestro restarts.
 const WATCH_US: u64 = 20 * SECOND_US;
 
@@ -274,25 +274,28 @@ impl World {
 
     /// Returns the verdict and the summary of [`World::joined_status`], as they would be without broken bystanders.
     pub(crate) fn verdict(&mut self) -> (Verdict, String) {
-        let status = self.joined_status();
-        let (own, mut others): (Vec<_>, Vec<_>) =
-            status.assessment.conditions.iter().partition(|each| is_own_condition(each));
-        if own.is_empty() {
-            return (status.verdict(0), status.assessment.sentence);
-        }
-        others.retain(|condition| !condition.is_harmless);
-        let verdict = if others.iter().any(|condition| condition.severity == Severity::Critical) {
-            Verdict::Critical
-        } else if others.is_empty() {
-            Verdict::Ok
-        } else {
-            Verdict::Warning
-        };
-        (verdict, others.iter().map(|condition| condition.what.as_str()).collect::<Vec<_>>().join("; "))
+        verdict_beside_bystanders(&self.joined_status())
     }
 
     /// Returns the commands that were sent to daemons since `begin_us`, excluding queries.
     pub(crate) fn sent_since(&self, begin_us: u64) -> Vec<String> {
         self.history.commands_since(begin_us).map(|sent| format!("{}: {}", sent.daemon, sent.command)).collect()
     }
+}
+
+pub(crate) fn verdict_beside_bystanders(status: &Status) -> (Verdict, String) {
+    let (own, mut others): (Vec<_>, Vec<_>) =
+        status.assessment.conditions.iter().partition(|each| is_own_condition(each));
+    if own.is_empty() {
+        return (status.verdict(0), status.assessment.sentence.clone());
+    }
+    others.retain(|condition| !condition.is_harmless);
+    let verdict = if others.iter().any(|condition| condition.severity == Severity::Critical) {
+        Verdict::Critical
+    } else if others.is_empty() {
+        Verdict::Ok
+    } else {
+        Verdict::Warning
+    };
+    (verdict, others.iter().map(|condition| condition.what.as_str()).collect::<Vec<_>>().join("; "))
 }

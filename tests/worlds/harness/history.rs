@@ -222,6 +222,15 @@ impl History {
         self.down.clear();
     }
 
+    /// Records a change among the instances, and whether they can be relied on to act after it.
+    pub(crate) fn record_management(&mut self, at_us: u64, is_managed: bool) {
+        self.record_momentary_fault(at_us, None, FaultCategory::Takeover);
+        self.record_fault_end(at_us, None, FaultCategory::Unmanaged);
+        if !is_managed {
+            self.record_fault_start(at_us, None, FaultCategory::Unmanaged);
+        }
+    }
+
     /// Records the start of a lasting fault.
     pub(crate) fn record_fault_start(&mut self, at_us: u64, daemon: Option<&Name>, category: FaultCategory) {
         self.fault_periods.push(FaultPeriod { daemon: daemon.cloned(), category, since_us: at_us, until_us: None });

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use maestro::util::time::micros;
+use serde::{Deserialize, Serialize};
 
 use super::world::SECOND_US;
 
@@ -10,7 +11,7 @@ const PAGE: &str = include_str!("../../../src/guide/failover.md");
 const RULES_PAGE: &str = include_str!("../../../src/guide/failover_rules.md");
 
 /// The rows of the table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Event {
     Move { on_last_level: bool },
     Crash,
@@ -19,7 +20,7 @@ pub(crate) enum Event {
 }
 
 /// The most samples of one metric set that an event may lose, and store twice.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Cost {
     pub(crate) lost: u64,
     pub(crate) doubled: u64,
@@ -32,7 +33,7 @@ static TABLE: LazyLock<Vec<Vec<&str>>> = LazyLock::new(|| {
 });
 
 impl Event {
-    fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Event::Move { on_last_level: false } => "Drain, return or rebalancing, below the last level",
             Event::Move { on_last_level: true } => "Drain, return or rebalancing, on the last level",

@@ -34,6 +34,7 @@ pub(crate) mod shape;
 pub(crate) mod standbys;
 pub(crate) mod startup_files;
 pub(crate) mod stops;
+pub(crate) mod stored;
 pub(crate) mod timeline;
 pub(crate) mod totals;
 pub(crate) mod variants;

@@ -27,6 +27,13 @@ struct Promise {
     doubled: Option<u64>,
 }
 
+/// The samples of one metric set that an episode has lost and stored twice.
+pub(crate) struct EpisodeCost<'w> {
+    pub(crate) episode: Vec<Cause<'w>>,
+    pub(crate) lost_us: Vec<u64>,
+    pub(crate) doubled_us: Vec<u64>,
+}
+
 impl World {
     pub(super) fn check_promised_cost(&mut self) {
         let failures: Vec<_> = self.history.routes.iter().flat_map(|route| self.broken_promises(route)).collect();
@@ -55,25 +62,34 @@ impl World {
         count
     }
 
+    /// Assigns each lost and doubled sample of a route to its episode.
+    pub(crate) fn episode_costs<'w>(&'w self, route: &'w Route) -> Vec<EpisodeCost<'w>> {
+        let mut lost: Vec<u64> = self.gaps_of(route, 0).iter().flat_map(|gap| gap.due_us(route)).collect();
+        let mut doubled = self.doubled(route);
+        let mut costs = Vec::new();
+        for episode in self.episodes(route).into_iter().rev() {
+            // The sample before a fault may still be on its way.
+            let first_us = episode[0].during_us.start - route.step_us;
+            let take = |samples: &mut Vec<u64>| samples.extract_if(.., |due_us| *due_us >= first_us).collect();
+            costs.push(EpisodeCost { episode, lost_us: take(&mut lost), doubled_us: take(&mut doubled) });
+        }
+        costs.reverse();
+        costs
+    }
+
     fn broken_promises(&self, route: &Route) -> Vec<(Rule, String)> {
-        let lost: Vec<u64> = self.gaps_of(route, 0).iter().flat_map(|gap| gap.due_us(route)).collect();
-        let doubled = self.doubled(route);
-        if lost.is_empty() && doubled.is_empty() {
+        // Finding the episodes of every route would slow the large worlds down.
+        if self.gaps_of(route, 0).is_empty() && self.doubled(route).is_empty() {
             return Vec::new();
         }
-        let episodes = self.episodes(route);
         let mut failures = Vec::new();
-        for (index, episode) in episodes.iter().enumerate() {
+        for EpisodeCost { episode, lost_us, doubled_us } in &self.episode_costs(route) {
             let Some(promise) = self.promise(route, episode) else { continue };
-            // The sample before a fault may still be on its way.
-            let first_us = |episode: &Vec<Cause<'_>>| episode[0].during_us.start - route.step_us;
-            let during_us = first_us(episode)..episodes.get(index + 1).map_or(u64::MAX, first_us);
             for (rule, samples, allowed, what) in [
-                (Rule::LostBeyondTable, &lost, Some(promise.lost), "lost"),
-                (Rule::DoubledBeyondTable, &doubled, promise.doubled, "doubled"),
+                (Rule::LostBeyondTable, lost_us, Some(promise.lost), "lost"),
+                (Rule::DoubledBeyondTable, doubled_us, promise.doubled, "doubled"),
             ] {
-                let own = samples.iter().filter(|due_us| during_us.contains(due_us));
-                let own: Vec<f64> = own.map(|due_us| World::seconds_at(*due_us)).collect();
+                let own: Vec<f64> = samples.iter().map(|due_us| World::seconds_at(*due_us)).collect();
                 if let Some(allowed) = allowed.filter(|allowed| own.len() as u64 > *allowed) {
                     let (set, count, first) = (&route.set, own.len(), own[0]);
                     let cause = describe(episode);

@@ -19,9 +19,9 @@ use super::routes::takes_all_of;
 use super::world::{SECOND_US, World};
 
 /// A failover is judged no earlier than this, which is longer than any failure costs by the manual.
-const FAILOVER_US: u64 = 10 * SECOND_US;
+pub(crate) const FAILOVER_US: u64 = 10 * SECOND_US;
 /// A failover that has not settled after this time, plus a few intervals, has failed.
-const DEADLINE_US: u64 = 100 * SECOND_US;
+pub(crate) const DEADLINE_US: u64 = 100 * SECOND_US;
 
 /// What the simulated daemons have done with the latest samples.
 pub(crate) struct Flow {
@@ -37,7 +37,7 @@ pub(crate) struct Flow {
 
 impl World {
     /// Returns a period in which every working level has fetched a sample of each set.
-    pub(super) fn flow_period_us(&self) -> u64 {
+    pub(crate) fn flow_period_us(&self) -> u64 {
         2 * self.slowest_us() + 3 * SECOND_US
     }
 

@@ -48,7 +48,7 @@ pub(crate) struct Route {
     pub(crate) until_us: Option<u64>,
     /// The route differs from its predecessor in more than the plugin.
     pub(crate) has_new_connection: bool,
-    plugin: Plugin,
+    pub(crate) plugin: Plugin,
     /// The other parts of the configuration that concern the set, as text.
     settings: String,
 }

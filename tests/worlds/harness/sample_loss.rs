@@ -16,9 +16,9 @@ use super::world::World;
 
 /// Consecutive samples of one set that did not reach the top level.
 #[derive(Debug)]
-pub(super) struct Gap {
+pub(crate) struct Gap {
     /// The timestamps of the last sample before the gap and the first sample after it.
-    pub(super) between_us: (u64, u64),
+    pub(crate) between_us: (u64, u64),
     pub(super) samples: u64,
 }
 
@@ -85,7 +85,7 @@ impl World {
         self.gaps(since_us).fold((0, 0), |(samples, gaps), (_, gap)| (samples + gap.samples, gaps + 1))
     }
 
-    pub(super) fn gaps(&self, since_us: u64) -> impl Iterator<Item = (&Route, Gap)> {
+    pub(crate) fn gaps(&self, since_us: u64) -> impl Iterator<Item = (&Route, Gap)> {
         let routes = self.history.routes.iter();
         routes.flat_map(move |route| self.gaps_of(route, since_us).into_iter().map(move |gap| (route, gap)))
     }

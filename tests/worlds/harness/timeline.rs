@@ -121,6 +121,13 @@ pub(crate) struct LoneFailure {
     pub(crate) on: Name,
 }
 
+pub(crate) enum Step<'t> {
+    Begin(&'t Incident),
+    End(&'t Incident),
+    /// Another second has passed.
+    Watch,
+}
+
 impl Timeline {
     /// Returns a timeline without faults, in the variant that the current test and the seed choose.
     pub(crate) fn new(seed: u64, version: LdmsVersion, cluster: Layout) -> Timeline {
@@ -162,10 +169,25 @@ impl Timeline {
         cluster
     }
 
+    /// Returns the cluster with its intervals and its bystanders.
+    pub(crate) fn whole_cluster(&self) -> Cluster {
+        with_bystanders(self.stretched_cluster(), &self.bystanders)
+    }
+
     /// Creates the world, and starts maestro.
     pub(crate) fn start(&self) -> World {
+        let mut world = self.world_of(self.whole_cluster());
+        if self.three_instances {
+            world.start_instances(3);
+        } else {
+            world.start_maestro();
+        }
+        world
+    }
+
+    /// Creates a world with the settings of this timeline, in which maestro is not running.
+    pub(crate) fn world_of(&self, cluster: Cluster) -> World {
         let variant = Variant::forced().unwrap_or(self.variant);
-        let cluster = with_bystanders(self.stretched_cluster(), &self.bystanders);
         let mut world = World::in_variant(self.latencies, self.version, variant, cluster);
         world.begin_bystanders(&self.bystanders);
         let usual = world.settings.clone();
@@ -180,23 +202,12 @@ impl Timeline {
         for (daemon, delay) in &self.slow {
             world.slow_down(daemon, delay.us);
         }
-        if self.three_instances {
-            world.start_instances(3);
-        } else {
-            world.start_maestro();
-        }
         world
     }
 
-    /// Runs a new world until its faults are due to be cleared, and calls `watch` once a second.
-    pub(crate) fn play(&self, mut watch: impl FnMut(&mut World)) -> World {
-        enum Step<'t> {
-            Begin(&'t Incident),
-            End(&'t Incident),
-            Watch,
-        }
-        let mut world = self.start();
-        let (start_us, healed_us) = (world.now_us(), self.healed.wall_us());
+    /// Returns the steps up to [`Timeline::healed`], ordered by their times.
+    pub(crate) fn steps(&self, start_us: u64) -> Vec<(u64, Step<'_>)> {
+        let healed_us = self.healed.wall_us();
         let seconds = (start_us + SECOND_US..=healed_us).step_by(SECOND_US as usize);
         let mut steps: Vec<_> = seconds.map(|at_us| (at_us, Step::Watch)).collect();
         for incident in &self.faults {
@@ -205,7 +216,14 @@ impl Timeline {
         }
         steps.retain(|(at_us, _)| *at_us <= healed_us);
         steps.sort_by_key(|(at_us, _)| *at_us);
-        for (at_us, step) in steps {
+        steps
+    }
+
+    /// Runs a new world until its faults are due to be cleared, and calls `watch` once a second.
+    pub(crate) fn play(&self, mut watch: impl FnMut(&mut World)) -> World {
+        let mut world = self.start();
+        let (start_us, healed_us) = (world.now_us(), self.healed.wall_us());
+        for (at_us, step) in self.steps(start_us) {
             world.run_until(at_us.max(start_us));
             match step {
                 Step::Begin(incident) => world.inject(incident.fault, &incident.on),

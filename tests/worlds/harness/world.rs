@@ -103,7 +103,7 @@ pub(crate) struct World {
     /// The planned interruption, and the number of changing commands before it.
     interruption: Option<(usize, Interruption)>,
     /// The drains and pauses that operators have set.
-    exemptions: Exemptions,
+    pub(crate) exemptions: Exemptions,
     /// The additional delay of each slow daemon's reply to a batch, in microseconds.
     pub(crate) slow: BTreeMap<Name, u64>,
     pub(super) costs: Costs,

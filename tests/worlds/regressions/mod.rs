@@ -24,9 +24,6 @@
 //! | `takeovers` | Takeovers of running daemons that change between `peers` and `advertise`, or have objects of their own |
 //! | `updaters` | Changes of updaters and producers on running daemons |
 
-use std::fs;
-use std::path::{Path, PathBuf};
-
 use crate::busy::starts::judge_start;
 use crate::configuration::generated_files::judge_generated_files;
 use crate::configuration::initial_states::{judge_initial_state, judge_maestros_own_state};
@@ -41,17 +38,12 @@ use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::replay::{split_file, try_judging};
 use crate::harness::scenario_text::from_text;
 use crate::harness::seeds::{CASE, in_parallel};
+use crate::harness::stored::{self, read};
 use crate::harness::timeline::{Timeline, judge_timeline};
 use crate::harness::variants::Variant;
 use crate::reporting::status::judge_status;
 use crate::reporting::truth::judge_truth;
 use crate::reporting::truth::steady_losses::judge_steady_loss;
-
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/worlds/regressions");
-
-fn read(name: &str) -> String {
-    fs::read_to_string(format!("{DIRECTORY}/{name}")).unwrap()
-}
 
 fn judge(name: &str) -> Judgement {
     let file = read(name);
@@ -75,29 +67,14 @@ fn judge(name: &str) -> Judgement {
     }
 }
 
-/// Returns the YAML files below a directory.
-fn files_in(directory: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            files.extend(files_in(&path));
-        } else if path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml") {
-            files.push(path);
-        }
-    }
-    files
-}
-
 /// Runs the wanted scenarios, or those of them that [`CASE`] selects.
 fn run(is_wanted: impl Fn(&str) -> bool) {
     let chosen = std::env::var(CASE).unwrap_or_default();
-    let files = files_in(DIRECTORY.as_ref());
-    let names = files.iter().map(|path| path.strip_prefix(DIRECTORY).unwrap().to_str().unwrap());
-    let names: Vec<&str> = names.filter(|name| is_wanted(name) && name.contains(&chosen)).collect();
+    let mut names = stored::names();
+    names.retain(|name| is_wanted(name) && name.contains(&chosen));
     assert!(!names.is_empty(), "no scenario of this test has `{chosen}` in its name");
     let mut failures = in_parallel(&Vec::from_iter(0..names.len() as u64), |index| {
-        let name = names[index as usize];
+        let name = &names[index as usize];
         let lines = try_judging(&name, |name| judge(name)).lines();
         (!lines.is_empty()).then(|| format!("{CASE}={name}\n{}\n", lines.join("\n")))
     });

@@ -12,7 +12,6 @@ use maestro::report::{ClusterEvent, MetricUpdate};
 use maestro::util::Name;
 
 use super::super::agents::Agent;
-use super::super::history::FaultCategory;
 use super::super::judgement::Rule;
 use super::{MS_US, SimEvent, World};
 use crate::harness::bystanders::{is_broken, is_own_event};
@@ -53,11 +52,7 @@ impl World {
                 etcd.members.keys().filter(|instance| etcd.reaches(**instance) && !self.is_paused(**instance));
             2 * working.count() > etcd.names.len() && etcd.blind.is_empty()
         });
-        self.history.record_momentary_fault(self.network.now_us, None, FaultCategory::Takeover);
-        self.history.record_fault_end(self.network.now_us, None, FaultCategory::Unmanaged);
-        if !is_managed {
-            self.history.record_fault_start(self.network.now_us, None, FaultCategory::Unmanaged);
-        }
+        self.history.record_management(self.network.now_us, is_managed);
     }
 
     /// Stops maestro as a signal does. Returns how long the exit has taken.

@@ -275,8 +275,19 @@ impl World {
         }
     }
 
-    /// Clears all faults of the configured daemons.
+    /// Clears all faults.
     pub(crate) fn end_faults(&mut self) {
+        self.end_daemon_faults();
+        self.handle(Event::FullDisks(Default::default()));
+        if self.etcd.is_some() {
+            self.end_peer_faults();
+        } else if self.controller.is_none() {
+            self.start_maestro();
+        }
+    }
+
+    /// Clears all faults of the configured daemons.
+    pub(crate) fn end_daemon_faults(&mut self) {
         let daemons: Vec<Name> = self.cluster.daemons.keys().filter(|name| !is_broken(name)).cloned().collect();
         self.breaking.clear();
         self.network.deaf.clear();
@@ -300,12 +311,6 @@ impl World {
             self.history.record_fault_end(self.network.now_us, Some(daemon), FaultCategory::Drained);
         }
         self.end_pauses();
-        self.handle(Event::FullDisks(Default::default()));
-        if self.etcd.is_some() {
-            self.end_peer_faults();
-        } else if self.controller.is_none() {
-            self.start_maestro();
-        }
     }
 
     /// Records the start of a daemon's failure.
