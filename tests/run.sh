@@ -76,12 +76,12 @@ check cargo fmt --all --check
 check tests/lint.sh
 check cargo clippy --all-targets --locked -- -D warnings
 # --all-targets leaves out what plain `cargo test` does.
-check cargo clippy --test worlds --locked -- -D warnings
+check cargo clippy --test worlds --test real --locked -- -D warnings
 # This also builds the simulated daemons, which are an example.
 check cargo test --locked --no-run
 # The tests of the programs mostly wait, so the others run beside them.
 start_in_background cargo test --locked --test programs
-check cargo test --locked --no-fail-fast --lib --bins $(targets_except test 'worlds|programs')
+check cargo test --locked --no-fail-fast --lib --bins $(targets_except test 'worlds|real|programs')
 check cargo test --locked --doc
 check wait_for_background "the tests of the programs"
 check cargo test --locked --test programs -- --ignored completion:: lint::new_shell_script
@@ -131,7 +131,7 @@ else
     fi
 fi
 # All ignored tests except those above, and two that are run manually.
-check cargo test --locked --no-fail-fast --lib $(targets_except test worlds) -- --ignored \
+check cargo test --locked --no-fail-fast --lib $(targets_except test 'worlds|real') -- --ignored \
     --skip={completion::,lint::,real,ldmsd_yaml_parser,other_users,lease_clock,record_transcripts}
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 # tests/long_run.sh runs the scale benchmark, which needs an optimized build.

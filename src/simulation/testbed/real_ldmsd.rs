@@ -35,12 +35,21 @@ impl RealDaemon {
     pub fn start(program: &Path, arguments: &[&str]) -> RealDaemon {
         let port = FreePort::reserve();
         let dir = tempfile::tempdir().expect("a directory for the daemon");
-        let mut command = Command::new(program);
-        command.args(["-F", "-m", "64m", "-x", &format!("sock:{}:127.0.0.1", port.number())]).args(arguments);
-        command.arg("-l").arg(dir.path().join("log")).arg("-r").arg(dir.path().join("pid"));
-        command.envs(environment(program)).current_dir(dir.path()).stdout(Stdio::null()).stderr(Stdio::null());
+        let mut command = RealDaemon::command(program, port.number(), dir.path());
+        command.args(arguments);
         let process = Process::start(&mut command, "MAESTRO_TEST_LDMSD has to name an ldmsd");
         RealDaemon { port, process, dir }
+    }
+
+    /// Returns the command for a daemon that listens on a loopback port, and keeps its files in `dir`.
+    pub fn command(program: &Path, port: u16, dir: &Path) -> Command {
+        let mut command = Command::new(program);
+        command.args(["-F", "-x", &format!("sock:{port}:127.0.0.1")]);
+        command.arg("-l").arg(dir.join("log")).arg("-r").arg(dir.join("pid"));
+        // Unlike a first `-m`, the variable yields to the caller's `-m`.
+        command.env("LDMSD_MEM_SZ", "64m");
+        command.envs(environment(program)).current_dir(dir).stdout(Stdio::null()).stderr(Stdio::null());
+        command
     }
 
     /// Waits until a daemon without authentication accepts commands. The client also sends those that crash it.
@@ -71,6 +80,10 @@ impl RealDaemon {
         let output = Command::new(program).arg("-V").envs(environment(program)).output().expect("an ldmsd");
         let text = String::from_utf8_lossy(&output.stdout);
         text.lines().find_map(|line| line.strip_prefix("LDMSD Version: ")).expect("the output of -V").to_owned()
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.process.id()
     }
 
     pub fn port(&self) -> u16 {

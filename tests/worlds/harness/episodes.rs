@@ -23,7 +23,7 @@ const FAILOVER_US: u64 = 6 * SECOND_US;
 /// Within this time, an instance that has got its daemons has reached them.
 const RESUMING_US: u64 = 5 * SECOND_US;
 /// The default `--return-delay`, its cap, and the period in which failures make it double.
-const RETURN_DELAY_US: u64 = 5 * SECOND_US;
+pub(crate) const RETURN_DELAY_US: u64 = 5 * SECOND_US;
 const LONGEST_RETURN_DELAY_US: u64 = 300 * SECOND_US;
 const FLAPPING_US: u64 = 600 * SECOND_US;
 /// "Busy aggregators" in failover_rules.md: how long silences are remembered, how long a single one of more than an
@@ -37,10 +37,10 @@ const AT_ONCE_US: u64 = 100 * MS_US;
 /// The start or the end of a fault, with the moves that follow from it.
 #[derive(Debug)]
 pub(crate) struct Cause<'w> {
-    pub(super) during_us: Range<u64>,
+    pub(crate) during_us: Range<u64>,
     /// `None` if the manual promises nothing.
     pub(crate) event: Option<Event>,
-    pub(super) fault: Option<&'w FaultPeriod>,
+    pub(crate) fault: Option<&'w FaultPeriod>,
     pub(super) is_on_route: bool,
 }
 
@@ -57,7 +57,7 @@ pub(super) fn aftermath_us(route: &Route) -> u64 {
 
 impl World {
     /// Records that a rule was broken at a time, if the rule applied then.
-    pub(super) fn fail_at(&mut self, at_us: u64, rule: Rule, text: String) {
+    pub(crate) fn fail_at(&mut self, at_us: u64, rule: Rule, text: String) {
         let needs_lone_event =
             rule == Rule::NeedlessStop || (rule.class() == Class::PromisedCost && self.promises_only_lone_events());
         if needs_lone_event && self.has_several_events(at_us) {

@@ -1,0 +1,96 @@
+//! Plays the timelines of the worlds on real ldmsds, with the real programs. `tests/real.sh` starts this program.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `selection`, `table` | Choose the timelines |
+//! | `runs` | Plays them side by side, repeats failures, and prints the results |
+//! | `sandbox` | Gives each play a process with namespaces of its own |
+//! | `configuration` | Adapts a simulated cluster to real daemons |
+//! | `player`, `clock` | Inject the faults of one timeline on time |
+//! | `site` | The hosts, networks and processes |
+//! | `rows`, `alarms`, `recovery` | Read and judge what has happened |
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
+
+mod alarms;
+mod clock;
+mod configuration;
+#[path = "../harness/mod.rs"]
+#[expect(dead_code, reason = "the worlds use the rest")]
+mod harness;
+mod player;
+mod recovery;
+mod rows;
+mod runs;
+mod sandbox;
+mod selection;
+mod site;
+mod table;
+
+use std::num::NonZero;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context, ensure};
+use clap::Parser;
+use maestro::simulation::testbed::real_ldmsd;
+
+/// Play timelines on the ldmsd that MAESTRO_TEST_LDMSD names. Without a selection, measure the table of expected data loss
+#[derive(Parser)]
+#[command(bin_name = "tests/real.sh")]
+struct Options {
+    /// A scenario file, or a part of the name of a stored scenario or of a timeline of the table
+    scenarios: Vec<String>,
+    /// Play all stored scenarios of the installed LDMS version
+    #[arg(long)]
+    stored: bool,
+    /// Play random timelines, such as 100..110
+    #[arg(long, value_name = "FIRST..END", value_parser = parse_seeds)]
+    seeds: Option<Range<u64>>,
+    /// Only list the selected timelines
+    #[arg(long)]
+    list: bool,
+    /// Test the maestro and maestro_ctrl in DIR instead of this build
+    #[arg(long, value_name = "DIR", value_parser = parse_programs)]
+    programs: Option<PathBuf>,
+    /// Also play each timeline with the programs in DIR. Their failures do not change the exit status
+    #[arg(long, value_name = "DIR", value_parser = parse_programs)]
+    against: Option<PathBuf>,
+    /// The number of clusters that run side by side [default: 5 for each core]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZero<usize>>,
+    /// Keep the scenario, commands, logs and rows of each play in DIR
+    #[arg(long, value_name = "DIR")]
+    keep: Option<PathBuf>,
+}
+
+fn parse_seeds(text: &str) -> anyhow::Result<Range<u64>> {
+    let (first, end) = text.split_once("..").context("write a range, such as 100..110")?;
+    Ok(first.parse()?..end.parse()?)
+}
+
+fn parse_programs(text: &str) -> anyhow::Result<PathBuf> {
+    let directory = Path::new(text).canonicalize()?;
+    for program in ["maestro", "maestro_ctrl"] {
+        ensure!(directory.join(program).is_file(), "this directory has no {program}");
+    }
+    Ok(directory)
+}
+
+fn main() -> anyhow::Result<ExitCode> {
+    if sandbox::is_inside() {
+        sandbox::serve();
+        return Ok(ExitCode::SUCCESS);
+    }
+    let options = Options::parse();
+    let version = sandbox::ldms_version()?;
+    let cases = selection::select(&options, version)?;
+    if options.list {
+        for case in &cases {
+            println!("{}: healed after {:.0} s", case.name, f64::from(case.timeline.healed));
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
+    println!("timelines: {}; LDMS: {version:?}, {}", cases.len(), real_ldmsd().display());
+    Ok(if runs::play_all(&cases, &options) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
