@@ -16,6 +16,7 @@ mod munged;
 mod process;
 mod proxy;
 mod real_ldmsd;
+mod usage;
 mod waiting;
 mod workspace;
 
@@ -29,5 +30,6 @@ pub use munged::Munged;
 pub use process::Process;
 pub use proxy::Proxy;
 pub use real_ldmsd::{RealDaemon, real_ldmsd};
+pub use usage::{cpu, peak_memory_kb};
 pub use waiting::{TIMEOUT, eventually};
 pub use workspace::{Finished, Workspace};

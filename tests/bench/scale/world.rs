@@ -7,13 +7,15 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use maestro::report::catalog::daemons::AggregatorDown;
-use maestro::simulation::testbed::{Etcd, FreePort, LoopbackNetwork, Process, eventually, example};
+use maestro::simulation::testbed::{
+    Etcd, FreePort, LoopbackNetwork, Process, cpu, eventually, example, peak_memory_kb,
+};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tempfile::TempDir;
 
 use crate::cluster::Shape;
-use crate::usage::{CpuRecord, cpu, peak_memory_kb};
+use crate::usage::CpuRecord;
 
 /// Long enough for a simulation to start on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(120);

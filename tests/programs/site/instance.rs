@@ -32,10 +32,15 @@ impl Site {
     }
 
     pub(crate) fn spawn_maestro(&self, mut command: Command, arguments: &[&str]) -> Maestro {
+        command.args(["--probe-interval", "100ms", "--return-delay", "500ms"]);
+        self.spawn_with_default_timing(command, arguments)
+    }
+
+    pub(crate) fn spawn_with_default_timing(&self, mut command: Command, arguments: &[&str]) -> Maestro {
         // Each process gets its own log file, even if the previous process has exited.
         let log = (1..).map(|n| self.path(&format!("maestro-{n}.log"))).find(|path| !path.exists()).unwrap();
         let file = File::create(&log).unwrap();
-        command.args(["--probe-interval", "100ms", "--return-delay", "500ms"]).args(arguments);
+        command.args(arguments);
         // `--member` sets the listen address too.
         let address_option = arguments.iter().position(|argument| ["--member", "--listen"].contains(argument));
         let port = FreePort::reserve();
