@@ -3,7 +3,7 @@
 use super::*;
 use crate::config::model::{Plugin, PluginConfig};
 use crate::desired::plugin_config::sampler_plugin;
-use crate::ldmsd::observation::ObservedSet;
+use crate::ldmsd::observation::{ObservedSet, UpdateHint};
 
 /// Returns a plugin with the options `given`.
 fn wanted(library: &str, interval: Option<i64>, given: PluginConfig) -> PluginWanted {
