@@ -169,6 +169,12 @@ impl Daemon {
             self.hang_copy(instance);
             self.leak_set_name(instance);
         }
+        if self.conditions.looks_leftovers_up_early
+            && self.imitation == LdmsVersion::V45
+            && self.looked_up.contains_key(instance)
+        {
+            self.ignored_copies.insert((producer.to_owned(), instance.to_owned()));
+        }
         if set.state.is_exported() {
             self.leak_if_set_group(&set.copy);
             self.actions.push(Action::Withdraw { instance: instance.to_owned() });
@@ -205,6 +211,7 @@ impl Daemon {
 
     /// Drops the copies of all sets of a producer.
     pub(super) fn drop_sets(&mut self, name: &str) {
+        self.ignored_copies.retain(|(producer, _)| producer != name);
         let Some(producer) = self.producers.get_mut(name) else { return };
         for (instance, set) in std::mem::take(&mut producer.sets) {
             self.offered.remove(&(instance.clone(), name.to_owned()));

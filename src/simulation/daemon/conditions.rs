@@ -50,6 +50,9 @@ pub struct Conditions {
     pub ignores_producer_starts: bool,
     /// munged is down on the daemon's host: existing connections work, but no producer can make a new one.
     pub lacks_munged: bool,
+    /// On 4.5, each lookup for the leftover entry of a deleted set comes before the producer has the set's metadata. On
+    /// real daemons, about a third do.
+    pub looks_leftovers_up_early: bool,
     /// The daemon is still reading its `-c` file, or runs its own failover. It responds to most commands with "Daemon
     /// busy", including `cfg_cntr`. On 4.4 and 4.5, `failover_start` and `failover_stop` change this field.
     pub is_busy: bool,

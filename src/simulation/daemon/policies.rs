@@ -345,6 +345,11 @@ impl Daemon {
         let plugins = &self.plugins;
         for (name, policy) in self.policies.iter_mut().filter(|(_, policy)| policy.stores(producer, &set.schema)) {
             let Some(plugin) = plugins.get(&policy.plugin_instance) else { continue };
+            if policy.decomposition.is_none()
+                && self.ignored_copies.iter().any(|(from, name)| from == producer && *name == set.instance)
+            {
+                continue;
+            }
             let row = Row {
                 container: policy.container.as_deref().unwrap_or_default(),
                 schema: &set.schema,
