@@ -70,6 +70,15 @@ impl LdmsVersion {
         }
     }
 
+    /// Returns whether a daemon keeps the entry of a deleted set whose name another producer's copy holds
+    /// ([`super::operations::moving`]).
+    pub(crate) fn keeps_contested_entries(self) -> bool {
+        match self {
+            LdmsVersion::V45 => true,
+            LdmsVersion::V44 | LdmsVersion::Main => false,
+        }
+    }
+
     /// Returns whether `start` waits for a hung plugin ([`super::operations::blocking`]).
     pub(crate) fn start_can_block(self) -> bool {
         match self {

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::alerts::Alert;
-use self::comparison::{compare_with_upstream, group_problems, stuck_connection, unsampled_sets};
+use self::comparison::{compare_with_upstream, group_problems, stuck_connections, unsampled_sets};
 use self::file_columns::FileColumns;
 use self::hidden_sets::HiddenSets;
 use self::missed_fetches::MissedFetches;
@@ -294,6 +294,11 @@ impl ArrivalMonitor {
 
     /// Compares each level with its upstream level, starting at the samplers, and updates the alerts and producer
     /// limits.
+    /// Returns the aggregators that lastingly skip fetches.
+    pub(in crate::controller) fn skipping_aggregators(&self) -> impl Iterator<Item = &Name> {
+        self.missed_fetches.skipping()
+    }
+
     fn evaluate(&mut self, state: &ClusterState, now: Now) -> Evaluation {
         if std::mem::take(&mut self.has_adopted) {
             self.unseen_until = now.mono + ADOPTION_PERIOD;
@@ -332,7 +337,7 @@ impl ArrivalMonitor {
             missing.retain_mut(|set| {
                 !unchecked.concerns(state, group, set) && self.confirm(set, &previous_suspects, now.mono)
             });
-            stuck.extend(missing.iter().filter_map(|set| stuck_connection(state, set)));
+            stuck.extend(stuck_connections(state, &missing));
 
             let reported = self.alerts.values().filter(|alert| alert.group.as_ref() == Some(group));
             let kept =

@@ -193,6 +193,9 @@ fn next_flow(
         _ => false,
     };
 
+    let interval = timing.map(|timing| timing.interval).max(fetch_interval);
+    let overdue_at = interval.map(|interval| since + interval + FETCH_MARGIN);
+    let stands_still = overdue_at.is_some() && last_survey >= overdue_at;
     // The age compares the clocks of two hosts, so it is bounded by what maestro has observed on its own clock.
     let age = watched.iter().filter_map(|set| set.copy.sampled_at).max().map(|sampled_at| {
         let mut age = now.wall - sampled_at;
@@ -208,6 +211,8 @@ fn next_flow(
         age,
         timing,
         is_late,
+        overdue_at,
+        stands_still,
         is_suspect: is_late || pending_polls > 0,
         pending_since,
         stuck_polls,

@@ -32,6 +32,8 @@ pub(in crate::controller) struct Drain {
 /// Why an aggregator cannot store, the graver cause last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum StoreFailure {
+    /// The store cannot keep up. Its rest has a backoff of its own.
+    TooSlow,
     /// A policy refuses the current metrics. The end of that shows without any producer, and ends the drain.
     RefusesMetrics,
     /// The disk is full, or a policy is rejected or not running.

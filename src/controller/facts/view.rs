@@ -232,6 +232,10 @@ pub(in crate::controller) struct Flow {
     pub(in crate::controller) timing: Option<SetTiming>,
     /// A newer sample should have arrived.
     pub(in crate::controller) is_late: bool,
+    /// When the next sample should have arrived.
+    pub(in crate::controller) overdue_at: Option<MonoTime>,
+    /// A survey has shown that none of the producer's sets got the sample that was due.
+    pub(in crate::controller) stands_still: bool,
     /// The next poll may show that samples have stopped, or have resumed.
     pub(in crate::controller) is_suspect: bool,
     /// Since when each poll has seen a fetch in progress.
@@ -289,6 +293,11 @@ impl ProducerView {
     /// Returns whether the daemon of an advertised producer is connected to the aggregator.
     pub(in crate::controller) fn is_advertising(&self) -> bool {
         self.is_advertised && (self.is_connected || self.is_waiting)
+    }
+
+    /// Returns whether a fetch hangs, and the connection delivers no other set either.
+    pub(in crate::controller) fn is_dead(&self) -> bool {
+        self.flow.stands_still && self.state() == (CollectionState::Stuck { is_confirmed: true })
     }
 
     pub(in crate::controller) fn state(&self) -> CollectionState {

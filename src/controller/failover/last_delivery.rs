@@ -10,9 +10,11 @@ use crate::config::model::{SetIdentity, Ticks};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::{GapEstimate, newest_arrived};
 use crate::controller::facts::copies::{SetCopies, SetCopy};
+use crate::controller::group::plan::Interruption;
 use crate::controller::state::ClusterState;
 use crate::ldmsd::timing::SETTLING_TIME;
-use crate::report::Gap;
+use crate::report::catalog::events::failover::BlockedProducersDelivered;
+use crate::report::{ClusterEvent, Gap};
 use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// The time from when maestro sees that a metric set is ready until the set is first fetched.
@@ -71,15 +73,28 @@ impl LastDelivery {
         ready_at: &BTreeMap<Name, MonoTime>,
         now: Now,
     ) -> Option<Gap> {
+        let mut estimate = GapEstimate::default();
+        self.add_losses(&mut estimate, state, group, ready_at, &self.copies, now);
+        estimate.gap()
+    }
+
+    fn add_losses(
+        &self,
+        estimate: &mut GapEstimate,
+        state: &ClusterState,
+        group: &Name,
+        ready_at: &BTreeMap<Name, MonoTime>,
+        copies: &SetCopies,
+        now: Now,
+    ) {
         // An aggregator does not report which sampler a set comes from.
         let samplers = LazyCell::new(|| samplers_by_set(state));
 
         let mut held: HashMap<&Name, Vec<_>> = HashMap::new();
-        for (set, copy) in self.copies.all() {
+        for (set, copy) in copies.all() {
             held.entry(&copy.producer).or_default().push((set, copy));
         }
 
-        let mut estimate = GapEstimate::default();
         for (producer, ready_at) in ready_at {
             let Some(source) = state.site.cluster.daemon_behind(group, producer) else { continue };
             // If the producer is an aggregator, its current sets count: it may have taken some over just before.
@@ -124,8 +139,36 @@ impl LastDelivery {
                 }
             }
         }
-        estimate.gap()
     }
+}
+
+/// Returns the event for producers whose samples pass again, with their loss. The blocked connections have taken their
+/// copies with them, so those of the current owners stand in.
+pub(in crate::controller) fn end_of_blockage(
+    state: &ClusterState,
+    group: &Name,
+    interruptions: &[Interruption],
+    now: Now,
+) -> Option<ClusterEvent> {
+    if interruptions.is_empty() {
+        return None;
+    }
+    let mut alike: BTreeMap<_, BTreeMap<Name, MonoTime>> = BTreeMap::new();
+    for Interruption { producer, owner, delivered_until, ready_at } in interruptions {
+        alike.entry((owner, *delivered_until)).or_default().insert(producer.clone(), *ready_at);
+    }
+    let (mut estimate, mut is_unknown) = (GapEstimate::default(), false);
+    for ((owner, delivered_until), ready_at) in alike {
+        let Some((owner, until)) = state.daemons.get(owner).zip(delivered_until) else {
+            is_unknown = true;
+            continue;
+        };
+        let before = LastDelivery { failed_at: now.wall_at(until), delivered_until: None, copies: Arc::default() };
+        before.add_losses(&mut estimate, state, group, &ready_at, owner.copies(), now);
+    }
+    let producers = interruptions.iter().map(|each| each.producer.clone()).collect();
+    let event = ClusterEvent::from(BlockedProducersDelivered { group: group.clone(), producers });
+    Some(event.with(estimate.gap()).with_unknown_loss(is_unknown))
 }
 
 /// Returns the metric sets that a producer offers to the aggregators of a group that are up.

@@ -1,15 +1,16 @@
 //! Finds aggregators that cannot store while another aggregator of their group can.
 //!
 //! An aggregator cannot store if its disk is full, if it rejects what a storage policy needs, or if a policy is not
-//! running or refuses the current metrics.
+//! running or refuses the current metrics. A store that is too slow counts as well.
 //! Such an aggregator is drained ([`crate::controller::facts::drains`]), and gets its producers back automatically.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::slow_stores::SlowStores;
 use crate::config::model::AggregatorGroup;
 use crate::controller::cluster::views::DaemonViews;
-use crate::controller::facts::drains::StoreFailure;
+use crate::controller::facts::drains::{DrainCause, StoreFailure};
 use crate::controller::facts::refusing_policies::REFUSAL_GRACE;
 use crate::controller::facts::view::DaemonView;
 use crate::controller::state::ClusterState;
@@ -22,6 +23,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub(in crate::controller) struct StoreFailover {
     last_check_at: MonoTime,
     full_disks: NameSet,
+    slow_stores: SlowStores,
 }
 
 impl StoreFailover {
@@ -30,15 +32,25 @@ impl StoreFailover {
         self.full_disks = aggregators;
     }
 
+    /// Records that a store is too slow to be stopped between two ticks. An operator's drain keeps its own end.
+    pub(in crate::controller) fn on_overdue_stop(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
+        if !state.drains.is_drained(store) {
+            self.slow_stores.begin_rest(store, now);
+            self.last_check_at = MonoTime::ORIGIN;
+        }
+    }
+
     pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
         self.full_disks.retain(|aggregator| state.is_aggregator(aggregator));
     }
 
-    /// Returns all aggregators that should be drained, or `None` if no check is due.
+    /// Returns all aggregators that should be drained, or `None` if no check is due. `skipping` are the aggregators
+    /// that skip fetches.
     #[must_use]
-    pub(in crate::controller) fn poll(
+    pub(in crate::controller) fn poll<'n>(
         &mut self,
         state: &ClusterState,
+        skipping: impl Iterator<Item = &'n Name>,
         now: Now,
     ) -> Option<BTreeMap<Name, StoreFailure>> {
         if now.mono < self.last_check_at + CHECK_INTERVAL {
@@ -46,6 +58,7 @@ impl StoreFailover {
         }
         self.last_check_at = now.mono;
 
+        let skipping: BTreeSet<&Name> = skipping.collect();
         let mut to_drain = BTreeMap::new();
         for group in state.planners.keys().filter_map(|name| state.group(name)) {
             if group.stores.is_empty() || group.aggregators.len() < 2 {
@@ -60,6 +73,14 @@ impl StoreFailover {
             for (name, own) in &members {
                 let failure = members.values().filter_map(|other| own.failure_beside(other)).max();
                 to_drain.extend(failure.map(|failure| ((*name).clone(), failure)));
+            }
+            let is_able = |name: &&Name| {
+                !to_drain.contains_key(*name)
+                    && state.drains.of(name).is_none_or(|drain| drain.cause == DrainCause::StoreFailure)
+            };
+            let able: Vec<&Name> = members.into_keys().filter(is_able).collect();
+            for store in self.slow_stores.resting(&group.aggregators, &able, &skipping, now.mono) {
+                to_drain.entry(store.clone()).or_insert(StoreFailure::TooSlow);
             }
         }
         Some(to_drain)
@@ -133,15 +154,15 @@ mod tests {
         let mut failover = StoreFailover::default();
 
         failover.on_full_disks([name("a-1")].into_iter().collect());
-        assert_eq!(failover.poll(&state, at(10)), Some([(name("a-1"), StoreFailure::Broken)].into()));
+        assert_eq!(failover.poll(&state, [].iter(), at(10)), Some([(name("a-1"), StoreFailure::Broken)].into()));
         failover.on_full_disks([name("a-1"), name("a-2")].into_iter().collect());
-        assert_eq!(failover.poll(&state, at(14)), None, "no check is due");
-        assert_eq!(failover.poll(&state, at(15)), Some(BTreeMap::new()));
+        assert_eq!(failover.poll(&state, [].iter(), at(14)), None, "no check is due");
+        assert_eq!(failover.poll(&state, [].iter(), at(15)), Some(BTreeMap::new()));
 
         failover.on_full_disks([name("a-1")].into_iter().collect());
         bring_down(&mut state, "a-2", DownReason::Silent(String::from("test").into()), 16);
         assert_eq!(
-            failover.poll(&state, at(20)),
+            failover.poll(&state, [].iter(), at(20)),
             Some(BTreeMap::new()),
             "an aggregator that is down cannot store either"
         );

@@ -123,6 +123,7 @@ impl<'a> Diagnosis<'a> {
             Some(view) if view.state().is_ready() => view.flow.since,
             _ => self.unready_since(name, view).max(self.source_available_since(name)).max(self.first_sets_at(name)),
         };
+        let since = self.planner.blockages.since(name).map_or(since, |blocked_at| blocked_at.min(since));
         Some(Problem { why, aggregator: Some(owner), since })
     }
 

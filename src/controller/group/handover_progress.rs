@@ -10,8 +10,8 @@ use self::pending::PendingHandover;
 use super::handover::needs_boost;
 use super::holds::Wait;
 use super::lookup_races::{MAX_OBSERVATION_DELAY, links_from};
-use super::overdue_stops;
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase};
+use super::{overdue_stops, paths};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, move_timeout, until_deletion_is_safe};
@@ -113,6 +113,9 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
             }
             Step::Stop { may_race } => {
                 state.stop_previous(&key, may_race);
+                if !is_planned && overdue_stops::is_forced(state, context, &key) {
+                    outcome.slow_stores.insert(key.from.clone());
+                }
                 let is_exact = has_delivered(context, &key, is_planned) && !has_new_link(state, context, &key);
                 let moves = if is_exact { &mut taken_over } else { &mut released };
                 for (successor, owner) in state.successors(context.group, &key.producer) {
@@ -189,7 +192,13 @@ pub(super) fn obstacle_to_stop(
 /// Gives a producer back to its previous owner, and keeps it there for [`PIN_DURATION`].
 fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, outcome: &mut PlanOutcome) {
     let HandoverKey { producer, from } = key;
+    let pinned_until = context.now.mono + PIN_DURATION;
+    outcome.requeue_by(pinned_until);
     if let Some(to) = state.give_back(key) {
+        // A blocked path has a condition and trials of its own.
+        if state.detours.on_failed_handover(context, &to, producer) {
+            return;
+        }
         let event = HandoverFailed {
             group: context.name.clone(),
             producer: producer.clone(),
@@ -201,9 +210,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
         };
         outcome.events.push(event.into());
     }
-    let pinned_until = context.now.mono + PIN_DURATION;
     state.pinned.insert(producer.clone(), pinned_until);
-    outcome.requeue_by(pinned_until);
 }
 
 /// Returns how many sets a tick downstream may have to store before a stop is safe. At short intervals that is ignored,
@@ -286,7 +293,10 @@ fn next_step(
     }
     let pending =
         PendingHandover { state, context, key, handover, asked_downstream_at, previous, sets_per_tick, updaters };
-    if is_forced && pending.successors_ready_since().is_some() && !pending.has_silent_successor() {
+    if is_forced
+        && (pending.has_been_replaced() || pending.successors_ready_since().is_some())
+        && !pending.has_silent_successor()
+    {
         return pending.last_step(&pending.contested_links());
     }
     // Cheap queries do not show that sets have become ready, so a view from before the handover may be out of date. The
@@ -300,7 +310,7 @@ fn next_step(
     if previous.state() == (CollectionState::Stuck { is_confirmed: true }) {
         return Step::Stop { may_race: false };
     }
-    if !previous.state().is_ready() || pending.leaves_all_sets_behind() {
+    if !previous.state().is_ready() || pending.leaves_all_sets_behind() || paths::is_isolated(context, &key.from) {
         // No sample can be lost. But the stop would wait for a gap between ticks, and a tick can make the sets ready.
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &key.from);
         let up_since = context.views.up(&key.from).and_then(|view| view.since).unwrap_or_default();

@@ -21,6 +21,7 @@ use crate::util::Name;
 pub(super) const MAX_OBSERVATION_DELAY: Duration = Duration::from_secs(1);
 
 /// A connection over which `aggregator` collects from `upstream`.
+#[derive(Clone)]
 pub(super) struct Link<'a> {
     pub(super) upstream: &'a Name,
     pub(super) aggregator: &'a Name,

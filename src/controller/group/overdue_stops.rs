@@ -5,6 +5,7 @@
 
 use super::plan::PlanContext;
 use super::state::{GroupState, HandoverKey, Overlap};
+use crate::controller::cluster::downstream::feeds_fragile_store;
 use crate::controller::facts::contact::Contact;
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::util::{Name, NameSet};
@@ -26,14 +27,7 @@ pub(super) fn track(state: &mut GroupState, context: PlanContext<'_>) {
 
 /// Returns whether the stop that ends a handover goes out regardless of the ticks.
 pub(super) fn is_forced(state: &GroupState, context: PlanContext<'_>, key: &HandoverKey) -> bool {
-    let has_fragile_store = || {
-        let groups = context.site.groups_downstream_of([&key.from]).into_iter();
-        let downstream =
-            groups.filter_map(|name| context.site.cluster.groups.get(name)).flat_map(|group| &group.aggregators);
-        let mut path = downstream.chain([&key.from]).filter_map(|name| context.views.observed(name));
-        path.any(|found| found.is_fragile_store())
-    };
-    is_overdue(state, context, key) && !has_fragile_store()
+    is_overdue(state, context, key) && !feeds_fragile_store(context.site, context.views, &key.from)
 }
 
 /// Each interval has one moment, so several delays within a long tick are only one miss.

@@ -74,7 +74,7 @@ impl<'a> PlanContext<'a> {
             let view = self.views.running(downstream, producer);
             !self.replaced.contains(aggregator)
                 && !self.views.is_starting(downstream, producer)
-                && view.is_none_or(|view| view.state() != CollectionState::Connecting)
+                && view.is_none_or(|view| view.state() != CollectionState::Connecting && !view.is_dead())
                 && !self.is_left_stopped(downstream, producer)
         })
     }
@@ -214,10 +214,16 @@ pub(in crate::controller) struct PlanOutcome {
     pub(in crate::controller) taken_over: Vec<CompletedTakeover>,
     /// The daemons from which all aggregators must disconnect, each with the aggregator that then gives up producers.
     pub(in crate::controller) to_disconnect: BTreeSet<(Name, Name)>,
+    /// The daemons to which all aggregators must reconnect.
+    pub(in crate::controller) to_renew: BTreeSet<Name>,
+    /// The stores that have been failed over, and whose duplicates only an overdue stop could end.
+    pub(in crate::controller) slow_stores: BTreeSet<Name>,
     /// The downstream aggregators to query at once, each with a producer.
     pub(in crate::controller) to_poll: BTreeSet<(Name, Name)>,
     /// Whether the group is waiting for metric sets that its aggregators do not have yet.
     pub(in crate::controller) awaits_sets: bool,
+    /// When the metric sets must be surveyed again at the latest.
+    pub(in crate::controller) survey_at: Option<MonoTime>,
     /// When to plan again even if nothing changes.
     pub(in crate::controller) requeue_at: Option<MonoTime>,
     /// Whether the preferred aggregator of a producer has changed, which the checkpoint must record.
@@ -242,6 +248,16 @@ pub(in crate::controller) struct CompletedTakeover {
     pub(in crate::controller) may_have_worked: bool,
     /// If `false`, more producers of the same failure may follow.
     pub(in crate::controller) is_complete: bool,
+}
+
+/// The samples of a producer pass again, after their path has been blocked.
+#[derive(Debug)]
+pub(in crate::controller) struct Interruption {
+    pub(in crate::controller) producer: Name,
+    pub(in crate::controller) owner: Name,
+    /// `None` if this maestro instance has not seen the loss begin.
+    pub(in crate::controller) delivered_until: Option<MonoTime>,
+    pub(in crate::controller) ready_at: MonoTime,
 }
 
 /// The progress of a move, which decides where its metric sets need a boost

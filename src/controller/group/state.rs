@@ -14,6 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::detours::Detours;
 use super::holds::Holds;
 use crate::config::model::{AggregatorGroup, Producer, share_name};
 use crate::report::Moving;
@@ -36,6 +37,9 @@ pub(super) struct GroupState {
     pub(super) pinned: BTreeMap<Name, MonoTime>,
     /// The aggregators that have failed to collect a producer after a failover, and until when balancing avoids them.
     pub(super) avoided: BTreeMap<Name, MonoTime>,
+    pub(super) detours: Detours,
+    /// The aggregators to which the next level must reconnect after the current handovers.
+    pub(super) to_renew: BTreeSet<Name>,
     /// Until when samplers may be creating their metric sets again, for a new `config` of a plugin.
     pub(super) reloading_until: Option<MonoTime>,
     /// The producers that have just got their first owner, and until when they stay there.
@@ -234,6 +238,7 @@ impl GroupState {
     pub(super) fn unpin_from(&mut self, aggregator: &Name) {
         self.pinned.retain(|producer, _| self.owners.get(producer) != Some(aggregator));
         self.avoided.remove(aggregator);
+        self.detours.allow_trial(aggregator);
     }
 
     /// Returns the producers that an aggregator should collect.

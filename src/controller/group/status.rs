@@ -51,7 +51,7 @@ impl GroupPlanner {
             aggregators: aggregators.map(|name| self.aggregator_status(context, name)).collect(),
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
-            pinned: pinned.cloned().collect(),
+            pinned: pinned.chain(self.state.detours.pausing(context.now.mono)).cloned().collect(),
             disconnected: names(|each| each.is_disconnected),
             lacking_policies: names(|each| each.lacks_policies),
             awaited_pauses: self.state.holds.awaited_pauses().clone(),

@@ -151,6 +151,13 @@ impl Takeovers {
         }
     }
 
+    /// Returns whether a takeover is trying the members in turn for a producer, or has done so.
+    pub(super) fn retries(&self, producer: &Name, context: PlanContext<'_>) -> bool {
+        self.0.iter().any(|takeover| {
+            matches!(takeover.owed.get(producer), Some(Owed::Pending { tried, .. }) if !tried.is_empty() || takeover.may_retry(context))
+        })
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

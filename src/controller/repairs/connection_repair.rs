@@ -8,9 +8,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::controller::cluster::downstream::feeds_fragile_store;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::view::CollectionState;
 use crate::controller::state::{ClusterState, Connection};
+use crate::desired::{Change, Subject};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::failover::StuckSetsReconnect;
 use crate::util::{ExponentialBackoff, MonoTime, Name};
@@ -23,6 +25,10 @@ const MAX_PRODUCERS_PER_PROBE: usize = 50;
 /// The backoff between restarts of a producer whose metric sets are stuck.
 const STUCK_BACKOFF: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(60), max: Duration::from_secs(3_600) };
+/// A connection that has not been stuck for this long starts its backoff again.
+const HEALTHY_PERIOD: Duration = Duration::from_secs(300);
+/// TCP recovers from a shorter outage as soon as a new connection would, and maestro notices a hung daemon in this time.
+const MIN_DEAD_TIME: Duration = Duration::from_secs(10);
 
 /// Tracks the connections that may be dead, and decides which of them to restart.
 #[derive(Debug, Default)]
@@ -38,6 +44,7 @@ pub(in crate::controller) struct ConnectionRepair {
 struct RestartBackoff {
     attempts: u32,
     not_before: MonoTime,
+    last_stuck_at: MonoTime,
 }
 
 /// A decision of [`ConnectionRepair`].
@@ -89,7 +96,8 @@ impl ConnectionRepair {
 
     /// Restarts connections on which some metric sets have stopped updating permanently.
     ///
-    /// On LDMS 4.4 this happens when another producer drops sets with the same names, and only a new connection helps.
+    /// This happens when a connection loses its packets, and on LDMS 4.4 when another producer drops sets with the same
+    /// names.
     /// Each restart loses samples of the producer's other sets, so the attempts back off.
     #[must_use]
     pub(in crate::controller) fn on_stuck_sets(
@@ -98,24 +106,29 @@ impl ConnectionRepair {
         connections: BTreeSet<Connection>,
         now: MonoTime,
     ) -> Vec<Repair> {
-        let mut repairs = Vec::new();
+        self.retries.retain(|_, retry| now < retry.last_stuck_at + HEALTHY_PERIOD);
+        let mut due: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         for connection in connections {
             let retry = self.retries.entry(connection.clone()).or_default();
+            retry.last_stuck_at = now;
             if now < retry.not_before {
                 continue;
             }
             retry.attempts += 1;
             retry.not_before = now + STUCK_BACKOFF.delay(retry.attempts);
 
-            let Connection { aggregator, producer } = connection;
+            due.entry(connection.aggregator).or_default().insert(connection.producer);
+        }
+        let mut repairs = Vec::new();
+        for (aggregator, producers) in due {
             let warning = StuckSetsReconnect {
                 group: state.site.relations.group_of(&aggregator).cloned(),
                 aggregator: aggregator.clone(),
-                producer: producer.clone(),
+                producers: producers.iter().cloned().collect(),
                 is_paused: state.drains.is_paused(&aggregator),
             };
             repairs.push(Repair::Report(Box::new(warning.into())));
-            repairs.push(reconnect(state, aggregator, BTreeSet::from([producer])));
+            repairs.push(reconnect(state, aggregator, producers));
         }
         repairs
     }
@@ -159,6 +172,59 @@ impl ConnectionRepair {
     pub(in crate::controller) fn next_deadline(&self) -> Option<MonoTime> {
         if self.suspects.is_empty() { None } else { Some(self.last_probe_at + DEAD_CONNECTION_PROBE_INTERVAL) }
     }
+}
+
+/// Returns the connections of an aggregator that deliver nothing, although nothing is known to be wrong with either end.
+pub(in crate::controller) fn dead_connections(
+    state: &ClusterState,
+    aggregator: &Name,
+    now: MonoTime,
+) -> BTreeSet<Connection> {
+    let is_working = |daemon: &Name| {
+        state.daemons.may_be_up(daemon)
+            && !state.daemons.contact(daemon).has_timed_out()
+            && !state.drains.is_paused(daemon)
+    };
+    let view = state.daemons.up(aggregator).filter(|_| is_working(aggregator) && !state.is_overloaded);
+    let dead = view.into_iter().flat_map(|view| &view.producers).filter(|(_, view)| {
+        view.is_dead() && view.flow.pending_since.is_some_and(|since| now >= since + MIN_DEAD_TIME)
+    });
+    let connections = dead.map(|(producer, _)| Connection::new(aggregator, producer));
+    connections.filter(|each| state.producer_of(each).is_some_and(|producer| is_working(&producer.daemon))).collect()
+}
+
+/// Returns when a survey can show whether other sets arrive from a responding daemon whose fetch hangs.
+pub(in crate::controller) fn next_survey_at(state: &ClusterState, aggregator: &Name) -> Option<MonoTime> {
+    let responds = |producer: &Name| {
+        let source = state.producer_of(&Connection::new(aggregator, producer)).map(|producer| &producer.daemon);
+        source
+            .is_some_and(|source| state.daemons.may_be_up(source) && state.daemons.contact(source).silence().is_none())
+    };
+    let stuck = state.daemons.up(aggregator)?.producers.iter().filter(|(producer, view)| {
+        view.state() == (CollectionState::Stuck { is_confirmed: true }) && !view.is_dead() && responds(producer)
+    });
+    stuck.filter_map(|(_, view)| view.flow.overdue_at).min()
+}
+
+/// Returns whether changes close a connection that is stuck, or leads to a `replaced` aggregator, and may do so late. On
+/// a slow aggregator, each such order would otherwise expire behind another request.
+pub(in crate::controller) fn may_be_late(
+    state: &ClusterState,
+    replaced: &BTreeSet<Name>,
+    aggregator: &Name,
+    changes: &[Change],
+) -> bool {
+    let closes_dead_connection = |change: &Change| {
+        let Subject::ProducerStopped(producer) = &change.subject else { return false };
+        state
+            .daemons
+            .running(aggregator, producer)
+            .is_some_and(|view| view.state() == (CollectionState::Stuck { is_confirmed: true }))
+            || state
+                .producer_of(&Connection::new(aggregator, producer))
+                .is_some_and(|each| replaced.contains(&each.daemon))
+    };
+    changes.iter().any(closes_dead_connection) && !feeds_fragile_store(&state.site, &state.daemons, aggregator)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -25,6 +25,8 @@ pub(in crate::controller) enum Location {
     /// Unlike the other findings of an aggregator, these do not wait until its moves have ended.
     SuspectedPolicies(Name),
     Group(Name),
+    /// The paths through the members of a group.
+    Paths(Name),
     /// All groups together.
     Cluster,
 }
@@ -116,7 +118,7 @@ impl Conditions {
         self.findings.retain(|location, _| match location {
             Location::Daemon(daemon) => state.daemons.manages(daemon),
             Location::SuspectedPolicies(daemon) => state.daemons.manages(daemon) && state.is_aggregator(daemon),
-            Location::Group(group) => state.planners.contains_key(group),
+            Location::Group(group) | Location::Paths(group) => state.planners.contains_key(group),
             Location::Cluster => !state.planners.is_empty(),
         });
         if self.findings.len() < count {

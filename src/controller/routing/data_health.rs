@@ -5,7 +5,9 @@ use crate::controller::daemon::Activity;
 use crate::controller::data_health::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
 use crate::controller::data_health::sample_flow;
 use crate::controller::facts::update_schedule::{tick_duration, until_next_tick};
+use crate::controller::failover::last_delivery;
 use crate::controller::planning::plan_context;
+use crate::controller::repairs::connection_repair;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
 use crate::ldmsd::decomposition::Decompositions;
@@ -35,11 +37,28 @@ impl Controller {
         if self.state.daemons.get_mut(aggregator).is_some_and(|reconciler| reconciler.update_flows(flows)) {
             self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
         }
+        self.repair_dead_connections(aggregator, now);
         self.poll_failovers(now);
         self.failovers.on_sets_listed(&self.state, aggregator, queried.as_deref(), now.mono);
         self.schedule_routine_probe(aggregator);
         if ends_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {
             self.apply_evaluation(evaluation, now);
+        }
+    }
+
+    fn repair_dead_connections(&mut self, aggregator: &Name, now: Now) {
+        if let Some(time) = connection_repair::next_survey_at(&self.state, aggregator) {
+            self.arrival_monitor.request_survey(time);
+        }
+        let dead = connection_repair::dead_connections(&self.state, aggregator, now.mono);
+        if dead.is_empty() {
+            return;
+        }
+        let repairs = self.connection_repair.on_stuck_sets(&self.state, dead, now.mono);
+        if !repairs.is_empty() {
+            // The planners must see the evidence before the reconnection removes it.
+            self.refresh_planners(now);
+            self.apply_repairs(repairs, now);
         }
     }
 
@@ -135,15 +154,24 @@ impl Controller {
         let groups: Vec<Name> = self.state.planners.keys().cloned().collect();
         for group in groups {
             let Some(mut planner) = self.state.planners.remove(&group) else { continue };
+            let (mut needs_plan, mut findings) = (false, Vec::new());
             if let Some(context) = plan_context::for_group(&self.state, self.plan_inputs(), &group, now) {
                 planner.refresh_sources(context);
+                needs_plan = planner.check_paths(context);
+                findings = planner.path_findings(context);
                 if planner.awaits_first_samples(context) {
                     let sets = context.up().map(|(_, view)| view.offered_sets()).max().unwrap_or(0);
                     let wait = until_next_tick(&context.group.updaters, now.wall) + tick_duration(sets);
                     until_fetched = until_fetched.max(Some(wait));
                 }
             }
-            self.state.planners.insert(group, planner);
+            let interruptions = planner.take_interruptions();
+            self.state.planners.insert(group.clone(), planner);
+            self.emit(last_delivery::end_of_blockage(&self.state, &group, &interruptions, now));
+            if needs_plan {
+                self.scheduler.plan_soon(&self.state, &group, "a path is blocked, or no longer is", now.mono);
+            }
+            self.conditions.replace(Location::Paths(group), findings, now.mono);
         }
         if let Some(wait) = until_fetched {
             self.arrival_monitor.request_survey(now.mono + wait);

@@ -208,7 +208,8 @@ impl Controller {
 
     /// Drains the aggregators that cannot store, and ends the drains of those that have recovered.
     pub(in crate::controller) fn poll_store_failover(&mut self, now: Now) {
-        let Some(failing) = self.store_failover.poll(&self.state, now) else { return };
+        let skipping = self.arrival_monitor.skipping_aggregators();
+        let Some(failing) = self.store_failover.poll(&self.state, skipping, now) else { return };
         for aggregator in self.state.drains.set_store_failures(failing, now.wall) {
             self.scheduler.plan_group_now(&self.state, &aggregator, "cannot store, or can store again", now.mono);
         }

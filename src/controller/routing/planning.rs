@@ -12,6 +12,7 @@ use crate::controller::first_fetch::{boosting, served_ticks};
 use crate::controller::group::plan::{Deletion, MovePhase, PlanOutcome};
 use crate::controller::planning::plan_context;
 use crate::controller::repairs::advertisements;
+use crate::controller::reporting::conditions::Location;
 use crate::report::DownReason;
 use crate::util::{Name, Now};
 
@@ -77,6 +78,8 @@ impl Controller {
         let was_at_rest = planner.is_at_rest();
         let was_placed = planner.is_placed();
         let outcome = planner.plan(context);
+        let findings = planner.path_findings(context);
+        self.conditions.replace(Location::Paths(group.clone()), findings, now.mono);
         let is_first_plan = !was_placed && planner.is_placed();
         let has_finished_handovers = !was_at_rest && planner.is_at_rest();
 
@@ -166,6 +169,17 @@ impl Controller {
                 reconciler.request_poll_of(producer);
                 self.scheduler.reconcile_first(&aggregator, (group, "is about to end a handover"));
             }
+        }
+        if let Some(time) = outcome.survey_at {
+            self.arrival_monitor.request_survey(time);
+        }
+        for store in &outcome.slow_stores {
+            self.store_failover.on_overdue_stop(&self.state, store, now.mono);
+            self.poll_store_failover(now);
+        }
+        for daemon in &outcome.to_renew {
+            let transition = self.deletion_guard.disconnect(daemon, None, now.mono);
+            self.apply_disconnection(transition, now);
         }
         for (daemon, waiting) in &outcome.to_disconnect {
             let transition = self.deletion_guard.disconnect(daemon, Some((waiting, Deletion::Deferred)), now.mono);

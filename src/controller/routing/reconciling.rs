@@ -11,7 +11,7 @@ use crate::controller::first_fetch::boosting;
 use crate::controller::group::StopObstacle;
 use crate::controller::group::plan::Deletion;
 use crate::controller::planning::{plan_context, scheduler, set_weights};
-use crate::controller::repairs::{advertisements, boost_guard};
+use crate::controller::repairs::{advertisements, boost_guard, connection_repair};
 use crate::controller::reporting::conditions::Location;
 use crate::controller::{Action, Controller};
 use crate::desired::Subject;
@@ -63,7 +63,10 @@ impl Controller {
             let findings = reconciler.suspected_policies(&self.state.site, &suspected_policies);
             self.conditions.replace(Location::SuspectedPolicies(daemon.clone()), findings, now.mono);
         }
-        if let Some(order) = &outcome.order {
+        if let Some(order) = &mut outcome.order {
+            if connection_repair::may_be_late(&self.state, self.replaced.names(), daemon, &order.changes) {
+                order.within = None;
+            }
             self.deletion_guard.on_changes_sent(&self.state, daemon, &order.changes, now);
         }
         if outcome.order.as_ref().is_some_and(|order| !order.changes.is_empty()) {

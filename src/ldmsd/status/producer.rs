@@ -9,9 +9,11 @@ use super::field::number;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(from = "String")]
 pub enum SetState {
-    /// Known only by name: no updater covers the set yet, its metadata is being fetched, or it has been deleted.
+    /// Known only by name: no updater covers the set yet, its lookup has failed, or it has been deleted.
     #[default]
     Unready,
+    /// Its metadata is being fetched.
+    LookingUp,
     /// Waiting for the next update.
     Ready,
     /// Being updated. The set stays in this state if the producer hangs.
@@ -21,13 +23,14 @@ pub enum SetState {
 impl SetState {
     /// Returns whether the set has been looked up, so that it receives updates.
     pub fn is_ready(self) -> bool {
-        self != SetState::Unready
+        matches!(self, SetState::Ready | SetState::Updating)
     }
 }
 
 impl From<String> for SetState {
     fn from(word: String) -> SetState {
         match word.to_ascii_uppercase().as_str() {
+            "LOOKUP" => SetState::LookingUp,
             "READY" => SetState::Ready,
             "UPDATING" => SetState::Updating,
             _ => SetState::Unready,

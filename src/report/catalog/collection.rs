@@ -241,6 +241,19 @@ impl CollectionObstacle {
 }
 
 conditions! {
+    /// Other members deliver the producers of an aggregator that responds to maestro, but cannot reach its neighbors.
+    DATA_PATH_BLOCKED = DataPathBlocked { group: Name, aggregator: Name, peers: NameSet } => {
+        Condition::warning(format!("aggregator {aggregator} cannot exchange data with {}", list(peers)))
+            .advice(format!(
+                "Other aggregators stand in for it. Check the data network between these hosts, and munged and the ldmsd \
+                 log on {aggregator}. maestro tries it again every few minutes, and at once after `drain` and `undrain`."
+            ))
+            .resolution(format!("aggregator {aggregator} is no longer bypassed for a blocked path"))
+            .in_group(group)
+            .on_aggregator(aggregator)
+            .object(aggregator)
+    }
+
     /// Producers of a group are not being collected, for the same reason.
     PRODUCERS_NOT_COLLECTED = ProducersNotCollected {
         group: Name,

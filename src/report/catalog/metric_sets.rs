@@ -148,9 +148,14 @@ conditions! {
         samplers: NameSet,
         share: f64,
         cause: MissedFetch,
+        /// Another member of the storing group keeps up.
+        is_drain_advised: bool,
     } => {
         let of = if producers.is_empty() { "its samples".to_owned() } else { format!("the samples of {}", list(producers)) };
-        let remedy = cause.remedy();
+        let mut remedy = cause.remedy();
+        if *is_drain_advised {
+            remedy += &format!(" If only this store is slow, run `maestro_ctrl drain {aggregator}`.");
+        }
         Condition::warning(format!("{aggregator} is losing about {:.0}% of {of}", (share * 100.0).max(1.0)))
             .advice(format!("The loss begins on {aggregator}, and affects {}. {remedy}", list(samplers)))
             .resolution(format!("{aggregator} no longer misses fetches"))

@@ -334,11 +334,16 @@ impl Examples {
                     producers,
                     samplers: nodes(),
                     share: 0.37,
+                    is_drain_advised: cause == MissedFetch::Skipped,
                     cause,
                 },
                 "found SAMPLES_MISSED agg-1",
             );
         }
+        self.add(
+            DataPathBlocked { group: group(), aggregator: "agg-1".into(), peers: nodes() },
+            "found DATA_PATH_BLOCKED agg-1",
+        );
         self.add(SelectedBySetGroup { group: group(), samplers: nodes() }, "found SELECTED_BY_SET_GROUP agg-[1-3]");
         self.add(TooManySets { aggregators: only("top") }, "found TOO_MANY_SETS");
         self.add(

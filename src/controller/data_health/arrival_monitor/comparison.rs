@@ -166,11 +166,33 @@ pub(super) fn group_problems(group: &Name, missing: Vec<Missing>, copies: &[(&Na
     vec![MissingSets { condition, sets: Vec::new() }]
 }
 
-/// Returns the connection on which the fetch of a missing set hangs, if that is why the set is missing.
-pub(super) fn stuck_connection(state: &ClusterState, missing: &Missing) -> Option<Connection> {
-    let Cause::NotFresh { aggregator } = &missing.cause else { return None };
-    let producer = state.daemons.get(aggregator)?.copies().stuck_on(&missing.set)?;
-    Some(Connection::new(aggregator, producer))
+/// Returns the connections on which a request hangs, if that can be why some sets are missing.
+pub(super) fn stuck_connections(state: &ClusterState, missing: &[Missing]) -> Vec<Connection> {
+    let mut stuck = Vec::new();
+    let mut with_unready_sets = BTreeSet::new();
+    for each in missing {
+        match &each.cause {
+            Cause::NotFresh { aggregator } => {
+                let producer = state.daemons.get(aggregator).and_then(|daemon| daemon.copies().stuck_on(&each.set));
+                stuck.extend(producer.map(|producer| Connection::new(aggregator, producer)));
+            }
+            Cause::NotReady { aggregator } => with_unready_sets.extend([aggregator]),
+            _ => {}
+        }
+    }
+    // A request to the previous owner of a set holds its name, even if that owner no longer lists the set.
+    let is_idle = |source: &Name| state.is_aggregator(source) && state.daemons.is_up(source) && !state.has_work(source);
+    for aggregator in with_unready_sets {
+        let views = state.daemons.up(aggregator).into_iter().flat_map(|view| &view.producers);
+        let used = views.filter(|(_, view)| {
+            view.is_connected && (view.offered > 0 || Some(view.readiness_since) > view.connection_since)
+        });
+        let connections = used.map(|(producer, _)| Connection::new(aggregator, producer));
+        stuck.extend(
+            connections.filter(|each| state.producer_of(each).is_some_and(|producer| is_idle(&producer.daemon))),
+        );
+    }
+    stuck
 }
 
 /// Returns the sets of plugins that should sample but do not. A plugin without sets is listed under its own name.

@@ -73,6 +73,7 @@ struct Loss {
     alert: MissingSets,
     gap: report::Gap,
     began_unseen: bool,
+    cause: MissedFetch,
 }
 
 impl MissedFetches {
@@ -104,6 +105,11 @@ impl MissedFetches {
 
     pub(super) fn alerts(&self) -> impl Iterator<Item = &MissingSets> {
         self.aggregators.values().filter_map(|account| Some(&account.loss.as_ref()?.alert))
+    }
+
+    pub(super) fn skipping(&self) -> impl Iterator<Item = &Name> {
+        let skips = |account: &Account| account.loss.as_ref().is_some_and(|loss| loss.cause == MissedFetch::Skipped);
+        self.aggregators.iter().filter(move |(_, account)| skips(account)).map(|(name, _)| name)
     }
 
     /// Takes in a survey, and returns how the losses have ended. One from before `unseen_until` may be older than it seems.
@@ -150,7 +156,16 @@ impl MissedFetches {
                 }
             }
             account.forget_idle(now.mono);
-            endings.extend(account.review(state, group, &name, unseen_until, now).map(Loss::end));
+            let is_prompt = |member: &Name| {
+                *member != name
+                    && state.daemons.up(member).is_some_and(|view| !view.is_silent())
+                    && !state.drains.is_drained(member)
+                    && self.skipping().all(|skipping| skipping != member)
+            };
+            let has_prompt_partner = state
+                .group(group)
+                .is_some_and(|group| !group.stores.is_empty() && group.aggregators.iter().any(is_prompt));
+            endings.extend(account.review(state, group, &name, has_prompt_partner, unseen_until, now).map(Loss::end));
             self.aggregators.insert(name, account);
         }
         endings
@@ -261,6 +276,7 @@ impl Account {
         state: &ClusterState,
         group: &Name,
         aggregator: &Name,
+        has_prompt_partner: bool,
         unseen_until: MonoTime,
         now: Now,
     ) -> Option<Loss> {
@@ -295,10 +311,11 @@ impl Account {
             producers,
             samplers,
             share: trends.iter().map(|trend| trend.share()).fold(1.0, f64::min),
-            cause,
+            cause: cause.clone(),
+            is_drain_advised: has_prompt_partner && cause == MissedFetch::Skipped,
         };
         let condition = Condition { since_ms: Some(gap.from_ms), ..missed.into() };
-        self.loss = Some(Loss { alert: MissingSets { condition, sets: Vec::new() }, gap, began_unseen });
+        self.loss = Some(Loss { alert: MissingSets { condition, sets: Vec::new() }, gap, began_unseen, cause });
         None
     }
 }

@@ -13,7 +13,7 @@ use crate::controller::facts::workload::tick_work;
 use crate::controller::group::balancer::load_of;
 use crate::controller::group::handover::begins_with_boost;
 use crate::controller::group::holds::Wait;
-use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, contested_links};
+use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, contested_links, links_from};
 use crate::controller::group::plan::{Disconnection, PlanContext};
 use crate::controller::group::state::{GroupState, Handover, HandoverKey, is_split};
 use crate::ldmsd::observation::ObservedProducerSet;
@@ -187,13 +187,41 @@ impl PendingHandover<'_> {
         }
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
         let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick);
-        if let Some(step) = self.step_to_report(&links, stop_at) {
+        let unproven = self.unproven_links();
+        if let Some(step) = self.step_to_report(&[&links[..], &unproven].concat(), stop_at) {
             step
         } else if stop_at > now.mono {
             Step::wait(Hold::Tick, stop_at)
-        } else {
+        } else if unproven.is_empty() {
             self.last_step(&links)
+        } else if now.mono < self.deadline() {
+            Step::wait(Hold::NewOwner, now.mono + TICK_MARGIN)
+        } else {
+            self.step_when_not_ready()
         }
+    }
+
+    /// Returns whether others have been delivering the producer since a failover. That needs no new report, for which a
+    /// slow store does not respond long enough.
+    pub(super) fn has_been_replaced(&self) -> bool {
+        !self.handover.is_planned()
+            && self.all_successors(|view| view.state() == CollectionState::Fresh && view.flow.age.is_some())
+    }
+
+    /// Returns the downstream connections of the new owners that list no set yet. An idle connection can be dead unnoticed.
+    fn unproven_links(&self) -> Vec<Link<'_>> {
+        let direct = |owner| links_from(self.context, owner).into_iter().filter(move |link| link.upstream == owner);
+        if !direct(&self.key.from).any(|link| link.view.ready > 0) {
+            return Vec::new();
+        }
+        let successors = self.state.successors(self.context.group, &self.key.producer).into_iter();
+        let with_sets = successors.filter(|(successor, owner)| {
+            self.context.views.running(owner, successor).is_some_and(|view| view.ready > 0)
+        });
+        let links = with_sets.flat_map(|(_, owner)| direct(owner));
+        links
+            .filter(|link| link.view.offered == 0 && !self.context.views.contact(link.aggregator).has_timed_out())
+            .collect()
     }
 
     pub(super) fn has_silent_successor(&self) -> bool {

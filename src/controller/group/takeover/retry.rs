@@ -12,8 +12,8 @@ use std::time::Duration;
 use super::{Owed, Takeover};
 use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
-use crate::controller::group::reach::can_connect;
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
+use crate::controller::group::substitutes::Substitutes;
 use crate::placement::Candidate;
 use crate::report::Moving;
 use crate::report::catalog::events::failover::{FailoverRetried, Stall};
@@ -86,10 +86,7 @@ impl Takeover {
         context: PlanContext<'_>,
     ) -> BTreeMap<Stall, Moves> {
         let deadline = self.deadline();
-        let mut loads: BTreeMap<Name, usize> = BTreeMap::new();
-        for owner in state.owners().values() {
-            *loads.entry(owner.clone()).or_default() += 1;
-        }
+        let mut substitutes = Substitutes::of(state);
         let mut moves: BTreeMap<Stall, Moves> = BTreeMap::new();
         for (producer, owed) in &mut self.owed {
             let Owed::Pending { owner, tried } = owed else { continue };
@@ -101,11 +98,11 @@ impl Takeover {
             };
             let may_retry = stall != Stall::MayBeOff || tried.is_empty();
             tried.push(from.clone());
-            let Some(to) = next_owner(producer, tried, candidates, &loads, state, context).filter(|_| may_retry) else {
+            let untried = candidates.iter().filter(|each| may_retry && !tried.contains(&each.name));
+            let Some(to) = substitutes.choose(producer, untried, state, context) else {
                 state.avoided.retain(|aggregator, _| !tried.contains(aggregator));
                 continue;
             };
-            *loads.entry(to.clone()).or_default() += 1;
             state.avoided.insert(from.clone(), context.now.mono + AVOID_DURATION);
             state.begin_handover(HandoverKey::new(producer, &from), to, Cause::Leftover, context.now.mono);
             owner.clone_from(to);
@@ -155,25 +152,4 @@ fn find_stall(producer: &Name, owner: &Name, deadline: MonoTime, context: PlanCo
 /// Returns whether nothing shows that the daemon behind a started producer is running.
 fn may_be_off(producer: &Name, owner: &Name, context: PlanContext<'_>) -> bool {
     !context.is_managed(producer) && context.views.running(owner, producer).is_some_and(|view| !view.is_connected)
-}
-
-/// Returns the best aggregator for a producer that has not been `tried`: the most ready, then one that has not failed
-/// with other producers, then the least loaded.
-fn next_owner<'c>(
-    producer: &Name,
-    tried: &[Name],
-    candidates: &'c [Candidate],
-    loads: &BTreeMap<Name, usize>,
-    state: &GroupState,
-    context: PlanContext<'_>,
-) -> Option<&'c Name> {
-    let untried = candidates.iter().filter(|each| !tried.contains(&each.name) && each.readiness().is_available());
-    let rank = |each: &&Candidate| (each.readiness(), state.avoided.contains_key(&each.name), loads.get(&each.name));
-    let has_memory =
-        |each: &&Candidate| each.most_producers.is_none_or(|most| loads.get(&each.name) < Some(&(most as usize)));
-    untried
-        .filter(has_memory)
-        .filter(|each| can_connect(context, &each.name, producer))
-        .min_by_key(rank)
-        .map(|each| &each.name)
 }

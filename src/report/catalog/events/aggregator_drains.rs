@@ -107,7 +107,7 @@ events! {
     /// maestro has drained an aggregator that cannot store data while another aggregator of its group can.
     AGGREGATOR_CANNOT_STORE = StoreDrainStarted { group: Name, aggregator: Name, effect: DrainEffect } => {
         ClusterEvent::info(format!("aggregator {aggregator} cannot store data, so maestro has drained it"))
-            .advice(format!("{} Check its disk space and its ldmsd log.", effect.describe(aggregator)))
+            .advice(format!("{} Check the space and the speed of its disks, and its ldmsd log.", effect.describe(aggregator)))
             .of([aggregator])
             .in_group(group)
     }

@@ -260,6 +260,22 @@ events! {
         .in_group(group)
     }
 
+    /// An aggregator responds to maestro, but the samples of some producers do not get through it.
+    DATA_PATH_BLOCKED = BlockedProducersMoved { group: Name, moving: Moving, peers: NameSet } => {
+        let Moving { from, to, producers } = moving;
+        let what = format!("no samples pass between aggregator {from} and {}", list(peers));
+        ClusterEvent { moves: vec![moving.clone()], ..ClusterEvent::warning(what) }
+            .advice(format!("maestro is trying {to} for {} ({}).", pluralize(producers.len(), "producer"), list(producers)))
+            .measured(MetricUpdate::Moves("loss"))
+            .of([from, to])
+            .in_group(group)
+    }
+
+    /// The samples of such producers pass again, after a reconnection, a move or a repair.
+    DATA_PATH_BLOCKED = BlockedProducersDelivered { group: Name, producers: NameSet } => {
+        ClusterEvent::info(format!("samples from {} pass through group {group} again", list(producers))).in_group(group)
+    }
+
     /// An aggregator has failed to collect producers that it took over, and whose daemons are not known to be down.
     FAILOVER_RETRIED = FailoverRetried { group: Name, moving: Moving, stall: Stall, uses_munge: bool } => {
         let Moving { from, to, producers } = moving;
@@ -354,12 +370,13 @@ events! {
 
     /// Updates of some metric sets of a producer never complete, so maestro restarts that producer on the aggregator.
     /// This repeats with backoff, from once a minute to once an hour.
-    SETS_STALE = StuckSetsReconnect { group: Option<Name>, aggregator: Name, producer: Name, is_paused: bool } => {
-        let what = format!("updates of some metric sets from producer {producer} are stuck on {aggregator}");
+    SETS_STALE = StuckSetsReconnect { group: Option<Name>, aggregator: Name, producers: NameSet, is_paused: bool } => {
+        let producer = plural(producers.len(), "producer", "producers");
+        let what = format!("updates of some metric sets from {producer} {} are stuck on {aggregator}", list(producers));
         let action = if *is_paused {
-            format!("{aggregator} is paused, so maestro will not reconnect the producer {UNTIL_RESUMED}.")
+            format!("{aggregator} is paused, so maestro will not reconnect the {producer} {UNTIL_RESUMED}.")
         } else {
-            "maestro is reconnecting the producer.".to_owned()
+            format!("maestro is reconnecting the {producer}.")
         };
         ClusterEvent { group: group.clone(), ..ClusterEvent::warning(what) }
             .advice(format!("New samples of these sets are being lost. {action}"))

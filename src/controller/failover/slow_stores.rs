@@ -1,0 +1,75 @@
+//! Decides for how long a store that cannot keep up gets no producers.
+//!
+//! An idle store responds promptly however slow its disk is, so only a trial with producers shows that it has recovered.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::util::{ExponentialBackoff, MonoTime, Name};
+
+/// Each failed trial loses or doubles rows.
+const REST: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(600), max: Duration::from_hours(4) };
+/// A store that keeps up for this long has recovered.
+const TRIAL: Duration = Duration::from_secs(1_800);
+
+#[derive(Debug, Default)]
+pub(super) struct SlowStores(BTreeMap<Name, Rest>);
+
+#[derive(Debug, Default)]
+struct Rest {
+    count: u32,
+    until: MonoTime,
+}
+
+impl SlowStores {
+    pub(super) fn begin_rest(&mut self, store: &Name, now: MonoTime) {
+        let rest = self.0.entry(store.clone()).or_default();
+        if now >= rest.until {
+            rest.count += 1;
+            rest.until = now + REST.delay(rest.count);
+        }
+    }
+
+    /// Returns the members of a group that rest. `able` are those that could store, if they were fast enough.
+    pub(super) fn resting<'n>(
+        &mut self,
+        members: &'n [Name],
+        able: &[&Name],
+        skipping: &BTreeSet<&Name>,
+        now: MonoTime,
+    ) -> Vec<&'n Name> {
+        self.0.retain(|_, rest| now < rest.until + TRIAL);
+        if able.iter().any(|store| skipping.contains(store) && !self.0.contains_key(*store)) {
+            // A substitute falls behind too, so sharing the work loses less.
+            self.0.retain(|store, _| !members.contains(store));
+        }
+        for store in able.iter().filter(|store| skipping.contains(*store)) {
+            if self.0.contains_key(*store) {
+                self.begin_rest(store, now);
+            }
+        }
+        let is_resting = |store: &Name| self.0.get(store).is_some_and(|rest| now < rest.until);
+        let has_substitute = able.iter().any(|store| !is_resting(store));
+        members.iter().filter(|store| has_substitute && is_resting(store)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::fakes::{at, name};
+
+    #[test]
+    fn failed_trial_doubles_the_rest_and_a_slow_substitute_ends_it() {
+        let members = ["top-1", "top-2"].map(name);
+        let [slow, substitute] = members.each_ref();
+        let mut stores = SlowStores::default();
+        stores.begin_rest(slow, at(0).mono);
+        let steps = [(599, None), (600, None), (700, Some(slow)), (1_800, None), (1_810, Some(substitute))];
+        let rests = steps.map(|(second, skipping)| {
+            stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono) == [slow]
+        });
+        assert_eq!(rests, [true, false, true, true, false]);
+    }
+}

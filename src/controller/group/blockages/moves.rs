@@ -1,0 +1,166 @@
+//! Moves the producers that stay blocked to members that have been delivering meanwhile.
+//!
+//! Each member is tried once. If all of them fail, the fault is probably the producer's, and it stays where it is.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Blockage, Blockages, PeerState};
+use crate::controller::group::paths::{self, Passage};
+use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
+use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
+use crate::controller::group::substitutes::Substitutes;
+use crate::controller::group::takeover::Takeovers;
+use crate::placement::{Candidate, Readiness};
+use crate::report::Moving;
+use crate::report::catalog::events::failover::BlockedProducersMoved;
+use crate::util::{ExponentialBackoff, MonoTime, Name, NameSet};
+
+/// The turn of each owner. The first includes a reconnection, and outlasts the 16 s in which TCP closes the connections
+/// of an idle member that is cut off too.
+const TURN: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(20), max: Duration::from_secs(300) };
+/// Either level can bypass a blocked connection between two aggregators. The one that is less likely to be at fault
+/// waits this much longer.
+const PRECEDENCE: Duration = Duration::from_secs(12);
+/// A healthy connection looks blocked for less than this while it is being made.
+const CONFIRMATION: Duration = Duration::from_secs(4);
+/// Connections return unevenly after a common outage, so a younger one does not show that its aggregator is better off.
+const RECOVERY_SPREAD: Duration = Duration::from_secs(45);
+/// The aggregators respond to one survey within this time.
+const SURVEY_SPREAD: Duration = Duration::from_secs(1);
+/// Only a survey shows that the other members deliver, and a large cluster has one only every minute. A new blockage
+/// therefore asks for them this often, during its first turns.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(10);
+const SURVEY_PERIOD: Duration = Duration::from_secs(120);
+
+/// What shows that a member has a working data network.
+struct Witness<'c> {
+    candidate: &'c Candidate,
+    /// Since when it has been connected on both sides.
+    connected_at: MonoTime,
+    /// It has fetched a new sample after this time; `None` if it has nothing to fetch.
+    fetched_after: Option<MonoTime>,
+}
+
+impl Blockages {
+    /// Gives each producer whose owner has had its turn to another member.
+    pub(in crate::controller::group) fn move_overdue(
+        &mut self,
+        state: &mut GroupState,
+        context: PlanContext<'_>,
+        candidates: &[Candidate],
+        takeovers: &Takeovers,
+        outcome: &mut PlanOutcome,
+    ) {
+        let now = context.now.mono;
+        let mut overdue = Vec::new();
+        for (producer, blockage) in &self.current {
+            match blockage.next_move_at(context, producer) {
+                Some(time) if time <= now => overdue.push(producer.clone()),
+                later => outcome.requeue_by(later),
+            }
+        }
+        overdue.retain(|producer| !takeovers.retries(producer, context));
+        if overdue.is_empty() {
+            return;
+        }
+        let witnesses = self.witnesses(state, context, candidates);
+        let mut substitutes = Substitutes::of(state);
+        let (mut moves, mut peers) = (Moves::default(), BTreeMap::new());
+        for producer in overdue {
+            let Some(blockage) = self.current.get_mut(&producer) else { continue };
+            let from = blockage.owner.clone();
+            // A drained member is the last resort, as in a failover, but not for a single node that may be at fault.
+            let has_spare = candidates.iter().any(|each| each.name != from && each.readiness().is_spare());
+            let may_use_drained = !has_spare
+                && (context.site.group_of(&blockage.peer).is_some()
+                    || paths::delivering(context, &from).next().is_none());
+            let qualified = witnesses.iter().filter(|witness| witness.has_worked_since(blockage.since, now));
+            let untried = qualified.map(|witness| witness.candidate).filter(|each| {
+                each.name != from && !blockage.failed.contains_key(&each.name) && (!each.is_drained || may_use_drained)
+            });
+            let Some(to) = substitutes.choose(&producer, untried, state, context) else { continue };
+            state.begin_handover(HandoverKey::new(&producer, &from), to, Cause::Leftover, now);
+            moves.add(&from, to, &producer);
+            peers.insert(producer, blockage.peer.clone());
+            blockage.pass_to(to, true, now);
+        }
+        for moving in moves.into_grouped() {
+            let peers: NameSet = moving.producers.iter().filter_map(|producer| peers.get(producer)).cloned().collect();
+            // Like a first start, because the previous owner has delivered nothing that could arrive twice.
+            outcome.moved.push((MovePhase::Starting, Moving { from: moving.to.clone(), ..moving.clone() }));
+            outcome.events.push(BlockedProducersMoved { group: context.name.clone(), moving, peers }.into());
+        }
+    }
+
+    pub(in crate::controller::group) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
+        let is_new = |blockage: &Blockage| blockage.blocked_since.is_some() && now < blockage.since + SURVEY_PERIOD;
+        self.current.values().any(is_new).then(|| now + SURVEY_INTERVAL)
+    }
+
+    /// Returns the members that could take a producer, and whose own paths show no fault.
+    fn witnesses<'c>(
+        &self,
+        state: &GroupState,
+        context: PlanContext<'_>,
+        candidates: &'c [Candidate],
+    ) -> Vec<Witness<'c>> {
+        let unmoved = self.current.values().filter(|blockage| blockage.failed.is_empty());
+        let mut cut_off: BTreeSet<&Name> = unmoved.map(|blockage| &blockage.owner).collect();
+        cut_off.retain(|member| paths::delivering(context, member).next().is_none());
+        let is_common_outage =
+            cut_off.len() > 1 && context.up().all(|(name, _)| paths::delivering(context, name).next().is_none());
+        let has_moved = |producer: &Name| {
+            state.detours.has_producer(producer)
+                || self.current.get(producer).is_some_and(|each| !each.failed.is_empty())
+        };
+        let witness = |candidate: &'c Candidate| {
+            let outlet = paths::outlet(context, &candidate.name);
+            let own = || paths::delivering(context, &candidate.name).filter(|(producer, _)| !has_moved(producer));
+            let upstream_at = own().map(|(_, view)| paths::connected_at(view)).min();
+            let is_ready = Readiness { is_drained: false, ..candidate.readiness() } == Readiness::default();
+            let works = outlet.map_or(!is_common_outage, |outlet| outlet.passage == Passage::Open);
+            (is_ready && works && !cut_off.contains(&candidate.name)).then(|| Witness {
+                candidate,
+                connected_at: upstream_at
+                    .max(outlet.map(|outlet| paths::connected_at(outlet.view)))
+                    .unwrap_or_default(),
+                fetched_after: own().filter_map(|(_, view)| view.flow.fetched_after).max(),
+            })
+        };
+        candidates.iter().filter_map(witness).collect()
+    }
+}
+
+impl Witness<'_> {
+    fn has_worked_since(&self, since: MonoTime, now: MonoTime) -> bool {
+        (self.connected_at <= since + CONFIRMATION || now >= self.connected_at + RECOVERY_SPREAD)
+            && self.fetched_after.is_none_or(|time| time + SURVEY_SPREAD >= since)
+    }
+}
+
+impl Blockage {
+    /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left to try.
+    pub(super) fn next_move_at(&self, context: PlanContext<'_>, producer: &Name) -> Option<MonoTime> {
+        let confirmed_at = self.blocked_since? + CONFIRMATION;
+        let may_be_off = !context.views.is_up(&self.peer);
+        let max_moves = if may_be_off { 1 } else { context.group.aggregators.len() - 1 };
+        if self.failed.len() >= max_moves || self.peer_state == PeerState::Off {
+            return None;
+        }
+        let turn = TURN.delay(u32::try_from(self.failed.len()).unwrap_or(u32::MAX).max(1));
+        let wait = if self.is_other_level_suspected(context, producer) { turn + PRECEDENCE } else { turn };
+        Some(confirmed_at.max(self.turn_since + wait))
+    }
+
+    /// Of two aggregators, the collecting one is suspected if it gets samples from no other.
+    fn is_other_level_suspected(&self, context: PlanContext<'_>, producer: &Name) -> bool {
+        let gets_samples = |collector: &Name| paths::delivering(context, collector).next().is_some();
+        if context.daemon_of(producer) == Some(&self.peer) {
+            context.site.group_of(&self.peer).is_some() && gets_samples(&self.owner)
+        } else {
+            !gets_samples(&self.peer)
+        }
+    }
+}

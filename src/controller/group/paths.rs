@@ -1,0 +1,121 @@
+//! Judges whether samples can pass between a member of the group and its neighbors.
+//!
+//! A response to maestro proves nothing about that, because sites have separate networks for management and for data.
+
+use std::time::Duration;
+
+use crate::config::model::ProducerKind;
+use crate::controller::cluster::downstream::collectors;
+use crate::controller::facts::view::{CollectionState, ProducerView};
+use crate::controller::group::plan::PlanContext;
+use crate::ldmsd::status::SetState;
+use crate::util::{MonoTime, Name};
+
+/// A collector that has been connecting for this long is not merely starting.
+const ISOLATION_TIME: Duration = Duration::from_secs(10);
+
+/// The state of one connection, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Passage {
+    Blocked,
+    Undecided,
+    /// Whatever is missing has another cause, such as a hung plugin.
+    Open,
+}
+
+/// The connection over which a downstream aggregator collects from a member.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Outlet<'a> {
+    pub(super) collector: &'a Name,
+    pub(super) view: &'a ProducerView,
+    pub(super) passage: Passage,
+}
+
+/// Judges the connection from an aggregator to the daemon `source`; `None` unless it is meant to carry samples.
+pub(super) fn judge(context: PlanContext<'_>, aggregator: &Name, producer: &Name, source: &Name) -> Option<Passage> {
+    let view = context.views.running(aggregator, producer)?;
+    // A set that lacks memory or an updater, or whose name is taken, stays before its lookup instead.
+    let is_looking_up = || {
+        let found = context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+        found.is_some_and(|found| found.sets.iter().any(|set| set.state == SetState::LookingUp))
+    };
+    Some(match view.state() {
+        CollectionState::Stopped | CollectionState::StandsBy => return None,
+        _ if !is_responsive(context, aggregator) => Passage::Undecided,
+        CollectionState::Connecting => Passage::Blocked,
+        CollectionState::NoSets if has_sets(context, source) => Passage::Blocked,
+        CollectionState::NotReady if is_looking_up() => Passage::Blocked,
+        CollectionState::Stuck { .. } if view.is_dead() => Passage::Blocked,
+        CollectionState::NotReady | CollectionState::Stuck { .. } => Passage::Undecided,
+        CollectionState::NoSets | CollectionState::Fresh | CollectionState::Late => Passage::Open,
+    })
+}
+
+/// Returns the connection to the downstream group that is worst off; `None` if no group collects from the member.
+pub(super) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outlet<'a>> {
+    let best_of_group = |(group, producer): &'a (Name, Name)| {
+        let outlet = |collector: &'a Name| {
+            let passage = judge(context, collector, producer, member)?;
+            Some(Outlet { collector, view: context.views.running(collector, producer)?, passage })
+        };
+        let collectors = &context.site.cluster.groups.get(group)?.aggregators;
+        collectors.iter().filter_map(outlet).max_by_key(|outlet| outlet.passage)
+    };
+    context.site.relations.collected_by(member).iter().filter_map(best_of_group).min_by_key(|outlet| outlet.passage)
+}
+
+pub(super) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name) -> Option<&'a Name> {
+    outlet(context, aggregator).filter(|outlet| outlet.passage == Passage::Blocked).map(|outlet| outlet.collector)
+}
+
+/// Returns whether no sample of a member can reach a store, because all its collectors keep failing to connect.
+pub(super) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
+    let has_failed = |view: &ProducerView| {
+        !view.is_connected && view.seen_at >= Some(view.readiness_since.max(connected_at(view)) + ISOLATION_TIME)
+    };
+    let views = collectors(context.site, member).filter_map(|(name, producer)| context.views.running(name, producer));
+    let mut views = views.filter(|view| !view.is_idle).peekable();
+    context.group.stores.is_empty() && views.peek().is_some() && views.all(has_failed)
+}
+
+/// Returns whether an aggregator with a working path could get samples from a producer, as far as is known.
+pub(super) fn may_have_samples(context: PlanContext<'_>, producer: &Name) -> bool {
+    let Some(producer) = context.group.producers.get(producer) else { return false };
+    let daemon = &producer.daemon;
+    if producer.kind == ProducerKind::Passive || context.disconnections.contains_key(daemon) {
+        false
+    } else if context.site.cluster.is_managed(daemon) {
+        is_responsive(context, daemon) && has_sets(context, daemon)
+    } else {
+        // A sampler is usually drained because it is off.
+        !context.drains.is_drained(daemon) && !context.drains.is_paused(daemon)
+    }
+}
+
+/// Returns the producers from which an aggregator is getting samples.
+pub(super) fn delivering<'a>(
+    context: PlanContext<'a>,
+    aggregator: &Name,
+) -> impl Iterator<Item = (&'a Name, &'a ProducerView)> + use<'a> {
+    let producers = context.views.up(aggregator).into_iter().flat_map(|view| &view.producers);
+    producers.filter(|(_, view)| view.state() == CollectionState::Fresh)
+}
+
+/// Returns whether an aggregator has a live connection to any of its producers.
+pub(super) fn reaches_any(context: PlanContext<'_>, aggregator: &Name) -> bool {
+    let mut producers = context.views.up(aggregator).into_iter().flat_map(|view| view.producers.values());
+    producers.any(|view| view.is_connected && !view.is_dead())
+}
+
+pub(super) fn connected_at(view: &ProducerView) -> MonoTime {
+    view.connection_since.unwrap_or_default()
+}
+
+pub(super) fn is_responsive(context: PlanContext<'_>, daemon: &Name) -> bool {
+    context.views.is_up(daemon) && !context.views.contact(daemon).has_timed_out() && !context.drains.is_paused(daemon)
+}
+
+fn has_sets(context: PlanContext<'_>, daemon: &Name) -> bool {
+    context.views.report(daemon).is_some_and(|report| !report.profile.sets.is_empty())
+        || delivering(context, daemon).next().is_some()
+}

@@ -1,0 +1,128 @@
+//! Keeps producers away from an aggregator whose path has been blocked, and reports it until it delivers them again.
+//!
+//! Only an attempt shows that a path works again. That is an ordinary handover, in which the substitute keeps collecting.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::blockages::Blockages;
+use super::paths::{self, blocked_collector};
+use super::state::{GroupState, HandoverKey};
+use super::substitutes::Substitutes;
+use crate::controller::facts::finding::Finding;
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::placement::Candidate;
+use crate::report::catalog::collection::DataPathBlocked;
+use crate::util::{MonoTime, Name, NameSet};
+
+/// After the outage of a host, TCP can take this long to connect to it again.
+const RECONNECTION_TIME: Duration = Duration::from_secs(70);
+
+/// Forgets the producers that have returned, or never will. Returns whether a trial has become due early.
+pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
+    let mut detours = std::mem::take(&mut state.detours);
+    let moving: BTreeSet<&Name> = state.handovers().keys().map(|key| &key.producer).collect();
+    let mut is_due = false;
+    detours.0.retain(|aggregator, detour| {
+        let is_reconnected = paths::outlet(context, aggregator).is_some_and(|outlet| outlet.view.is_connected);
+        if detour.is_isolated && is_reconnected {
+            (detour.trial_at, detour.is_isolated, is_due) = (MonoTime::ORIGIN, false, true);
+        }
+        detour.is_isolated |= paths::is_isolated(context, aggregator);
+        detour.peers.retain(|producer, _| match state.owners().get(producer) {
+            Some(owner) if owner == aggregator => moving.contains(producer),
+            Some(_) => state.homes.get(producer) == Some(aggregator) || context.now.mono < detour.trial_at,
+            None => false,
+        });
+        !detour.peers.is_empty() && context.group.aggregators.contains(aggregator)
+    });
+    state.detours = detours;
+    is_due
+}
+
+/// Cancels each trial whose substitute is down, so that its failover chooses a path that is known to work.
+pub(super) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
+    let is_interrupted = |key: &&HandoverKey| {
+        let detour = state.owners().get(&key.producer).and_then(|owner| state.detours.0.get(owner));
+        !context.views.is_up(&key.from) && detour.is_some_and(|detour| detour.peers.contains_key(&key.producer))
+    };
+    let interrupted: Vec<HandoverKey> = state.handovers().keys().filter(is_interrupted).cloned().collect();
+    for key in interrupted {
+        if let Some(aggregator) = state.give_back(&key) {
+            state.detours.on_failed_handover(context, &aggregator, &key.producer);
+        }
+    }
+}
+
+/// Removes the moves onto a blocked path from `new_owners`. A producer that must leave its owner gets a substitute.
+pub(super) fn divert(
+    new_owners: &mut BTreeMap<Name, Name>,
+    state: &GroupState,
+    blockages: &Blockages,
+    context: PlanContext<'_>,
+    candidates: &[Candidate],
+    outcome: &mut PlanOutcome,
+) {
+    let detours = &state.detours.0;
+    let cut_off: BTreeSet<&Name> =
+        detours.keys().filter(|name| paths::delivering(context, name).next().is_none()).collect();
+    let detour_for = |aggregator: &Name, producer: &Name| {
+        detours.get(aggregator).filter(|detour| cut_off.contains(aggregator) || detour.peers.contains_key(producer))
+    };
+    let mut substitutes = None;
+    new_owners.retain(|producer, to| {
+        let owner = state.owners().get(producer).filter(|owner| context.views.is_up(owner));
+        let may_stay = owner.is_some_and(|owner| !context.drains.is_drained(owner));
+        let Some(detour) = detour_for(to, producer) else {
+            // A drained member that is the last resort gets the time to connect.
+            let tried_until = owner.and(blockages.tried_until(producer)).filter(|time| context.now.mono < *time);
+            outcome.requeue_by(tried_until);
+            return !(blockages.holds(producer) && (may_stay || tried_until.is_some()));
+        };
+        if !may_stay {
+            let others = candidates.iter().filter(|each| {
+                detour_for(&each.name, producer).is_none() && (owner.is_none() || each.readiness().is_spare())
+            });
+            if let Some(other) =
+                substitutes.get_or_insert_with(|| Substitutes::of(state)).choose(producer, others, state, context)
+            {
+                to.clone_from(other);
+                return true;
+            }
+        }
+        let is_paused = context.now.mono < detour.trial_at;
+        if is_paused {
+            outcome.requeue_by(detour.trial_at);
+        }
+        owner.is_none()
+            || !(is_paused || blockages.holds(producer) || (cut_off.contains(to) && blockages.contains(producer)))
+    });
+}
+
+/// Returns a finding for each member that others stand in for, because it cannot reach its neighbors.
+pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Finding> {
+    let finding = |aggregator: &Name| {
+        let detour = state.detours.0.get(aggregator);
+        // This also finds an aggregator that an earlier maestro instance has bypassed.
+        let is_bypassed = || {
+            let returned_at = context.views.up(aggregator).and_then(|view| view.since);
+            paths::is_isolated(context, aggregator)
+                && returned_at.is_none_or(|time| context.now.mono >= time + RECONNECTION_TIME)
+                && state.substitute_owners(aggregator).next().is_some()
+        };
+        let collector = blocked_collector(context, aggregator).filter(|_| detour.is_some() || is_bypassed());
+        let peers: NameSet =
+            detour.into_iter().flat_map(|detour| detour.peers.values()).chain(collector).cloned().collect();
+        if peers.is_empty() {
+            return None;
+        }
+        let (group, aggregator) = (context.name.clone(), aggregator.clone());
+        let finding = Finding::new(move |all| DataPathBlocked {
+            group: group.clone(),
+            aggregator: aggregator.clone(),
+            peers: all.objects,
+        });
+        Some(finding.with_objects(peers).without_delay())
+    };
+    context.up().map(|(name, _)| name).filter(|name| !context.drains.is_drained(name)).filter_map(finding).collect()
+}
