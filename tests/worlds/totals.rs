@@ -20,6 +20,7 @@ const RANDOM_TESTS: &[fn()] = &[
     dry_run::plan::producers_of_a_failed_aggregator_move_as_predicted,
     dry_run::takeover::takeover_of_two_levels_is_predicted,
     dry_run::takeover::takeover_with_any_settings_is_predicted,
+    failover::blocked_paths::rows_resume_during_random_cuts_of_the_data_network,
     failover::hangs::random_worlds_with_unresponsive_hosts_converge_with_bounded_loss,
     failover::intervals::exactly_once::drains_failures_and_returns_cost_what_the_manual_promises,
     failover::intervals::random::two_faults_cost_no_more_than_the_manual_promises,

@@ -56,7 +56,7 @@ impl World {
     }
 
     /// Returns the samples since `since_us` that do not have exactly one row.
-    fn inexact_samples(&self, since_us: u64) -> Vec<String> {
+    pub(crate) fn inexact_samples(&self, since_us: u64) -> Vec<String> {
         [self.samples_missing(since_us), self.samples_doubled(since_us)].concat()
     }
 

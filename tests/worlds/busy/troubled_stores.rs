@@ -200,3 +200,18 @@ fn outdated_spare_gives_its_producers_back_at_once_after_a_restart_of_the_good_s
     world.run_for(30 * SECOND_US);
     assert_eq!(world.sets_on(&name("top-2")).len(), 0);
 }
+
+#[test]
+fn slow_store_rests_beside_a_prompt_one_until_it_has_recovered() {
+    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    let store = name("top-1");
+    world.slow.insert(store.clone(), 8 * SECOND_US);
+    world.run_for(120 * SECOND_US);
+    // An idle store responds promptly, however slow its disk is.
+    world.slow.remove(&store);
+    world.run_for(400 * SECOND_US);
+    assert_eq!(world.sets_on(&store).len(), 0);
+    assert_eq!(world.inexact_samples(world.now_us() - 400 * SECOND_US), [""; 0]);
+    world.run_for(240 * SECOND_US);
+    assert_eq!((world.sets_on(&store).len(), world.verdict().0), (4, Verdict::Ok));
+}

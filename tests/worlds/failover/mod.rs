@@ -1,5 +1,6 @@
 //! Aggregators and samplers fail and return. The samples that are lost stay within the documented bounds.
 
+pub(crate) mod blocked_paths;
 mod downstream_evidence;
 pub(crate) mod hangs;
 pub(crate) mod intervals;

@@ -99,5 +99,6 @@ impl World {
             pairs.extend(peers.map(|(_, host)| (self.hosts[&cut.daemon].clone(), host.clone())));
         }
         self.network.set_data_cuts(&pairs);
+        self.history.data_cuts.insert(self.network.now_us, pairs);
     }
 }

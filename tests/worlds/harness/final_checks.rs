@@ -98,6 +98,7 @@ impl World {
     /// Judges the cost of the whole run, and returns it with all failures so far.
     pub(crate) fn judge(&mut self) -> Judgement {
         self.check_promised_cost();
+        self.check_data_paths();
         self.check_gaps_and_duplicates();
         Judgement { loss_limits: self.count_loss_limits(), ..self.judgement(Measure::Lost) }
     }
@@ -120,6 +121,9 @@ impl World {
 
     /// Runs until the world converges, for at most `rest_us`. Records the deviations that remain.
     pub(crate) fn converge(&mut self, rest_us: u64) {
+        while self.is_recovering_from_cut() {
+            self.run_for(5 * SECOND_US);
+        }
         let begin_us = self.now_us();
         loop {
             self.run_for(5 * SECOND_US);

@@ -54,6 +54,8 @@ pub(crate) struct History {
     sources: BTreeMap<(String, String), String>,
     /// The periods in which a daemon or maestro had a fault.
     pub(crate) fault_periods: Vec<FaultPeriod>,
+    /// The pairs of hosts without a data path, from each time on.
+    pub(crate) data_cuts: BTreeMap<u64, BTreeSet<(String, String)>>,
     /// The longest delay of each slow daemon's replies.
     pub(crate) reply_delays_us: BTreeMap<Name, u64>,
     /// How often the instances have published something to each other.
@@ -133,6 +135,7 @@ impl Default for History {
             let _is_there_already = log.with_ansi(false).with_writer(std::io::stderr).try_init();
         }
         History {
+            data_cuts: BTreeMap::new(),
             trace,
             commands: Vec::new(),
             events: Vec::new(),

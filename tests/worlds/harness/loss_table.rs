@@ -16,6 +16,7 @@ pub(crate) enum Event {
     Move { on_last_level: bool },
     Crash,
     Hang { on_last_level: bool },
+    DataCut,
     SamplerRestart,
 }
 
@@ -40,6 +41,7 @@ impl Event {
             Event::Crash => "Crash",
             Event::Hang { on_last_level: false } => "Hang, power loss or network loss, below the last level",
             Event::Hang { on_last_level: true } => "Hang, power loss or network loss, on the last level",
+            Event::DataCut => "An aggregator loses only its data network",
             Event::SamplerRestart => "A sampler is restarted at once",
         }
     }

@@ -7,6 +7,7 @@ pub(crate) mod bystanders;
 pub(crate) mod clusters;
 pub(crate) mod costs;
 pub(crate) mod cuts;
+pub(crate) mod data_paths;
 pub(crate) mod digest;
 pub(crate) mod drift_check;
 pub(crate) mod episodes;

@@ -152,6 +152,8 @@ impl World {
         let daemon = fault.daemon.as_ref()?;
         let is_slow = |repair| faults.slowness_us(repair) > 0;
         match event {
+            // `check_data_paths` judges these.
+            Event::DataCut => None,
             Event::Move { .. } if is_slow(Repair::Move) => {
                 let reconnects =
                     faults.stops().any(|(at_us, source)| *source != route.sampler && cause.during_us.contains(&at_us));

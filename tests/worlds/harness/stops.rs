@@ -131,6 +131,7 @@ impl World {
         is_disconnected
             || only_stands_by
             || is_empty_aggregator
+            || (!self.cuts.is_empty() && !self.network.has_data_path(self.host(aggregator), self.host(source)))
             || self.network.is_connect_blocked(self.host(aggregator), name, self.host(source))
             || self.stuck_on(aggregator).contains(name)
     }

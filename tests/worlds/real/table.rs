@@ -4,6 +4,7 @@ use maestro::ldmsd::LdmsVersion;
 use serde::{Deserialize, Serialize};
 
 use crate::harness::clusters::Layout;
+use crate::harness::data_paths::resumption_us;
 use crate::harness::episodes::{Cause, RETURN_DELAY_US};
 use crate::harness::faults::FaultKind;
 use crate::harness::history::FaultCategory;
@@ -18,12 +19,13 @@ use crate::selection::Case;
 /// The names of the table's timelines begin with this.
 pub(crate) const FOLDER: &str = "table/";
 const COLUMNS_MS: [u64; 5] = [250, 1_000, 2_000, 5_000, 10_000];
-const ROWS: [Event; 6] = [
+const ROWS: [Event; 7] = [
     Event::Move { on_last_level: false },
     Event::Move { on_last_level: true },
     Event::Crash,
     Event::Hang { on_last_level: false },
     Event::Hang { on_last_level: true },
+    Event::DataCut,
     Event::SamplerRestart,
 ];
 
@@ -45,13 +47,32 @@ pub(crate) fn cases(version: LdmsVersion) -> Vec<Case> {
             cases.push(Case { name: format!("{FOLDER}{ms}ms/{fault:?}"), timeline });
         }
     }
+    for (ms, daemon) in COLUMNS_MS.into_iter().flat_map(|ms| [(ms, "agg-1"), (ms, "top-1")]) {
+        let timeline = data_cut(version, ms * MS_US, daemon, &mut dice);
+        cases.push(Case { name: format!("{FOLDER}{ms}ms/WithoutDataNetwork/{daemon}"), timeline });
+    }
     cases
+}
+
+/// Cuts one aggregator off for longer than its rows may be missing. A brief drain then ends the pause before its return.
+fn data_cut(version: LdmsVersion, interval_us: u64, daemon: &str, dice: &mut Dice) -> Timeline {
+    let at_us = 20 * SECOND_US + 4 * interval_us + dice.roll(0..interval_us);
+    let until_us = at_us + resumption_us(interval_us) + 3 * interval_us;
+    let faults = vec![
+        Incident::lasting(at_us, until_us, FaultKind::WithoutDataNetwork, vec![daemon.into()]),
+        Incident::lasting(until_us + SECOND_US, until_us + 4 * SECOND_US, FaultKind::Drained, vec![daemon.into()]),
+    ];
+    Timeline { faults, healed: Time { us: until_us + 30 * SECOND_US }, ..without_faults(version, interval_us) }
+}
+
+fn without_faults(version: LdmsVersion, interval_us: u64) -> Timeline {
+    let shape = Shape { nodes: 4, tops: 2, interval_us, reconnect_s: 20, ..SHAPE };
+    Timeline { variant: Variant::Peers, ..Timeline::new(0, version, Layout::Shape(shape)) }
 }
 
 /// Lets a fault begin and end on each level, so far apart that each of these events is an episode of its own.
 fn timeline(version: LdmsVersion, interval_us: u64, fault: FaultKind, dice: &mut Dice) -> Timeline {
-    let shape = Shape { nodes: 4, tops: 2, interval_us, reconnect_s: 20, ..SHAPE };
-    let mut timeline = Timeline::new(0, version, Layout::Shape(shape));
+    let mut timeline = without_faults(version, interval_us);
     let apart_us = 12 * SECOND_US + 3 * interval_us;
     let sampler_restart = (fault == FaultKind::Dead).then_some(("node-1", 10 * MS_US));
     let mut calm_us = 20 * SECOND_US + 4 * interval_us;
@@ -63,7 +84,7 @@ fn timeline(version: LdmsVersion, interval_us: u64, fault: FaultKind, dice: &mut
         let return_us = if is_silent { lasts_us } else { 0 } + RETURN_DELAY_US;
         calm_us = at_us + lasts_us + return_us + apart_us;
     }
-    Timeline { variant: Variant::Peers, healed: Time { us: calm_us }, ..timeline }
+    Timeline { healed: Time { us: calm_us }, ..timeline }
 }
 
 /// Returns the cost of each event that has overlapped no other.
@@ -71,6 +92,12 @@ pub(crate) fn measure(world: &World) -> Vec<Measurement> {
     let mut measurements = Vec::new();
     for route in &world.history.routes {
         for found in world.episode_costs(route) {
+            if let Some(cut) = found.episode[0].fault.filter(|fault| fault.category == FaultCategory::DataCut) {
+                let count =
+                    |samples: &[u64]| samples.iter().filter(|due_us| Some(**due_us) < cut.until_us).count() as u64;
+                let cost = Cost { lost: count(&found.lost_us), doubled: count(&found.doubled_us) };
+                measurements.push(Measurement { event: Event::DataCut, interval_us: route.step_us, cost });
+            }
             let [Cause { event: Some(event), fault: Some(fault), during_us, .. }] = &found.episode[..] else {
                 continue;
             };

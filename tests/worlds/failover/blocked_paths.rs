@@ -1,0 +1,229 @@
+//! An aggregator that responds to maestro but does not deliver is replaced, and gets its work back once it does.
+
+use maestro::report::catalog::collection::DataPathBlocked;
+use maestro::report::catalog::events::aggregator_drains::DrainComplete;
+use maestro::report::catalog::events::failover::{BlockedProducersMoved, StuckSetsReconnect};
+use maestro::report::status::Verdict;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
+
+use crate::harness::clusters::{Layout, read};
+use crate::harness::cuts::Direction;
+use crate::harness::data_paths::resumption_us;
+use crate::harness::faults::{Fault, FaultKind};
+use crate::harness::instances::faults::PeerFault;
+use crate::harness::scenarios::name;
+use crate::harness::seeds::{Dice, run_random_worlds};
+use crate::harness::shape::{SHAPE, Shape, names};
+use crate::harness::timeline::{Incident, Time, Timeline, judge_timeline};
+use crate::harness::variants::{Variant, use_variants};
+use crate::harness::world::{MS_US, SECOND_US, World};
+
+const DEFAULT_SEED_COUNT: usize = 16;
+const SITE: Shape = Shape { tops: 2, interval_us: 5 * SECOND_US, ..SHAPE };
+const UNPLUGGED: Fault = Fault::Daemon(FaultKind::WithoutDataNetwork);
+const CUT: Fault = Fault::DataCut(Direction::Both);
+
+fn draw(seed: u64) -> Timeline {
+    let mut dice = Dice::new(seed);
+    let interval_us = dice.pick(&[1, 2, 5, 10, 10, 20, 60]) * SECOND_US;
+    let shape = Shape { levels: dice.pick(&[1, 2, 2, 3]), interval_us, reconnect_s: dice.pick(&[1, 1, 20]), ..SITE };
+    let (nodes, aggregators) = (names("node", shape.nodes), shape.all_aggregators());
+    let (first, any) = (aggregators[0].clone(), dice.pick(&aggregators));
+    let (fault, on) = match seed % 8 {
+        0 | 1 => (UNPLUGGED, vec![any]),
+        2 => (Fault::DataCut(dice.pick(&[Direction::Inbound, Direction::Outbound])), vec![any]),
+        3 => (CUT, [&[first], &nodes[..dice.pick(&[1, 6])]].concat()),
+        4 => (CUT, aggregators.clone()),
+        5 => (CUT, vec![first, aggregators.get(shape.aggregators).unwrap_or(&nodes[0]).clone()]),
+        6 => (UNPLUGGED, nodes[..dice.pick(&[1, 3])].to_vec()),
+        _ => (UNPLUGGED, [nodes, aggregators].concat()),
+    };
+    let at_us = 80 * SECOND_US + 4 * interval_us + dice.roll(0..10 * SECOND_US + interval_us);
+    let until_us = at_us + 2 * resumption_us(interval_us) + dice.roll(0..60 * SECOND_US);
+    let mut timeline = Timeline::new(seed, dice.pick(&LdmsVersion::ALL), Layout::Shape(shape));
+    timeline.faults.push(Incident::lasting(at_us, until_us, fault, on));
+    (timeline.standby, timeline.three_instances) = (dice.one_in(4), dice.one_in(4));
+    if timeline.three_instances {
+        let stop = Fault::Peer(PeerFault::Stop { instance: 1, resigns: dice.one_in(2) });
+        timeline.faults.push(Incident::lasting(at_us + dice.roll(0..40 * SECOND_US), until_us, stop, Vec::new()));
+    }
+    Timeline { healed: Time { us: until_us + SECOND_US }, ..timeline }
+}
+
+#[test]
+pub(crate) fn rows_resume_during_random_cuts_of_the_data_network() {
+    use_variants(&[Variant::Peers, Variant::Advertise, Variant::Sets]);
+    run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline);
+}
+
+fn settled(variant: Variant) -> World {
+    let mut world = World::in_variant(1, LdmsVersion::V45, variant, read(&SITE.yaml()));
+    SITE.settle(&mut world, 13 * SECOND_US);
+    world
+}
+
+/// Returns each aggregator that the status names as blocked, with what it cannot reach.
+fn warnings(world: &mut World) -> Vec<String> {
+    let conditions = world.conditions_beside_bystanders();
+    let blocked = conditions.iter().filter_map(|condition| condition.details.get::<DataPathBlocked>());
+    blocked.map(|each| format!("{} {}", each.aggregator, each.peers.folded())).collect()
+}
+
+#[test]
+fn blocked_aggregator_is_named_until_it_delivers_and_its_trials_lose_nothing() {
+    for variant in [Variant::Peers, Variant::Advertise] {
+        for (on, warning) in [
+            ("agg-1", "agg-1 node-[1-2],top-1"),
+            ("agg-1 node-1", "agg-1 node-1"),
+            ("agg-1 top-1 top-2", "agg-1 top-1"),
+            ("top-1", "top-1 agg-[1-2]"),
+        ] {
+            println!("{variant:?} {on}");
+            let (mut world, on) = (settled(variant), Vec::from_iter(on.split(' ').map(name)));
+            let (homes, begin_us) = (world.owners(), world.now_us());
+            world.inject(CUT, &on);
+            world.run_for(70 * SECOND_US);
+            let cured_us = world.now_us();
+            for _ in 0..40 {
+                assert_eq!((warnings(&mut world), world.verdict().0), (vec![warning.to_owned()], Verdict::Warning));
+                world.run_for(10 * SECOND_US);
+            }
+            let events = || world.history.events.iter();
+            let later: Vec<_> = events().filter(|(at_us, event)| *at_us > cured_us && event.is_warning).collect();
+            assert!(later.is_empty(), "{later:?}");
+            let counted: u64 = events().filter_map(|(_, event)| event.gap.as_ref()).map(|gap| gap.samples).sum();
+            let (lost, sets) = world.count_missing(begin_us - SITE.interval_us);
+            assert!(counted.abs_diff(lost) <= 2 * sets, "{counted} of {lost} lost samples are counted");
+
+            world.revert(CUT, &on);
+            world.run_for(400 * SECOND_US);
+            assert_eq!((world.owners(), world.verdict().0), (homes, Verdict::Ok));
+            assert_eq!(world.inexact_samples(cured_us), [""; 0]);
+            world.assert_converges();
+        }
+    }
+}
+
+#[test]
+fn undrain_returns_the_work_at_once_after_the_repair() {
+    let (mut world, on) = (settled(Variant::Peers), ["agg-1", "node-1", "node-2"].map(name));
+    world.inject(CUT, &on);
+    world.run_for(60 * SECOND_US);
+    assert_eq!(warnings(&mut world), ["agg-1 node-[1-2]"]);
+    world.drain(&on[0]);
+    world.revert(CUT, &on);
+    world.run_for(40 * SECOND_US);
+    world.undrain(&on[0]);
+    world.run_for(20 * SECOND_US);
+    assert_eq!((world.sets_on(&on[0]).len(), world.verdict().0), (2, Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn undrain_just_after_a_cut_trusts_no_idle_downstream_connection() {
+    let (mut world, on) = (settled(Variant::Peers), ["agg-1", "top-1", "top-2"].map(name));
+    world.drain(&on[0]);
+    world.run_for(30 * SECOND_US);
+    let begin_us = world.now_us();
+    world.inject(CUT, &on);
+    world.undrain(&on[0]);
+    world.run_for(120 * SECOND_US);
+    assert_eq!(world.inexact_samples(begin_us), [""; 0]);
+    assert_eq!(world.end(), [""; 0]);
+}
+
+#[test]
+fn outage_of_the_whole_data_network_moves_nothing() {
+    for variant in [Variant::Peers, Variant::Advertise] {
+        let (mut world, all) = (settled(variant), SITE.all_aggregators());
+        let homes = world.owners();
+        for step in [World::inject, World::revert] {
+            step(&mut world, UNPLUGGED, &all);
+            for _ in 0..100 {
+                world.run_for(SECOND_US);
+                assert_eq!(world.owners(), homes, "{variant:?} at {}", world.seconds());
+            }
+        }
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn node_that_no_member_reaches_tries_each_once_and_blames_none() {
+    let mut world = settled(Variant::Peers);
+    let begin_us = world.now_us();
+    world.inject(UNPLUGGED, &[name("node-1")]);
+    world.run_for(900 * SECOND_US);
+    assert_eq!((world.history.count::<BlockedProducersMoved>(), world.count_missing(begin_us).1), (2, 1));
+    world.revert(UNPLUGGED, &[name("node-1")]);
+    world.run_for(150 * SECOND_US);
+    assert_eq!(world.history.raised::<DataPathBlocked>().len(), 0);
+    world.assert_converges();
+}
+
+#[test]
+fn drain_completes_beside_a_node_that_no_member_reaches() {
+    let mut world = settled(Variant::Peers);
+    world.inject(UNPLUGGED, &[name("node-1")]);
+    world.run_for(120 * SECOND_US);
+    for (earlier, member) in names("agg", SITE.aggregators).iter().enumerate() {
+        world.drain(member);
+        world.run_for(200 * SECOND_US);
+        assert_eq!(world.history.count::<DrainComplete>(), earlier + 1, "{member}");
+        world.undrain(member);
+        world.run_for(60 * SECOND_US);
+    }
+    assert_eq!(world.history.count::<BlockedProducersMoved>(), 2);
+    world.assert_converges();
+}
+
+#[test]
+fn crash_of_the_substitute_in_a_trial_fails_over_to_a_working_path() {
+    let (mut world, on) = (settled(Variant::Peers), ["agg-1", "node-1", "node-2"].map(name));
+    world.inject(CUT, &on);
+    world.run_for(350 * SECOND_US);
+    let crashed_us = world.now_us();
+    world.kill(&name("agg-2"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.count_missing(crashed_us + SITE.interval_us).0, 0);
+    assert_eq!(warnings(&mut world), ["agg-1 node-[1-2]"]);
+    world.assert_converges();
+}
+
+#[test]
+fn paused_aggregator_is_neither_reconnected_nor_replaced() {
+    let (mut world, on) = (settled(Variant::Peers), ["agg-1", "node-1"].map(name));
+    world.pause_daemons(Some(&on[0]));
+    world.inject(CUT, &on);
+    world.run_for(100 * SECOND_US);
+    assert_eq!((world.history.count::<StuckSetsReconnect>(), world.history.count::<BlockedProducersMoved>()), (0, 0));
+    world.skip_convergence_check();
+}
+
+#[test]
+fn node_that_restarts_during_its_move_is_stored_again() {
+    let shape = Shape { tops: 1, aggregators: 2, ..SITE };
+    for (delay_ms, down_s) in [(0, 0), (0, 40), (200, 0)] {
+        let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));
+        world.set_conditions(&name("top-1"), Conditions { looks_leftovers_up_early: true, ..Conditions::default() });
+        shape.settle(&mut world, 4 * SECOND_US);
+        world.drain(&name("agg-1"));
+        let is_offered_twice = (0..500).any(|_| {
+            world.run_for(20 * MS_US);
+            world.sets_on(&name("agg-2")).len() == 6
+        });
+        assert!(is_offered_twice);
+        world.run_for(delay_ms * MS_US);
+        // With the previous owner a moment late, the new one deletes the contested set first.
+        world.hang(&name("agg-1"));
+        world.kill(&name("node-1"));
+        world.run_for(20 * MS_US);
+        world.resume(&name("agg-1"));
+        world.run_for(down_s * SECOND_US);
+        world.restart(&name("node-1"));
+        world.run_for(60 * SECOND_US);
+        let newest_us = world.history.rows["node-1/meminfo"]["meminfo"].last().copied();
+        assert!(newest_us > Some(world.now_us() - 2 * shape.interval_us), "{delay_ms} ms, {down_s} s");
+        world.skip_convergence_check();
+    }
+}
