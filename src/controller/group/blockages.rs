@@ -23,6 +23,9 @@ const PROMPT_CONNECTION: Duration = Duration::from_secs(5);
 /// A substitute with a working path reaches a running daemon within this time.
 const SEARCH_TIME: Duration = Duration::from_secs(10);
 
+/// The longest pause between two attempts of TCP to connect.
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(64);
+
 /// After this time without a move, the members that have failed are tried again for a daemon that is up.
 const FAILURE_MEMORY: Duration = Duration::from_hours(1);
 /// A shorter blockage is an ordinary restart or failover, whose loss is counted there.
@@ -160,10 +163,14 @@ impl Blockage {
             path.view.and_then(|view| if view.is_dead() { Some(view.flow.since) } else { view.connection_since });
         let peer_up_since = context.views.up(path.peer).and_then(|view| view.since).unwrap_or_default();
         let since = path.view.filter(|view| view.is_dead()).and_then(|view| view.flow.pending_since).unwrap_or(now);
+        // TCP doubles the pause between its attempts, so the next one can be as far away as the outage was long.
+        let connecting = path.view.filter(|view| !view.is_connected);
+        let outage = connecting
+            .map_or(Duration::ZERO, |view| peer_up_since - view.connection_since.unwrap_or(view.readiness_since));
         Blockage {
             since,
             owner: owner.clone(),
-            turn_since: since,
+            turn_since: since.max(peer_up_since + outage.min(MAX_RETRY_PAUSE)),
             peer: path.peer.clone(),
             blocked_since: None,
             last_blocked_at: now,

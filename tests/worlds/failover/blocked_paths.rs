@@ -162,6 +162,22 @@ fn node_that_no_member_reaches_tries_each_once_and_blames_none() {
 }
 
 #[test]
+fn rebooted_node_stays_with_an_aggregator_whose_attempt_to_connect_is_pending() {
+    let (mut world, node) = (settled(Variant::Peers), [name("node-1")]);
+    for off_s in (30..150).step_by(10) {
+        world.inject(FaultKind::Dead.into(), &node);
+        world.run_for(100 * MS_US);
+        world.inject(FaultKind::WithoutPower.into(), &node);
+        world.revert(FaultKind::Dead.into(), &node);
+        world.run_for(off_s * SECOND_US);
+        world.revert(FaultKind::WithoutPower.into(), &node);
+        world.run_for(150 * SECOND_US);
+        assert_eq!(world.history.count::<BlockedProducersMoved>(), 0, "off for {off_s} s");
+    }
+    world.assert_converges();
+}
+
+#[test]
 fn drain_completes_beside_a_node_that_no_member_reaches() {
     let mut world = settled(Variant::Peers);
     world.inject(UNPLUGGED, &[name("node-1")]);
