@@ -67,8 +67,8 @@ impl Fallback {
         }
     }
 
-    /// Saves the file with which an unmanaged daemon runs. Its predecessor stays, because a fatal policy passes for good
-    /// while no sample arrives.
+    /// Saves the file with which an unmanaged daemon runs. The previous file is kept, because a fatal storage policy
+    /// crashes the daemon only when a sample arrives.
     pub(super) fn save(&self, paths: &DaemonPaths, full: &str) -> io::Result<()> {
         if self.is_last_good_file() {
             if read(&paths.good_conf).is_some_and(|previous| previous != full) {

@@ -28,7 +28,7 @@ use crate::util::Name;
 const STABLE_UPTIME: Duration = Duration::from_secs(10);
 /// How long a stable fallback waits for maestro. That outlasts the first backoff of maestro for a daemon that crashes.
 const CONFIGURATION_WAIT: Duration = Duration::from_secs(5);
-/// The same after the second try of the full file. A device or a mount can come minutes after the boot.
+/// How long a fallback waits after the second try of the full file. A device or mount can appear minutes after boot.
 const LONG_CONFIGURATION_WAIT: Duration = Duration::from_secs(300);
 /// How long a daemon has to exit after SIGTERM, and again after SIGKILL. A daemon that stores metric sets may have a
 /// lot of data to flush.

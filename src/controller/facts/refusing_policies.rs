@@ -8,7 +8,7 @@ use crate::util::{MonoTime, Name};
 /// How long an aggregator must have been without a storage policy before its producers are taken away.
 pub(in crate::controller) const REFUSAL_GRACE: Duration = Duration::from_secs(60);
 
-/// What a survey shows of a policy that accepts no metric set.
+/// The survey result for a storage policy that accepts no metric set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::controller) enum RefusedSets {
     /// The aggregator holds some of the sets, so rows are being lost.

@@ -61,13 +61,13 @@ struct Blockage {
     failed: BTreeMap<Name, Name>,
 }
 
-/// What is known about whether the unreachable neighbor runs.
+/// The presumed state of the unreachable neighbor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum PeerState {
-    /// It responds to maestro, or has been connected.
+    /// The neighbor responds to maestro, or has been connected.
     Seen,
     Unknown,
-    /// It has never been seen, and a substitute has not reached it either. Its producer goes home and stays there.
+    /// Neither the owner nor a substitute has ever reached the neighbor. The producer returns to its home aggregator.
     Off,
 }
 

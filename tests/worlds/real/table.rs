@@ -29,7 +29,7 @@ const ROWS: [Event; 7] = [
     Event::SamplerRestart,
 ];
 
-/// What one event has cost one metric set.
+/// The cost of one event for one metric set.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Measurement {
     event: Event,

@@ -34,12 +34,12 @@ const SURVEY_SPREAD: Duration = Duration::from_secs(1);
 const SURVEY_INTERVAL: Duration = Duration::from_secs(10);
 const SURVEY_PERIOD: Duration = Duration::from_secs(120);
 
-/// What shows that a member has a working data network.
+/// Evidence that a member has a working data network.
 struct Witness<'c> {
     candidate: &'c Candidate,
-    /// Since when it has been connected on both sides.
+    /// Since when the member has been connected on both sides.
     connected_at: MonoTime,
-    /// It has fetched a new sample after this time; `None` if it has nothing to fetch.
+    /// The member has fetched a new sample after this time; `None` if it has nothing to fetch.
     fetched_after: Option<MonoTime>,
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct State {
     pub(super) refused: Option<Verb>,
     /// The position at which the next batch with a change breaks.
     pub(crate) break_position: Option<u64>,
-    /// What the player has not read yet, with the time of the wall clock.
+    /// The relay's observations that the player has not read yet, each with its wall-clock time.
     pub(crate) seen: Vec<(u64, Seen)>,
 }
 
