@@ -120,7 +120,7 @@ impl ExemptionWatcher {
     }
 
     pub(super) fn has_entries(&self) -> bool {
-        self.stored != Exemptions::default()
+        !(self.stored.drained.is_empty() && self.stored.paused.is_empty())
     }
 
     /// Forwards the events of a source, with [`ConfigEvent::Exempted`] before the first configuration and after each
@@ -160,7 +160,7 @@ impl ExemptionWatcher {
                         self.configure(cluster);
                         // The previous names stay until the controller has replaced the configuration that has them.
                         let mut both = self.sent.clone().unwrap_or_default();
-                        let Exemptions { drained, paused } = self.current();
+                        let Exemptions { drained, paused, .. } = self.current();
                         both.drained.extend(drained);
                         both.paused.extend(paused);
                         self.send(both, events).await?;
@@ -187,8 +187,9 @@ impl ExemptionWatcher {
     /// Returns the drains and pauses that are in effect now, under the current names of their daemons.
     fn current(&self) -> Exemptions {
         let now_ms = now_ms();
-        let Exemptions { drained, paused } = &self.stored;
+        let Exemptions { drained, paused, trial_requests } = &self.stored;
         Exemptions {
+            trial_requests: trial_requests.clone(),
             drained: unexpired_entries(drained, &self.renames, now_ms),
             paused: unexpired_entries(paused, &self.renames, now_ms),
         }
@@ -212,7 +213,9 @@ impl ExemptionWatcher {
     fn record(&mut self, (kind, reading): StoreReading) {
         let entries = if kind == StateKind::Paused { &mut self.stored.paused } else { &mut self.stored.drained };
         match reading {
-            Ok(read) => {
+            Ok(mut read) => {
+                // A request causes no cleanup, which could delete it before the other instances have read it.
+                self.stored.trial_requests.extend(read.extract_if(.., |_, entry| entry.is_trial_request()));
                 *entries = read;
                 self.recorder.clear(unreadable_condition_id(kind));
             }
@@ -254,7 +257,7 @@ impl ExemptionWatcher {
 
     /// If names move between addresses, it is unknown whether a drain was meant for the name or for the machine.
     fn warn_of_renumbering(&self, previous: &Cluster, cluster: &Cluster) {
-        let Exemptions { drained, paused } = self.current();
+        let Exemptions { drained, paused, .. } = self.current();
         let renumbered = cluster.daemons_with_reassigned_address(previous, drained.keys().chain(paused.keys()));
         if !renumbered.is_empty() {
             self.recorder.emit(DrainAddressChanged { daemons: renumbered });
@@ -262,7 +265,7 @@ impl ExemptionWatcher {
     }
 
     fn forget_stored_renames(&mut self) {
-        let Exemptions { drained, paused } = &self.stored;
+        let Exemptions { drained, paused, .. } = &self.stored;
         self.renames
             .retain(|previous_name, _| drained.contains_key(previous_name) || paused.contains_key(previous_name));
     }

@@ -301,7 +301,7 @@ fn history_entry(kind: StateKind, changes: &ExemptionChanges) -> HistoryEntry {
     let now_ms = now_ms();
     let describe = |(entry, names): (&Option<Exemption>, NameSet)| {
         let names = truncated_hostlist(&names, Some(HISTORY_NAMES_WIDTH));
-        match entry {
+        match entry.as_ref().filter(|entry| !entry.is_trial_request()) {
             None if kind == StateKind::Paused => format!("resumed {names}"),
             None => format!("undrained {names}"),
             Some(entry) => {

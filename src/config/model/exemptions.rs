@@ -51,6 +51,16 @@ impl From<StoredExemption> for Exemption {
 }
 
 impl Exemption {
+    /// Returns the entry with which `undrain` asks for the trial of a blocked path. It is a drain that has always been
+    /// over, so earlier releases just delete it.
+    pub fn trial_request(now_ms: u64) -> Exemption {
+        Exemption { since_ms: Some(now_ms), until_ms: Some(0), ..Exemption::default() }
+    }
+
+    pub(crate) fn is_trial_request(&self) -> bool {
+        self.until_ms == Some(0)
+    }
+
     pub fn is_over(&self, now_ms: u64) -> bool {
         self.until_ms.is_some_and(|until_ms| until_ms <= now_ms)
     }
@@ -69,6 +79,8 @@ pub struct Exemptions {
     pub drained: ExemptionMap,
     /// Daemons to which maestro sends no commands.
     pub paused: ExemptionMap,
+    /// The latest [`Exemption::trial_request`] for each aggregator.
+    pub trial_requests: ExemptionMap,
 }
 
 impl Exemptions {

@@ -5,6 +5,7 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
+use super::blocked_paths::BlockedPaths;
 use super::departures::Departure;
 use crate::config::model::AdvertisedDaemons;
 use crate::controller::facts::view::Outage;
@@ -37,6 +38,9 @@ pub struct DaemonEntry {
     /// removal again, and delete the entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<Departure>,
+    /// Set for an aggregator that responds, but fails to deliver. Older releases ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocked: Option<BlockedPaths>,
 }
 
 impl Deref for DaemonEntry {
@@ -109,7 +113,7 @@ mod tests {
             for (_, value) in values.iter().filter(|(key, _)| key.starts_with("daemons/")) {
                 let record: DaemonRecord = serde_json::from_str(&value.to_string()).unwrap();
                 let mut entry: DaemonEntry = serde_json::from_str(&value.to_string()).unwrap();
-                assert_eq!(entry, DaemonEntry { record: record.clone(), down: None, failover_open: false, left: None });
+                assert_eq!(entry, DaemonEntry { record: record.clone(), ..DaemonEntry::default() });
 
                 entry.down = Some(Outage { since_ms: 7, is_older: true });
                 let written = serde_json::to_string(&entry).unwrap();

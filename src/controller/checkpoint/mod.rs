@@ -14,12 +14,14 @@
 //! one write when the daemon goes down, and one when it is up again. An aggregator's entry also says whether its
 //! failover is still *open*, so that exactly one instance completes and reports it.
 
+mod blocked_paths;
 mod departures;
 mod entries;
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(super) use self::blocked_paths::BlockedPaths;
 use self::departures::Departure;
 pub use self::entries::{CheckpointEntries, CheckpointWrite, DaemonEntry, HomeAssignment};
 use crate::config::model::{AdvertisedDaemons, Cluster, Daemon};
@@ -46,6 +48,7 @@ pub(super) struct Checkpoint {
     daemons: BTreeMap<Name, DaemonRecord>,
     outages: BTreeMap<Name, Outage>,
     open_failovers: BTreeSet<Name>,
+    blocked: BTreeMap<Name, BlockedPaths>,
     /// The aggregators in `daemons` that have left the configuration, and have not been configured since.
     departures: BTreeMap<Name, Departure>,
     groups: BTreeMap<Name, Parts>,
@@ -84,7 +87,7 @@ impl Checkpoint {
         for ((group, part), producers) in entries.producers {
             self.groups.entry(group).or_default().insert(part, producers);
         }
-        for (name, DaemonEntry { record, down, failover_open, left }) in entries.daemons {
+        for (name, DaemonEntry { record, down, failover_open, left, blocked }) in entries.daemons {
             if failover_open {
                 self.open_failovers.insert(name.clone());
             } else {
@@ -95,6 +98,7 @@ impl Checkpoint {
                 None => self.departures.remove(&name),
             };
             self.set_outage(&name, down);
+            self.set_blocked_paths(&name, blocked);
             // An entry that exists only for an outage says nothing about the daemon's objects.
             if record != DaemonRecord::default() {
                 self.daemons.insert(name, record);
@@ -151,6 +155,7 @@ impl Checkpoint {
             record,
             down: self.outages.get(daemon).copied(),
             failover_open: self.has_open_failover(daemon),
+            blocked: self.blocked_paths(daemon).cloned(),
             left: self.departures.get(daemon).cloned(),
         };
         self.pending_writes.push(CheckpointWrite::Daemon { daemon: daemon.clone(), record: Some(Box::new(entry)) });
@@ -202,6 +207,7 @@ impl Checkpoint {
         self.departures.remove(daemon);
         self.outages.remove(daemon);
         self.open_failovers.remove(daemon);
+        self.blocked.remove(daemon);
         if let Some(record) = self.daemons.get_mut(daemon) {
             *record = DaemonRecord { groups: std::mem::take(&mut record.groups), ..DaemonRecord::default() };
         }
@@ -230,6 +236,7 @@ impl Checkpoint {
         for (name, record) in records {
             self.outages.remove(&name);
             self.open_failovers.remove(&name);
+            self.blocked.remove(&name);
             let is_renamed = addresses.contains(&record.address);
             let was_aggregator = !record.groups.is_empty() || self.departures.contains_key(&name);
             if is_renamed || !was_aggregator || cluster.daemons.contains_key(&name) {

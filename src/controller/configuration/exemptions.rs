@@ -125,7 +125,11 @@ mod tests {
     #[test]
     fn end_of_a_drain_or_pause_resolves_the_code_of_its_start() {
         let entries = |daemons: [&str; 2]| daemons.map(|daemon| (name(daemon), Exemption::default())).into();
-        let exemptions = Exemptions { drained: entries(["s-1", "a-1"]), paused: entries(["a-2", EVERY_DAEMON]) };
+        let exemptions = Exemptions {
+            drained: entries(["s-1", "a-1"]),
+            paused: entries(["a-2", EVERY_DAEMON]),
+            ..Exemptions::default()
+        };
         let none = Exemptions::default();
         let mut state = collecting();
         for (previous, current, is_resolved) in [(&none, &exemptions, false), (&exemptions, &none, true)] {

@@ -207,6 +207,7 @@ fn next_flow(
     let pending_since = (pending_polls > 0).then(|| previous.pending_since.unwrap_or(now.mono));
     Flow {
         fetched_after,
+        polled_at: Some(now.mono),
         since,
         age,
         timing,

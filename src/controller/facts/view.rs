@@ -224,6 +224,8 @@ pub(in crate::controller) struct ProducerView {
 pub(in crate::controller) struct Flow {
     /// The aggregator has fetched a new sample after this time; `None` if no new sample has been seen.
     pub(in crate::controller) fetched_after: Option<MonoTime>,
+    /// When a probe or a survey last included the producer.
+    pub(in crate::controller) polled_at: Option<MonoTime>,
     /// When the newest sample was first seen.
     pub(in crate::controller) since: MonoTime,
     /// The age of the newest sample at the last poll; `None` without a sample.

@@ -8,7 +8,7 @@ mod moves;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
-use super::paths::{self, Outlet, Passage};
+use super::paths::{self, MAX_RETRY_PAUSE, Outlet, Passage};
 use super::state::GroupState;
 use crate::config::model::Producer;
 use crate::controller::facts::view::ProducerView;
@@ -22,9 +22,6 @@ const PROBATION: Duration = Duration::from_secs(15);
 const PROMPT_CONNECTION: Duration = Duration::from_secs(5);
 /// A substitute with a working path reaches a running daemon within this time.
 const SEARCH_TIME: Duration = Duration::from_secs(10);
-
-/// The longest pause between two attempts of TCP to connect.
-const MAX_RETRY_PAUSE: Duration = Duration::from_secs(64);
 
 /// After this time without a move, the members that have failed are tried again for a daemon that is up.
 const FAILURE_MEMORY: Duration = Duration::from_hours(1);
@@ -132,6 +129,23 @@ impl Blockages {
         }
         self.current.values().filter(|blockage| blockage.holds_producer()).count() < held
             || self.current.iter().any(|(producer, blockage)| blockage.next_move_at(context, producer).is_some())
+    }
+
+    /// Returns the producers whose fetch has hung on `owner`, and that have yet to be moved.
+    pub(super) fn stuck_on(&self, owner: &Name) -> impl Iterator<Item = &Name> {
+        let is_waiting = move |each: &Blockage| each.owner == *owner && each.holds_producer() && each.failed.is_empty();
+        self.current.iter().filter(move |(_, blockage)| is_waiting(blockage)).map(|(producer, _)| producer)
+    }
+
+    /// Takes up a blockage that an earlier maestro instance has seen. After the reconnection, its daemon looks as if it
+    /// were off.
+    pub(super) fn inherit(&mut self, context: PlanContext<'_>, producer: &Name, owner: &Name) {
+        let path = Path::of(context, &Outlets::new(), producer, owner);
+        if let Some(path) = path.filter(|path| path.passage == Passage::Blocked) {
+            let blockage =
+                Blockage { was_stuck: true, peer_state: PeerState::Seen, ..Blockage::new(owner, &path, context) };
+            self.current.insert(producer.clone(), blockage);
+        }
     }
 
     /// Returns whether balancing must leave a producer where it is. It would undo a move, or give an advertiser to the

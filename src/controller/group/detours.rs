@@ -13,15 +13,36 @@ const TRIAL_PAUSE: Duration = Duration::from_secs(300);
 
 /// The detour around each aggregator that has one.
 #[derive(Debug, Default)]
-pub(super) struct Detours(pub(super) BTreeMap<Name, Detour>);
+pub(super) struct Detours(BTreeMap<Name, Detour>);
 
 #[derive(Debug, Default)]
 pub(super) struct Detour {
     /// The producers that the aggregator has failed to deliver, each with the neighbor that it could not reach.
     pub(super) peers: BTreeMap<Name, Name>,
     pub(super) trial_at: MonoTime,
-    /// The downstream level was unable to connect at the last check.
-    pub(super) is_isolated: bool,
+    downstream: Downstream,
+}
+
+/// What the connection from the downstream level has shown since the aggregator last failed.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Downstream {
+    #[default]
+    Untested,
+    /// A trial has asked for a new connection at this time.
+    Renewed(MonoTime),
+    /// No attempt to connect succeeds.
+    Isolated,
+    /// The isolation has ended.
+    Restored,
+}
+
+impl Detour {
+    fn pause(&mut self, now: MonoTime) {
+        self.trial_at = now + TRIAL_PAUSE;
+        if self.downstream != Downstream::Isolated {
+            self.downstream = Downstream::Untested;
+        }
+    }
 }
 
 impl Detours {
@@ -29,7 +50,7 @@ impl Detours {
     pub(super) fn add(&mut self, aggregator: &Name, producer: &Name, peer: &Name, now: MonoTime) {
         let detour = self.0.entry(aggregator.clone()).or_default();
         if detour.peers.insert(producer.clone(), peer.clone()).is_none() {
-            detour.trial_at = now + TRIAL_PAUSE;
+            detour.pause(now);
         }
     }
 
@@ -45,8 +66,62 @@ impl Detours {
         let Some(peer) = source.or(blocked_collector(context, aggregator)).or(known).cloned() else { return false };
         let detour = self.0.entry(aggregator.clone()).or_default();
         detour.peers.insert(producer.clone(), peer);
-        detour.trial_at = context.now.mono + TRIAL_PAUSE;
+        detour.pause(context.now.mono);
         true
+    }
+
+    /// Keeps the entries for which `keep(aggregator, producer, time of the next trial)` holds.
+    pub(super) fn retain(&mut self, keep: impl Fn(&Name, &Name, MonoTime) -> bool) {
+        self.0.retain(|aggregator, detour| {
+            detour.peers.retain(|producer, _| keep(aggregator, producer, detour.trial_at));
+            !detour.peers.is_empty()
+        });
+    }
+
+    /// Ends the pause of each aggregator to which the downstream level can connect again. Returns whether there is one.
+    pub(super) fn follow_isolation(&mut self, context: PlanContext<'_>) -> bool {
+        let mut is_due = false;
+        for (aggregator, detour) in &mut self.0 {
+            if paths::is_isolated(context, aggregator) {
+                detour.downstream = Downstream::Isolated;
+            } else if detour.downstream == Downstream::Isolated
+                && paths::outlet(context, aggregator).is_some_and(|outlet| outlet.view.is_connected)
+            {
+                (detour.trial_at, detour.downstream, is_due) = (MonoTime::ORIGIN, Downstream::Restored, true);
+            }
+        }
+        is_due
+    }
+
+    /// Returns the aggregators on trial to which the downstream level must connect anew, now that they have their sets.
+    ///
+    /// A path with a wrong MTU passes the small notices of new sets, and no fetch is possible while the substitute's
+    /// copies hold their names. A new connection gets the whole directory, which is large.
+    pub(super) fn renew_outlets(&mut self, context: PlanContext<'_>) -> Vec<Name> {
+        let mut to_renew = Vec::new();
+        for (aggregator, detour) in self.0.iter_mut().filter(|(_, detour)| context.now.mono >= detour.trial_at) {
+            let ready_at = paths::delivering(context, aggregator).map(|(_, view)| view.readiness_since).max();
+            let is_due = match detour.downstream {
+                Downstream::Untested => ready_at.is_some(),
+                Downstream::Renewed(time) => ready_at > Some(time),
+                Downstream::Isolated | Downstream::Restored => false,
+            };
+            let was_blocked = detour.peers.iter().any(|(producer, peer)| context.daemon_of(producer) != Some(peer));
+            if is_due && was_blocked && !paths::delivers_alone(context, aggregator) {
+                detour.downstream = Downstream::Renewed(context.now.mono);
+                to_renew.push(aggregator.clone());
+            }
+        }
+        to_renew
+    }
+
+    /// Returns when the current trial of an aggregator has asked for a new downstream connection.
+    pub(super) fn renewed_at(&self, aggregator: &Name) -> Option<MonoTime> {
+        if let Downstream::Renewed(time) = self.of(aggregator)?.downstream { Some(time) } else { None }
+    }
+
+    pub(super) fn of(&self, aggregator: &Name) -> Option<&Detour> {
+        self.0.get(aggregator)
     }
 
     /// Ends the pause of an aggregator that may have been repaired.

@@ -31,7 +31,7 @@ pub(super) fn track(state: &mut GroupState, context: PlanContext<'_>) {
 /// Requests the reconnections once no set is offered twice any more.
 pub(super) fn release(state: &mut GroupState, outcome: &mut PlanOutcome) {
     if state.handovers().values().all(Handover::is_stopping) {
-        outcome.to_renew = std::mem::take(&mut state.to_renew);
+        outcome.to_renew.append(&mut state.to_renew);
     }
 }
 

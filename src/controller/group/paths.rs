@@ -11,6 +11,8 @@ use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::status::SetState;
 use crate::util::{MonoTime, Name};
 
+/// The longest pause between two attempts of TCP to connect.
+pub(super) const MAX_RETRY_PAUSE: Duration = Duration::from_secs(64);
 /// A collector that has been connecting for this long is not merely starting.
 const ISOLATION_TIME: Duration = Duration::from_secs(10);
 
@@ -85,7 +87,7 @@ pub(super) fn may_have_samples(context: PlanContext<'_>, producer: &Name) -> boo
     if producer.kind == ProducerKind::Passive || context.disconnections.contains_key(daemon) {
         false
     } else if context.site.cluster.is_managed(daemon) {
-        is_responsive(context, daemon) && has_sets(context, daemon)
+        is_responsive(context, daemon) && (samples(context, daemon) || delivers_alone(context, daemon))
     } else {
         // A sampler is usually drained because it is off.
         !context.drains.is_drained(daemon) && !context.drains.is_paused(daemon)
@@ -116,6 +118,19 @@ pub(super) fn is_responsive(context: PlanContext<'_>, daemon: &Name) -> bool {
 }
 
 fn has_sets(context: PlanContext<'_>, daemon: &Name) -> bool {
+    samples(context, daemon) || delivering(context, daemon).next().is_some()
+}
+
+fn samples(context: PlanContext<'_>, daemon: &Name) -> bool {
     context.views.report(daemon).is_some_and(|report| !report.profile.sets.is_empty())
-        || delivering(context, daemon).next().is_some()
+}
+
+/// Returns whether an aggregator gets samples that no other member of its group gets. In a trial, it may have none.
+pub(super) fn delivers_alone(context: PlanContext<'_>, aggregator: &Name) -> bool {
+    let members = context.site.group_of(aggregator).map_or(&[][..], |group| &group.aggregators);
+    delivering(context, aggregator).any(|(producer, _)| {
+        let others = members.iter().filter(|member| *member != aggregator);
+        let mut views = others.filter_map(|member| context.views.running(member, producer));
+        !views.any(|view| view.state() == CollectionState::Fresh)
+    })
 }

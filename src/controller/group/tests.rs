@@ -81,7 +81,7 @@ fn plan_with(state: &mut ClusterState, group: &str, time: MonoTime, replaced: &[
 /// Replaces the drains and pauses by command.
 fn exempt(state: &mut ClusterState, drained: &[&str], paused: &[&str]) {
     let map = |daemons: &[&str]| daemons.iter().map(|daemon| (name(daemon), Exemption::default())).collect();
-    state.drains.set_commanded(Exemptions { drained: map(drained), paused: map(paused) });
+    state.drains.set_commanded(Exemptions { drained: map(drained), paused: map(paused), ..Exemptions::default() });
 }
 
 /// Returns the details of the first event of type `T`.

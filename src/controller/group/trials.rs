@@ -6,44 +6,38 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::blockages::Blockages;
-use super::paths::{self, blocked_collector};
+use super::paths::{self, MAX_RETRY_PAUSE, blocked_collector};
 use super::state::{GroupState, HandoverKey};
 use super::substitutes::Substitutes;
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::placement::Candidate;
 use crate::report::catalog::collection::DataPathBlocked;
-use crate::util::{MonoTime, Name, NameSet};
+use crate::util::{Name, NameSet};
 
-/// After the outage of a host, TCP can take this long to connect to it again.
-const RECONNECTION_TIME: Duration = Duration::from_secs(70);
+/// After the outage of a host, a new connection to it can take this long to be made and seen.
+const RECONNECTION_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(6));
 
 /// Forgets the producers that have returned, or never will. Returns whether a trial has become due early.
 pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
     let mut detours = std::mem::take(&mut state.detours);
     let moving: BTreeSet<&Name> = state.handovers().keys().map(|key| &key.producer).collect();
-    let mut is_due = false;
-    detours.0.retain(|aggregator, detour| {
-        let is_reconnected = paths::outlet(context, aggregator).is_some_and(|outlet| outlet.view.is_connected);
-        if detour.is_isolated && is_reconnected {
-            (detour.trial_at, detour.is_isolated, is_due) = (MonoTime::ORIGIN, false, true);
-        }
-        detour.is_isolated |= paths::is_isolated(context, aggregator);
-        detour.peers.retain(|producer, _| match state.owners().get(producer) {
+    detours.retain(|aggregator, producer, trial_at| {
+        let may_return = match state.owners().get(producer) {
             Some(owner) if owner == aggregator => moving.contains(producer),
-            Some(_) => state.homes.get(producer) == Some(aggregator) || context.now.mono < detour.trial_at,
+            Some(_) => state.homes.get(producer) == Some(aggregator) || context.now.mono < trial_at,
             None => false,
-        });
-        !detour.peers.is_empty() && context.group.aggregators.contains(aggregator)
+        };
+        may_return && context.group.aggregators.contains(aggregator)
     });
     state.detours = detours;
-    is_due
+    state.detours.follow_isolation(context)
 }
 
 /// Cancels each trial whose substitute is down, so that its failover chooses a path that is known to work.
 pub(super) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let is_interrupted = |key: &&HandoverKey| {
-        let detour = state.owners().get(&key.producer).and_then(|owner| state.detours.0.get(owner));
+        let detour = state.owners().get(&key.producer).and_then(|owner| state.detours.of(owner));
         !context.views.is_up(&key.from) && detour.is_some_and(|detour| detour.peers.contains_key(&key.producer))
     };
     let interrupted: Vec<HandoverKey> = state.handovers().keys().filter(is_interrupted).cloned().collect();
@@ -63,11 +57,11 @@ pub(super) fn divert(
     candidates: &[Candidate],
     outcome: &mut PlanOutcome,
 ) {
-    let detours = &state.detours.0;
-    let cut_off: BTreeSet<&Name> =
-        detours.keys().filter(|name| paths::delivering(context, name).next().is_none()).collect();
+    let detours = &state.detours;
+    let bypassed = context.group.aggregators.iter().filter(|name| detours.bypasses(name));
+    let cut_off: BTreeSet<&Name> = bypassed.filter(|name| paths::delivering(context, name).next().is_none()).collect();
     let detour_for = |aggregator: &Name, producer: &Name| {
-        detours.get(aggregator).filter(|detour| cut_off.contains(aggregator) || detour.peers.contains_key(producer))
+        detours.of(aggregator).filter(|detour| cut_off.contains(aggregator) || detour.peers.contains_key(producer))
     };
     let mut substitutes = None;
     new_owners.retain(|producer, to| {
@@ -102,7 +96,7 @@ pub(super) fn divert(
 /// Returns a finding for each member that others stand in for, because it cannot reach its neighbors.
 pub(super) fn findings(state: &GroupState, context: PlanContext<'_>) -> Vec<Finding> {
     let finding = |aggregator: &Name| {
-        let detour = state.detours.0.get(aggregator);
+        let detour = state.detours.of(aggregator);
         // This also finds an aggregator that an earlier maestro instance has bypassed.
         let is_bypassed = || {
             let returned_at = context.views.up(aggregator).and_then(|view| view.since);

@@ -3,6 +3,7 @@
 //! | Module | Job |
 //! |---|---|
 //! | [`connection_repair`] | Restarts dead connections between daemons |
+//! | [`spot_checks`] | Looks for such connections between the surveys of a large cluster |
 //! | [`advertisements`] | Finds the advertisers that an aggregator has rejected |
 //! | [`subscriptions`] | Finds the connections that were made before a stream or message service was enabled |
 //! | [`deletion_guard`] | Disconnects aggregators before a deletion of metric sets that would harm them |
@@ -14,4 +15,5 @@ pub(super) mod boost_guard;
 pub(super) mod connection_repair;
 pub(super) mod crash_loops;
 pub(super) mod deletion_guard;
+pub(super) mod spot_checks;
 pub(super) mod subscriptions;

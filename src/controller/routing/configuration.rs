@@ -262,6 +262,12 @@ impl Controller {
 
     pub(in crate::controller) fn on_exemptions(&mut self, exemptions: Exemptions, now: Now) {
         let previous = self.state.drains.clone();
+        for (aggregator, request) in &exemptions.trial_requests {
+            if previous.commanded().trial_requests.get(aggregator) != Some(request) {
+                self.state.planners.values_mut().for_each(|planner| planner.allow_trial(aggregator));
+                self.scheduler.plan_group_now(&self.state, aggregator, "was undrained", now.mono);
+            }
+        }
         self.state.drains.set_commanded(exemptions);
         for aggregator in self.state.drains.changed_since(&previous) {
             self.scheduler.plan_group_now(&self.state, &aggregator, "was drained or undrained", now.mono);

@@ -167,6 +167,7 @@ impl Controller {
             }
             let interruptions = planner.take_interruptions();
             self.state.planners.insert(group.clone(), planner);
+            self.record_blocked_paths(&group);
             self.emit(last_delivery::end_of_blockage(&self.state, &group, &interruptions, now));
             if needs_plan {
                 self.scheduler.plan_soon(&self.state, &group, "a path is blocked, or no longer is", now.mono);

@@ -13,7 +13,7 @@ use crate::controller::first_fetch::{boosting, served_ticks};
 use crate::controller::planning::plan_context;
 use crate::controller::repairs::connection_repair::Repair;
 use crate::controller::repairs::deletion_guard::Transition;
-use crate::controller::repairs::{advertisements, subscriptions};
+use crate::controller::repairs::{advertisements, spot_checks, subscriptions};
 use crate::controller::state::Connection;
 use crate::controller::{Action, Controller};
 use crate::util::{Name, Now};
@@ -44,6 +44,15 @@ impl Controller {
         }
     }
 
+    pub(super) fn record_blocked_paths(&mut self, group: &Name) {
+        let Some(planner) = self.state.planners.get(group).filter(|_| !self.state.shard.is_suspended) else { return };
+        for member in self.state.members(group) {
+            if let Some(paths) = planner.blocked_paths(member) {
+                self.checkpoint.record_blocked_paths(member, paths);
+            }
+        }
+    }
+
     /// Queries an aggregator for the newest samples of some producers. The response arrives at
     /// [`Self::on_sets_listed`].
     pub(super) fn probe_samples(&mut self, aggregator: &Name, producers: &[Name], urgency: Urgency) {
@@ -62,7 +71,12 @@ impl Controller {
     }
 
     pub(super) fn schedule_routine_probe(&mut self, aggregator: &Name) {
-        let producers = sample_flow::producers_to_probe(&self.state, aggregator);
+        let mut producers = sample_flow::producers_to_probe(&self.state, aggregator);
+        for producer in spot_checks::producers_to_probe(&self.state, aggregator) {
+            if !producers.contains(&producer) {
+                producers.push(producer);
+            }
+        }
         self.probe_samples(aggregator, &producers, Urgency::WithNextProbe);
     }
 

@@ -100,6 +100,7 @@ impl Controller {
             }
         }
         self.state.planners.insert(group.clone(), planner);
+        self.record_blocked_paths(group);
 
         // The downstream level must disconnect from a replaced aggregator before it accepts the new owner's sets.
         for aggregator in self.replaced.on_planned(&self.state, group) {

@@ -50,6 +50,8 @@ pub struct Conditions {
     pub ignores_producer_starts: bool,
     /// munged is down on the daemon's host: existing connections work, but no producer can make a new one.
     pub lacks_munged: bool,
+    /// The network drops the daemon's large responses, as with a wrong MTU. Connections and notices of new sets pass.
+    pub loses_large_responses: bool,
     /// On 4.5, each lookup for the leftover entry of a deleted set comes before the producer has the set's metadata. On
     /// real daemons, about a third do.
     pub looks_leftovers_up_early: bool,

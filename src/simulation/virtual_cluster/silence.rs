@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Packet, VirtualCluster};
+use crate::simulation::daemon::Listing;
 
 /// TCP's initial retransmission timeout, which doubles with each retry.
 const FIRST_RETRY_US: u64 = 200_000;
@@ -147,6 +148,12 @@ impl VirtualCluster {
         self.links.get(&id).is_some_and(|link| self.has_data_path(&link.collector, &link.source))
     }
 
+    fn can_carry(&self, id: u64, mail: &Packet) -> bool {
+        let is_large = matches!(mail, Packet::Listing { listing: Listing::Whole { sets, .. }, .. } if !sets.is_empty());
+        let source = self.links.get(&id).and_then(|link| self.conditions.get(&link.source));
+        self.is_open(id) && !(is_large && source.is_some_and(|source| source.loses_large_responses))
+    }
+
     /// Returns the message to deliver now, or `None` if it awaits retransmission or its recipient has dropped the
     /// connection.
     pub(super) fn transmit(&mut self, mail: Packet) -> Option<Packet> {
@@ -159,7 +166,7 @@ impl VirtualCluster {
             backlog.mail.push(mail);
             return None;
         }
-        if !self.is_open(id) {
+        if !self.can_carry(id, &mail) {
             let backlog = Backlog { since_us: self.now_us, wait_us: FIRST_RETRY_US, mail: vec![mail] };
             self.outages.backlogs.insert((id, end), backlog);
             self.post_at(self.now_us + FIRST_RETRY_US, Packet::Retry { link: id, end });
@@ -198,10 +205,9 @@ impl VirtualCluster {
 
     /// Retransmits the messages that one end of a connection has not acknowledged.
     pub(super) fn retry(&mut self, id: u64, end: End) {
-        let is_open = self.is_open(id);
         let now_us = self.now_us;
         let Some(mut backlog) = self.outages.backlogs.remove(&(id, end)) else { return };
-        if is_open {
+        if backlog.mail.iter().all(|mail| self.can_carry(id, mail)) {
             backlog.mail.into_iter().for_each(|mail| self.deliver(mail));
         } else if now_us >= backlog.since_us + RETRANSMISSION_LIMIT_US {
             self.time_out(id, end.other());

@@ -6,7 +6,7 @@ use maestro::report::catalog::events::failover::{BlockedProducersMoved, StuckSet
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
-use crate::harness::clusters::{Layout, read};
+use crate::harness::clusters::{Layout, edited, read};
 use crate::harness::cuts::Direction;
 use crate::harness::data_paths::resumption_us;
 use crate::harness::faults::{Fault, FaultKind};
@@ -106,17 +106,77 @@ fn blocked_aggregator_is_named_until_it_delivers_and_its_trials_lose_nothing() {
 
 #[test]
 fn undrain_returns_the_work_at_once_after_the_repair() {
-    let (mut world, on) = (settled(Variant::Peers), ["agg-1", "node-1", "node-2"].map(name));
-    world.inject(CUT, &on);
-    world.run_for(60 * SECOND_US);
+    for is_drained in [true, false] {
+        let (mut world, on) = (settled(Variant::Peers), ["agg-1", "node-1", "node-2"].map(name));
+        world.inject(CUT, &on);
+        world.run_for(60 * SECOND_US);
+        assert_eq!(warnings(&mut world), ["agg-1 node-[1-2]"]);
+        if is_drained {
+            world.drain(&on[0]);
+        }
+        world.revert(CUT, &on);
+        world.run_for(40 * SECOND_US);
+        if is_drained {
+            world.undrain(&on[0]);
+        } else {
+            world.request_trial(&on[0]);
+        }
+        world.run_for(20 * SECOND_US);
+        assert_eq!((world.sets_on(&on[0]).len(), world.verdict().0), (2, Verdict::Ok));
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn trials_of_a_path_that_drops_only_large_packets_lose_nothing() {
+    let (mut world, blocked) = (settled(Variant::Peers), name("agg-1"));
+    world.set_conditions(&blocked, Conditions { loses_large_responses: true, ..Conditions::default() });
+    world.run_for(90 * SECOND_US);
+    let cured_us = world.now_us();
+    world.run_for(400 * SECOND_US);
+    world.start_maestro();
+    world.run_for(100 * SECOND_US);
+    assert_eq!(world.inexact_samples(cured_us), [""; 0]);
+    assert_eq!(warnings(&mut world).len(), 1);
+    let later = world.history.events.iter().filter(|(at_us, event)| *at_us > cured_us && event.is_warning);
+    assert!(later.clone().count() <= 1, "only the new maestro warns: {:?}", Vec::from_iter(later));
+
+    world.set_conditions(&blocked, Conditions::default());
+    world.request_trial(&blocked);
+    world.run_for(30 * SECOND_US);
+    assert_eq!((world.sets_on(&blocked).len(), world.verdict().0), (2, Verdict::Ok));
+    assert_eq!(world.samples_missing(cured_us), [""; 0]);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn next_maestro_moves_a_cut_off_unmanaged_node_and_keeps_the_warning() {
+    for restart_s in [8, 22, 50] {
+        let mut world = settled(Variant::Peers);
+        world.configure(read(&SITE.yaml().replacen("maestro_comm: true", "maestro_comm: false", 1)));
+        world.run_for(10 * SECOND_US);
+        world.inject(CUT, &["agg-1", "node-1"].map(name));
+        world.run_for(restart_s * SECOND_US);
+        world.start_maestro();
+        world.run_for((60 - restart_s) * SECOND_US);
+        let cured_us = world.now_us();
+        assert_eq!(warnings(&mut world), ["agg-1 node-1"], "restart after {restart_s} s");
+        world.run_for(100 * SECOND_US);
+        assert_eq!(world.inexact_samples(cured_us), [""; 0]);
+        world.skip_convergence_check();
+    }
+}
+
+#[test]
+fn cut_from_the_samplers_is_noticed_between_the_rare_surveys_of_a_large_cluster() {
+    let shape = Shape { interval_us: 10 * SECOND_US, ..SITE };
+    let yaml = edited(&shape.yaml(), &[("meminfo: { interval", "meminfo: { config: { num_sets: 2500 }, interval")]);
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml));
+    shape.settle(&mut world, 0);
+    world.inject(CUT, &["agg-1", "node-1", "node-2"].map(name));
+    world.run_for(45 * SECOND_US);
     assert_eq!(warnings(&mut world), ["agg-1 node-[1-2]"]);
-    world.drain(&on[0]);
-    world.revert(CUT, &on);
-    world.run_for(40 * SECOND_US);
-    world.undrain(&on[0]);
-    world.run_for(20 * SECOND_US);
-    assert_eq!((world.sets_on(&on[0]).len(), world.verdict().0), (2, Verdict::Ok));
-    world.assert_converges();
+    world.skip_convergence_check();
 }
 
 #[test]

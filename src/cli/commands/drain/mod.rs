@@ -29,6 +29,8 @@ use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::config_store::StateKind;
 use crate::dry_run::Scenario;
 use crate::placement::PlacementInput;
+use crate::report::catalog::collection::DataPathBlocked;
+use crate::report::now_ms;
 use crate::report::status::Status;
 use crate::report::utc;
 use crate::util::{Name, NameSet, hostlist, serde_hostlist};
@@ -212,7 +214,7 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-/// Ends drains. Aggregators get their producers back, and samplers raise alerts again.
+/// Ends drains. Aggregators get their producers back, and samplers raise alerts again. A blocked path is tried at once.
 ///
 /// # Errors
 /// A name matches no daemon, the YAML file drains the daemon, or the change cannot be stored. With `--wait`, also if an
@@ -220,9 +222,10 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
 pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> anyhow::Result<ExitCode> {
     let target = ExemptionTarget::open(selection).await?;
     let names = target.daemons_or_departed(&arguments.daemons, StateKind::Drained).await?;
-    let changed = target
-        .store_change(StateKind::Drained, |_| Ok(names.iter().map(|name| (name.clone(), None)).collect()))
-        .await?;
+    let blocked = blocked_among(&target, &aggregators_of(&target.cluster, &names)).await;
+    let request = Exemption::trial_request(now_ms());
+    let change = |name: &Name| (name.clone(), blocked.contains(name).then(|| request.clone()));
+    let changed = target.store_change(StateKind::Drained, |_| Ok(names.iter().map(change).collect())).await?;
     confirm(&target, &changed, arguments.wait && !aggregators_of(&target.cluster, &names).is_empty()).await?;
     let result = DrainResult::of(&names, false, &changed.before);
     if arguments.json {
@@ -233,6 +236,9 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         }
         if !result.changed.is_empty() {
             outln!("undrained: {}", hostlist::fold(&result.changed));
+        }
+        if !blocked.is_empty() {
+            outln!("maestro is trying the blocked data path of {} again", blocked.folded());
         }
     }
     let configured: BTreeSet<&Name> = names.iter().filter(|name| target.cluster.is_drained(name)).collect();
@@ -269,6 +275,14 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the aggregators that maestro bypasses for a blocked path; none if maestro does not respond.
+async fn blocked_among(target: &ExemptionTarget, aggregators: &BTreeSet<Name>) -> NameSet {
+    let status: Option<Status> = if aggregators.is_empty() { None } else { target.maestro.query("/status").await.ok() };
+    let conditions = status.into_iter().flat_map(|status| status.assessment.conditions);
+    let blocked = conditions.filter(|condition| condition.code == DataPathBlocked::CODE);
+    blocked.filter_map(|condition| condition.aggregator).filter(|name| aggregators.contains(name)).collect()
 }
 
 /// Waits until maestro shows a change. If the command `keeps_waiting` afterwards, a missing leader is no error yet.

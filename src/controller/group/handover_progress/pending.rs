@@ -208,7 +208,8 @@ impl PendingHandover<'_> {
             && self.all_successors(|view| view.state() == CollectionState::Fresh && view.flow.age.is_some())
     }
 
-    /// Returns the downstream connections of the new owners that list no set yet. An idle connection can be dead unnoticed.
+    /// Returns the downstream connections of the new owners that list no set yet, or are about to be renewed. An idle
+    /// connection can be dead unnoticed.
     fn unproven_links(&self) -> Vec<Link<'_>> {
         let direct = |owner| links_from(self.context, owner).into_iter().filter(move |link| link.upstream == owner);
         if !direct(&self.key.from).any(|link| link.view.ready > 0) {
@@ -219,9 +220,10 @@ impl PendingHandover<'_> {
             self.context.views.running(owner, successor).is_some_and(|view| view.ready > 0)
         });
         let links = with_sets.flat_map(|(_, owner)| direct(owner));
-        links
-            .filter(|link| link.view.offered == 0 && !self.context.views.contact(link.aggregator).has_timed_out())
-            .collect()
+        let is_unproven = |link: &Link<'_>| {
+            link.view.offered == 0 || link.view.connection_since < self.state.detours.renewed_at(link.upstream)
+        };
+        links.filter(|link| is_unproven(link) && !self.context.views.contact(link.aggregator).has_timed_out()).collect()
     }
 
     pub(super) fn has_silent_successor(&self) -> bool {

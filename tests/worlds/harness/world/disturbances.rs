@@ -257,6 +257,12 @@ impl World {
         }
     }
 
+    /// Does what `undrain` does for a blocked aggregator that is not drained.
+    pub(crate) fn request_trial(&mut self, aggregator: &Name) {
+        self.exemptions.trial_requests.insert(aggregator.clone(), Exemption::trial_request(self.now_us() / 1_000));
+        self.broadcast_exemptions();
+    }
+
     /// Pauses `daemon`, or all daemons if it is `None`.
     pub(crate) fn pause_daemons(&mut self, daemon: Option<&Name>) {
         let paused = daemon.cloned().unwrap_or_else(|| EVERY_DAEMON.into());

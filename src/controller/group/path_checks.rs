@@ -1,0 +1,48 @@
+//! The planner's methods for blocked paths, which also change between plans and outlast a maestro instance.
+
+use super::plan::{Interruption, PlanContext};
+use super::{GroupPlanner, trials};
+use crate::controller::checkpoint::BlockedPaths;
+use crate::controller::facts::finding::Finding;
+use crate::util::Name;
+
+impl GroupPlanner {
+    /// Records which paths are blocked, which can change without a plan. Returns whether the group needs one.
+    pub(in crate::controller) fn check_paths(&mut self, context: PlanContext<'_>) -> bool {
+        let has_blockages = self.blockages.update(&mut self.state, context);
+        trials::update(&mut self.state, context) || has_blockages
+    }
+
+    pub(in crate::controller) fn take_interruptions(&mut self) -> Vec<Interruption> {
+        std::mem::take(&mut self.blockages.ended)
+    }
+
+    pub(in crate::controller) fn path_findings(&self, context: PlanContext<'_>) -> Vec<Finding> {
+        trials::findings(&self.state, context)
+    }
+
+    /// Lets the next plan try a bypassed aggregator.
+    pub(in crate::controller) fn allow_trial(&mut self, aggregator: &Name) {
+        self.state.detours.allow_trial(aggregator);
+    }
+
+    /// Returns what the checkpoint should say about a member; `None` before the first plan.
+    pub(in crate::controller) fn blocked_paths(&self, member: &Name) -> Option<BlockedPaths> {
+        let bypassed = self.state.detours.of(member).into_iter().flat_map(|detour| &detour.peers);
+        self.is_placed().then(|| BlockedPaths::new(self.blockages.stuck_on(member), bypassed))
+    }
+
+    /// Takes up the blocked paths of the checkpoint. They may have been repaired since, so each gets a trial.
+    pub(super) fn inherit_paths(&mut self, context: PlanContext<'_>) {
+        for member in &context.group.aggregators {
+            let Some(paths) = context.checkpoint.blocked_paths(member) else { continue };
+            for producer in paths.stuck.iter().filter(|producer| self.state.owners().get(*producer) == Some(member)) {
+                self.blockages.inherit(context, producer, member);
+            }
+            for (producer, peer) in &paths.bypassed {
+                self.state.detours.add(member, producer, peer, context.now.mono);
+            }
+            self.allow_trial(member);
+        }
+    }
+}
