@@ -125,7 +125,7 @@ impl StatusQuery {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.scope == full_scope(self.sections)
+        self.scope == Scope { at_start: self.scope.at_start, ..full_scope(self.sections) }
     }
 
     /// Returns whether the query reads nothing but `cfg_cntr`, the count of configuration commands.

@@ -19,6 +19,7 @@ use std::time::Duration;
 pub use self::exchange::Batch;
 use self::exchange::Exchange;
 use self::schedule::PollSchedule;
+use self::set_memory::MemoryReading;
 use self::silence::ReportedDelay;
 pub(crate) use self::silence::{LATE_REPLY_AGE, MAX_PATIENCE};
 use super::execution::Execution;
@@ -34,6 +35,7 @@ mod exchange;
 mod requests;
 mod responses;
 mod schedule;
+mod set_memory;
 mod silence;
 #[cfg(test)]
 mod tests;
@@ -66,6 +68,9 @@ pub struct Session {
     fingerprint: Fingerprint,
     /// The version is queried only once, because it cannot change while the daemon runs.
     is_version_known: bool,
+    /// The memory and the threads that the daemon was started with are also queried only once.
+    is_startup_known: bool,
+    set_memory: Option<Box<MemoryReading>>,
     schedule: PollSchedule,
     /// The parts of the daemon that may have changed, and must be queried again.
     stale: Scope,
@@ -109,6 +114,8 @@ impl Session {
             stage: Stage::FirstProbe,
             fingerprint: Fingerprint::default(),
             is_version_known: false,
+            is_startup_known: false,
+            set_memory: None,
             schedule: PollSchedule::new(now),
             stale: Scope::default(),
             waiting: Work::default(),
@@ -187,6 +194,7 @@ impl Session {
     }
 
     fn status_query(&self, scope: Scope) -> StatusQuery {
+        let scope = Scope { at_start: scope.at_start && !self.is_startup_known, ..scope };
         StatusQuery::new(scope, self.sections, self.connection.numbering, !self.is_version_known)
     }
 }

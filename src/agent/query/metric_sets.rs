@@ -22,14 +22,19 @@ pub(super) fn parse_sets<'r>(responses: impl Iterator<Item = &'r Response>) -> V
     responses.filter_map(parse_json::<Vec<CollectedSet>>).flatten().collect()
 }
 
-/// Returns the queries for all collected metric sets, and optionally for the statistics of their writes and fetches.
+/// Returns the queries for all collected metric sets, and optionally for their memory, writes and fetches.
 pub(in crate::agent) fn commands_for_all(
+    include_memory: bool,
     include_stores: bool,
     include_fetches: bool,
     senders: &[Name],
 ) -> Vec<Command> {
     // `daemon_status` comes first because its timeout is short, so a daemon that hangs is noticed sooner.
-    let mut commands = vec![Command::new(Verb::DaemonStatus), set_memory_command(), Command::new(Verb::PrdcrSetStatus)];
+    let mut commands = vec![Command::new(Verb::DaemonStatus)];
+    if include_memory {
+        commands.push(set_memory_command());
+    }
+    commands.push(Command::new(Verb::PrdcrSetStatus));
     if include_stores {
         commands.push(Command::new(Verb::StoreTimeStats));
     }
@@ -43,17 +48,17 @@ pub(in crate::agent) fn commands_for_all(
 
 /// Parses the responses to [`commands_for_all`]. Returns `None` if the daemon did not list its sets.
 pub(in crate::agent) fn parse_all(commands: &[Command], responses: &[Response]) -> Option<Collected> {
-    let [_daemon_status, memory, sets, ..] = responses else { return None };
+    let responses_to = |verb| commands.iter().zip(responses).filter(move |(command, _)| command.verb == verb);
+    let (_, sets) = responses_to(Verb::PrdcrSetStatus).next()?;
     if sets.is_too_large() {
         return Some(Collected { queried_sets: Some(Vec::new()), is_too_large: true, ..Collected::default() });
     }
-    let responses_to = |verb| commands.iter().zip(responses).filter(move |(command, _)| command.verb == verb);
     let senders = responses_to(Verb::StrgpPiStats)
         .filter_map(|(command, response)| Some((command.get(Attribute::Name)?.into(), response.json().ok()?)));
     Some(Collected {
         sets: parse_json(sets)?,
 
-        memory: parse_json(memory),
+        memory: responses_to(Verb::SetStats).find_map(|(_, response)| parse_json(response)),
         stored: responses_to(Verb::StoreTimeStats).find_map(|(_, response)| parse_json(response)),
         fetches: responses_to(Verb::UpdateTimeStats).find_map(|(_, response)| parse_json(response)),
         senders: senders.collect(),

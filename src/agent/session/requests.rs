@@ -70,7 +70,7 @@ impl Session {
         }
         if let Some(listing) = self.waiting.listing.take() {
             self.orders_before_listing = 0;
-            return Some(self.set_listing_request(&listing));
+            return Some(self.set_listing_request(&listing, now));
         }
         if now >= self.schedule.next_probe() {
             return Some(self.periodic_request(now));
@@ -156,9 +156,10 @@ impl Session {
         Request { commands: query.commands(), purpose: Purpose::Status(query) }
     }
 
-    fn set_listing_request(&self, listing: &SetListing) -> Request {
+    fn set_listing_request(&self, listing: &SetListing, now: MonoTime) -> Request {
         let is_store_query_safe = self.hazards.check([&Command::new(Verb::StoreTimeStats)]).is_ok();
         let commands = metric_sets::commands_for_all(
+            !self.set_memory.as_ref().is_some_and(|reading| reading.is_current(&self.fingerprint, now)),
             listing.include_stores && is_store_query_safe,
             listing.include_fetches,
             &listing.senders,

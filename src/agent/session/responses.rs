@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use super::exchange::{Exchange, Purpose};
+use super::set_memory::MemoryReading;
 use super::{ConnectionInfo, Session, Stage};
 use crate::agent::query::{StatusQuery, full_scope, metric_sets, probe};
 use crate::agent::{Collected, Observed, Report};
-use crate::ldmsd::Response;
 use crate::ldmsd::status::SetInfo;
+use crate::ldmsd::{Response, Verb};
 use crate::util::MonoTime;
 
 impl Session {
@@ -41,7 +42,14 @@ impl Session {
             Purpose::Probe { .. } if self.stage == Stage::FirstProbe => self.on_first_probe(&responses, duration, now),
             Purpose::Probe { sets } => self.on_probe(sets, &responses, duration, now),
             Purpose::SetListing => {
-                let collected = Collected { latency: duration, ..metric_sets::parse_all(&batch.commands, &responses)? };
+                let mut collected =
+                    Collected { latency: duration, ..metric_sets::parse_all(&batch.commands, &responses)? };
+                if batch.commands.iter().any(|command| command.verb == Verb::SetStats) {
+                    self.set_memory = Some(Box::new(MemoryReading::of(&collected, self.fingerprint.clone(), now)));
+                }
+                if let Some(reading) = &mut self.set_memory {
+                    reading.complete(&mut collected);
+                }
                 Some(Report::Sets { session: self.connection.session, collected })
             }
             Purpose::Status(query) => Some(self.on_status(&query, &responses, directory, duration, now)),
@@ -112,6 +120,7 @@ impl Session {
         let (mut observed, mut fingerprint) = query.parse(responses, directory);
         observed.asked_at = observed.newest.is_some().then(|| now - duration);
         self.is_version_known |= observed.version.is_some();
+        self.is_startup_known |= observed.at_start.as_ref().is_some_and(|found| found.memory_kb.is_some());
         if !query.is_full() {
             // Commands since the last full query may have changed parts that this query did not cover. Keeping the old
             // counter makes the next probe notice them.

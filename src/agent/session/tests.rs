@@ -33,6 +33,9 @@ struct Fixture {
     /// The number of producers that the daemon claims to be connected to.
     connections: u64,
     is_busy: bool,
+    /// The state of the only metric set that the daemon lists, if any.
+    set_state: Option<&'static str>,
+    memory_queries: usize,
 }
 
 impl Fixture {
@@ -54,6 +57,8 @@ impl Fixture {
             cfg_cntr: 0,
             connections: 0,
             is_busy: false,
+            set_state: None,
+            memory_queries: 0,
         }
     }
 
@@ -78,6 +83,15 @@ impl Fixture {
             Verb::DaemonStatus => r#"{"state":"ready"}"#.to_owned(),
             Verb::CfgCntr => self.cfg_cntr.to_string(),
             Verb::PrdcrStats => format!(r#"{{"connected_count":{}}}"#, self.connections),
+            Verb::SetStats => {
+                self.memory_queries += 1;
+                r#"{"mem_total_kb":512,"mem_free_kb":500}"#.to_owned()
+            }
+            Verb::PrdcrSetStatus => {
+                let set =
+                    |state| format!(r#"{{"inst_name":"n/a","schema_name":"a","producer":"n","state":"{state}"}}"#);
+                format!("[{}]", self.set_state.map(set).unwrap_or_default())
+            }
             _ => "[]".to_owned(),
         };
         let response = if self.is_busy && (command.verb == Verb::CfgCntr || !command.verb.is_query()) {
@@ -504,4 +518,28 @@ fn listing_beyond_the_limit_is_reported_without_sets() {
     }
     let report = fixture.session.on_response(Response::too_large(0), fixture.now);
     assert!(matches!(report, Some(Report::Sets { collected, .. }) if collected.is_too_large));
+}
+
+#[test]
+fn set_memory_is_queried_once_a_minute_unless_a_set_is_not_ready() {
+    for (state, queries) in [("READY", 2), ("START", 24)] {
+        let mut fixture = Fixture { set_state: Some(state), ..Fixture::up() };
+        for _ in 0..24 {
+            let request = Message::ListSets { session: SESSION, stores: false, fetches: false, senders: Vec::new() };
+            fixture.receive([request], &LeaseCheck::unlimited());
+            let report = fixture.until_report();
+            assert!(matches!(&report, Report::Sets { collected, .. } if collected.memory.is_some()), "{report:?}");
+            fixture.now = fixture.now + 5 * SECOND;
+        }
+        assert_eq!(fixture.memory_queries, queries, "{state}");
+    }
+}
+
+#[test]
+fn startup_options_are_queried_once_for_each_connection() {
+    let mut fixture = Fixture::connected(Sections { starts_with: true, ..AGGREGATES });
+    for _ in 0..5 {
+        fixture.until_report();
+    }
+    assert_eq!(fixture.memory_queries, 1);
 }
