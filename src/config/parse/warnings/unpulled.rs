@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::model::{AggregatorGroup, Cluster, Relations, Routes, SetIdentity};
+use crate::config::model::{AggregatorGroup, Cluster, Relations, Routes, SetIdentity, Updater};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::HasVariable;
@@ -11,7 +11,8 @@ use crate::util::NameSet;
 /// `cluster` must be [resolved](Cluster::resolved_for_daemons).
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
     let selects_producers = |group: &AggregatorGroup| group.updaters.iter().any(|updater| updater.producers != [".*"]);
-    let selects_sets = |group: &AggregatorGroup| group.updaters.iter().any(|updater| !updater.sets.is_empty());
+    let pulls_all = |updater: &Updater| updater.sets.is_empty() || updater.sets.iter().any(|set| set.regex == ".*");
+    let selects_sets = |group: &AggregatorGroup| !group.updaters.iter().all(pulls_all);
     if !cluster.groups.values().any(|group| selects_producers(group) || selects_sets(group)) {
         return;
     }
