@@ -11,16 +11,18 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, parse_share_name};
+use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, UpdaterMode, parse_share_name};
 use crate::controller::configuration::effective::successor;
+use crate::controller::facts::finding::Finding;
 use crate::controller::facts::view::SetsView;
 use crate::controller::group::plan::PlanContext;
 use crate::controller::group::{GroupPlanner, shares_of, weights};
 use crate::controller::state::ClusterState;
 use crate::ldmsd::observation::ObservedProducerSet;
 use crate::placement::{Aggregator, Weight, cut, lightest_share};
-use crate::util::Name;
+use crate::report::catalog::balancing::SamplerTooHeavy;
 use crate::util::alternation::names_in;
+use crate::util::{Name, NameSet};
 
 /// The schemas of some metric sets, by set name.
 type SchemasBySet = BTreeMap<String, String>;
@@ -33,6 +35,8 @@ pub(in crate::controller) struct ProducerSplits {
     groups: BTreeMap<Name, BTreeMap<Name, Shares>>,
     /// The groups in which sets or weights have changed since the last search for heavy samplers.
     reweighed_groups: BTreeSet<Name>,
+    /// The heavy samplers of each group that stay whole because of its updaters.
+    kept_whole: BTreeMap<Name, NameSet>,
 }
 
 impl ProducerSplits {
@@ -80,6 +84,16 @@ impl ProducerSplits {
     /// Marks all groups to be searched for heavy samplers at their next plan.
     pub(in crate::controller) fn on_configured(&mut self, state: &ClusterState) {
         self.reweighed_groups = state.planners.keys().cloned().collect();
+        self.kept_whole.retain(|group, _| state.planners.contains_key(group));
+    }
+
+    /// Returns the finding that a group is out of balance, because its heavy samplers stay whole.
+    pub(in crate::controller) fn finding(&self, context: PlanContext<'_>) -> Option<Finding> {
+        let samplers =
+            self.kept_whole.get(context.name).filter(|samplers| context.is_weighed && !samplers.is_empty())?;
+        let group = context.name.clone();
+        let finding = Finding::new(move |all| SamplerTooHeavy { group: group.clone(), samplers: all.objects });
+        Some(finding.with_objects(samplers.clone()))
     }
 
     pub(in crate::controller) fn has_any(&self, group: &Name) -> bool {
@@ -172,6 +186,7 @@ impl ProducerSplits {
     /// Splits the producers of a group that are too heavy for one aggregator. Returns whether there was one.
     fn split_heavy(&mut self, context: PlanContext<'_>) -> bool {
         let group = context.group;
+        self.kept_whole.remove(context.name);
         // A group that has shrunk to one aggregator keeps its shares, because undoing a split loses a sample.
         if group.aggregators.len() < 2 || !can_have_shares(group) {
             return false;
@@ -189,6 +204,11 @@ impl ProducerSplits {
             .collect();
 
         let splits = cut(&set_weights, &totals, &aggregators, context.settings.band);
+        if !can_begin_splits(group) {
+            self.kept_whole
+                .insert(context.name.clone(), splits.keys().map(|index| producers[*index].daemon.clone()).collect());
+            return false;
+        }
         for (index, share_of_each_set) in &splits {
             let producer = producers[*index];
             let Some(sets) = sampler_sets(context, producer) else { continue };
@@ -220,6 +240,12 @@ fn add_to_lightest(mut shares: Vec<&mut SchemasBySet>, new: BTreeMap<&String, &s
 /// A group with subscriptions cannot split producers, because each message would arrive once for each share.
 fn can_have_shares(group: &AggregatorGroup) -> bool {
     group.subscriptions.is_empty()
+}
+
+/// Each share copies all updaters, and an `auto` updater has a timer for each hint. Many timers with different intervals
+/// make ldmsd skip ticks ([`crate::ldmsd::operations::ticks`]).
+fn can_begin_splits(group: &AggregatorGroup) -> bool {
+    matches!(&group.updaters[..], [only] if only.mode != UpdaterMode::Auto)
 }
 
 /// Returns the weight of each set of a producer, or `None` if the producer cannot be split.

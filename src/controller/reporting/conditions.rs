@@ -27,6 +27,8 @@ pub(in crate::controller) enum Location {
     Group(Name),
     /// The paths through the members of a group.
     Paths(Name),
+    /// The balance of a group.
+    Balance(Name),
     /// All groups together.
     Cluster,
 }
@@ -118,7 +120,9 @@ impl Conditions {
         self.findings.retain(|location, _| match location {
             Location::Daemon(daemon) => state.daemons.manages(daemon),
             Location::SuspectedPolicies(daemon) => state.daemons.manages(daemon) && state.is_aggregator(daemon),
-            Location::Group(group) | Location::Paths(group) => state.planners.contains_key(group),
+            Location::Group(group) | Location::Paths(group) | Location::Balance(group) => {
+                state.planners.contains_key(group)
+            }
             Location::Cluster => !state.planners.is_empty(),
         });
         if self.findings.len() < count {

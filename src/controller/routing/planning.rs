@@ -79,6 +79,8 @@ impl Controller {
         let was_placed = planner.is_placed();
         let outcome = planner.plan(context);
         let findings = planner.path_findings(context);
+        let heavy = Vec::from_iter(self.splits.finding(context));
+        self.conditions.replace(Location::Balance(group.clone()), heavy, now.mono);
         self.conditions.replace(Location::Paths(group.clone()), findings, now.mono);
         let is_first_plan = !was_placed && planner.is_placed();
         let has_finished_handovers = !was_at_rest && planner.is_at_rest();

@@ -20,6 +20,7 @@
 //! Codes are a public interface. An entry states its [`severity::Impact`], from which its severity follows. The `key` in
 //! the JSON comes from `super::compatibility`, and a new condition needs no entry there.
 
+pub mod balancing;
 pub mod collection;
 pub mod configuration;
 pub mod daemon_settings;
@@ -45,6 +46,7 @@ use super::code::Code;
 /// Returns the codes of all conditions.
 pub fn condition_codes() -> BTreeSet<Code> {
     let areas = [
+        balancing::CODES,
         collection::CODES,
         configuration::CODES,
         daemon_settings::CODES,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use maestro::config::model::{Cluster, Removal};
 use maestro::ldmsd::ConfigHazard;
+use maestro::report::catalog::balancing::SamplerTooHeavy;
 use maestro::report::catalog::collection::*;
 use maestro::report::catalog::configuration::*;
 use maestro::report::catalog::daemon_settings::*;
@@ -344,6 +345,7 @@ impl Examples {
             DataPathBlocked { group: group(), aggregator: "agg-1".into(), peers: nodes() },
             "found DATA_PATH_BLOCKED agg-1",
         );
+        self.add(SamplerTooHeavy { group: group(), samplers: nodes() }, "found SAMPLER_TOO_HEAVY agg-[1-3]");
         self.add(SelectedBySetGroup { group: group(), samplers: nodes() }, "found SELECTED_BY_SET_GROUP agg-[1-3]");
         self.add(TooManySets { aggregators: only("top") }, "found TOO_MANY_SETS");
         self.add(

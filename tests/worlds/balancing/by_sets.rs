@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maestro::config::model::Cluster;
+use maestro::config::model::{Cluster, Updater, UpdaterMode};
 use maestro::controller::{CheckpointEntries, HomeAssignment};
 use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::placement::Weight;
 use maestro::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced, HandoverStarted};
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
-use maestro::util::Name;
 use maestro::util::hostlist::expand;
+use maestro::util::{Interval, Name};
 
 use crate::harness::clusters::{TREE, fixture, read, uneven};
 use crate::harness::scenarios::by_sets;
@@ -74,6 +75,54 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     let even_world = converged_by_sets(1, fixture("sets-current"));
     assert_eq!(split_producers(&even_world), BTreeSet::new());
     even_world.assert_converges();
+}
+
+/// Returns the uneven cluster with updaters that shares would multiply: a second one, or one that follows hints.
+fn unsplittable() -> [Cluster; 2] {
+    let edits: [fn(&mut Vec<Updater>); 2] = [
+        |updaters| updaters.push(Updater { name: "updtr_9".into(), ..updaters[0].clone() }),
+        |updaters| updaters[0].mode = UpdaterMode::Auto,
+    ];
+    edits.map(|edit| {
+        let mut cluster = uneven();
+        edit(&mut cluster.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().updaters);
+        // An `auto` updater fetches at 100 ms.
+        cluster.groups.get_mut(&Name::from("l2-agg")).unwrap().updaters[0].offset = Some(Interval::from_us(400_000));
+        cluster
+    })
+}
+
+#[test]
+fn heavy_sampler_stays_whole_and_is_named_until_its_group_has_one_plain_updater() {
+    as_written("it needs samplers that can be split, with its own weights");
+    let heavy = |world: &mut World| -> Vec<String> {
+        let conditions = world.joined_status().assessment.conditions.into_iter();
+        conditions.filter(|each| each.code.to_string() == "SAMPLER_TOO_HEAVY").map(|each| each.names.folded()).collect()
+    };
+    for cluster in unsplittable() {
+        let mut world = converged_by_sets(1, cluster);
+        assert_eq!(split_producers(&world), BTreeSet::new());
+        assert_eq!((heavy(&mut world), world.verdict().0), (vec!["big-[1-2]".to_owned()], Verdict::Ok));
+        world.configure(uneven());
+        world.run_for(30 * SECOND_US);
+        assert!(heavy(&mut world).is_empty() && !split_producers(&world).is_empty());
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn existing_splits_survive_other_updaters_and_a_restart() {
+    as_written("it needs samplers that can be split, with its own weights");
+    for cluster in unsplittable() {
+        let mut world = converged_by_sets(1, uneven());
+        let owners = world.owners();
+        world.configure(cluster);
+        world.run_for(30 * SECOND_US);
+        world.start_maestro();
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.owners(), owners);
+        world.assert_converges();
+    }
 }
 
 #[test]

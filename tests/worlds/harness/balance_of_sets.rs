@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maestro::config::model::{AggregatorGroup, Producer};
+use maestro::config::model::{AggregatorGroup, Producer, UpdaterMode};
 use maestro::controller::Rebalance;
 use maestro::placement::Weight;
 use maestro::util::Name;
@@ -95,14 +95,17 @@ impl World {
         let working = group.producers.keys().filter(|producer| !is_broken(producer)).count().max(1);
         let total: Weight = sets.values().map(|set| set.weight).sum();
         let mean = total.scaled(group.producers.len(), working * group.aggregators.len());
-        // An advertising sampler cannot be split.
+        // The manual promises splits only for configured producers, in a group with one updater that is not `auto`.
+        let has_splits = group.updaters.len() == 1 && group.updaters[0].mode != UpdaterMode::Auto;
+        let unsplit =
+            group.producers.values().filter(|each| each.is_advertised() || (!has_splits && each.share.is_none()));
         let whole = |producer: &Producer| {
             let own = sets.iter().filter(|(set, _)| set.split('/').next() == Some(&producer.daemon));
             own.map(|(_, set)| set.weight).sum::<Weight>()
         };
         let count = group.aggregators.len();
         let of_sets = least_heaviest_load(sets.values().map(|set| set.weight).collect(), count);
-        let bound = least_heaviest_load(group.advertised().map(whole).collect(), count).max(of_sets).max(mean);
+        let bound = least_heaviest_load(unsplit.map(whole).collect(), count).max(of_sets).max(mean);
         let heaviest = loads.values().max().copied().unwrap_or_default();
         if heaviest.bytes_per_s() * 100.0 > bound.bytes_per_s() * MAX_LOAD_PERCENT {
             faults.push(format!("the heaviest of {loads:?} could carry {bound:?}"));
