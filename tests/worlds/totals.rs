@@ -10,6 +10,7 @@ use crate::{busy, configuration, dry_run, failover, high_availability, reporting
 /// Every test that calls `run_random_worlds`. Their worlds run only once in a process.
 const RANDOM_TESTS: &[fn()] = &[
     busy::moves::random_moves_in_a_busy_cluster_keep_the_loss_table,
+    busy::slow_daemons::random_slow_aggregators_are_started_and_replaced_without_overload,
     busy::starts::random_starts_beside_a_healthy_cluster_do_no_harm,
     configuration::generated_files::daemons_start_from_files_in_the_state_that_maestro_wants,
     configuration::initial_states::daemons_of_the_development_branch_converge,

@@ -4,7 +4,7 @@
 //! follows the plans of the groups.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::controller::cluster::downstream::Owners;
 use crate::controller::cluster::views::DaemonViews;
@@ -32,9 +32,9 @@ impl SetCounts<'_> {
         let group = self.site.relations.group_of(aggregator);
         // A producer that nobody has seen probably resembles the others.
         let typical = LazyCell::new(|| {
-            let known = self.views.observed(aggregator).into_iter().flat_map(|daemon| daemon.producers.values());
+            let known = [aggregator].into_iter().chain(members()).find_map(|member| self.largest_on(member));
             let advertised = group.map(|group| self.per_advertiser(group));
-            known.map(|producer| producer.sets.len()).chain(advertised).max().unwrap_or(0).max(1)
+            known.max(advertised).unwrap_or(0).max(1)
         });
         let shares = LazyCell::new(|| {
             let upstream = group.into_iter().flat_map(|group| self.site.relations.all_upstream_groups(group));
@@ -45,6 +45,40 @@ impl SetCounts<'_> {
             known.or_else(|| members().find_map(|member| observed(member, producer))).unwrap_or_else(|| *typical)
         };
         producers.into_iter().map(|producer| (producer.clone(), estimate(producer))).collect()
+    }
+
+    /// Returns those of some producers whose estimate rests on nothing, because no daemon on their path has shown a set.
+    pub(in crate::controller) fn unknown<'p>(
+        self,
+        aggregator: &Name,
+        producers: impl Iterator<Item = &'p Name>,
+    ) -> BTreeSet<Name> {
+        let relations = &self.site.relations;
+        let Some(group) = relations.group_of(aggregator) else { return BTreeSet::new() };
+        let has_sets = |group: &Name| {
+            let mut members = self.site.cluster.groups.get(group).into_iter().flat_map(|group| &group.aggregators);
+            members.any(|member| self.largest_on(member).is_some())
+        };
+        let has_example = LazyCell::new(|| has_sets(group));
+        let is_known = |source: &Name| match relations.group_of(source) {
+            Some(upstream) => relations.all_upstream_groups(upstream).into_iter().chain([upstream]).any(has_sets),
+            None => *has_example || self.views.report(source).is_some_and(|report| !report.profile.sets.is_empty()),
+        };
+        producers
+            .filter(|producer| !self.site.cluster.daemon_behind(group, producer).map_or(*has_example, is_known))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the most sets that one producer offers to an aggregator; `None` if none offers any.
+    fn largest_on(self, aggregator: &Name) -> Option<usize> {
+        self.views
+            .observed(aggregator)?
+            .producers
+            .values()
+            .map(|producer| producer.sets.len())
+            .max()
+            .filter(|sets| *sets > 0)
     }
 
     /// Returns the mean number of sets of those daemons that advertise to a group, and have reported any.
@@ -68,7 +102,9 @@ impl SetCounts<'_> {
         let source = self.site.cluster.daemon_behind(group, producer)?;
         let sampled = self.views.report(source).map(|report| report.profile.sets.len());
         let is_upstream = |upstream: &&Name| relations.level_of(upstream) < relations.level_of(group);
-        let Some(upstream) = relations.group_of(source).filter(is_upstream) else { return sampled };
+        let Some(upstream) = relations.group_of(source).filter(is_upstream) else {
+            return sampled.filter(|sets| *sets > 0);
+        };
         let config = self.site.cluster.groups.get(upstream)?;
         let owned = self.owners.owned_by(source);
         // A share lists all sets of its sampler, but passes only its own on.

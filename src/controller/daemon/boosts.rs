@@ -4,7 +4,8 @@
 //! ([`crate::ldmsd::operations::ticks`]). The regular updaters alone would therefore miss a sample.
 //!
 //! A boost is *pending* until the missed tick of its sets ([`ExactTiming`]), or starts at once if that is unknown. It
-//! runs until its sets have a sample, or make no more progress. A silence of the daemon restarts its timeouts.
+//! runs until its sets have a sample, or make no more progress. A silence of the daemon restarts its timeouts, and
+//! slows it down ([`pace`]).
 //!
 //! A regular updater that starts between a multiple of its interval and its offset skips that tick. A boost that ends
 //! before the skipped tick is repeated then. For push updaters, see [`bridges`].
@@ -20,7 +21,7 @@ use std::time::Duration;
 
 use self::boost::{Boost, RegularUpdater};
 use self::bridges::Bridges;
-use self::pace::{JUST_MORE_THAN_A_SECOND, interval_for};
+use self::pace::{FEW_SETS, JUST_MORE_THAN_A_SECOND, Volume, interval_for};
 use crate::agent::Scope;
 use crate::config::model::Updater;
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
@@ -45,6 +46,8 @@ const MAX_SETS_BY_NAME: usize = 50;
 pub(in crate::controller) struct BoostSources {
     /// The estimated number of each producer's metric sets.
     pub(in crate::controller) sets: BTreeMap<Name, usize>,
+    /// The producers whose estimate rests on no observation.
+    pub(in crate::controller) uncounted: BTreeSet<Name>,
     /// The producers that are aggregators, and are silent or still run a boost themselves.
     pub(in crate::controller) busy: BTreeSet<Name>,
 }
@@ -59,6 +62,16 @@ pub(in crate::controller) struct Boosts {
     next_poll_at: MonoTime,
     /// When the daemon last started a regular updater.
     regular_started_at: Option<WallTime>,
+    exit: Option<ExitStage>,
+}
+
+/// How far a clean stop of maestro has got.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::controller) enum ExitStage {
+    /// No boost waits for its tick. Those of a start end, and the others may finish.
+    Finishing,
+    /// Only the boosts stay whose end would lose a sample, at a slow pace.
+    Leaving,
 }
 
 impl Boosts {
@@ -68,7 +81,8 @@ impl Boosts {
             let missed_tick = request.served_until.and_then(|until| timing.missed_tick(updater, until));
             now.mono + missed_tick.map_or(Duration::ZERO, |tick| tick - now.wall)
         };
-        let regular: Vec<_> = updaters.iter().map(|updater| (RegularUpdater::of(updater), start_of(updater))).collect();
+        let regular: Vec<_> =
+            updaters.iter().map(|updater| (RegularUpdater::of(updater, timing), start_of(updater))).collect();
         // Producers share a boost if they have the same updaters, and these need it at the same time.
         let mut shared: BTreeMap<(MonoTime, Vec<usize>), BTreeSet<Name>> = BTreeMap::new();
         for producer in &request.producers {
@@ -87,7 +101,7 @@ impl Boosts {
             let first_fetch = indices.iter().map(next_fetch).min().flatten();
             let updaters = indices.into_iter().map(|index| regular[index].0.clone()).collect();
             let name = boost_name(self.created + 1, now);
-            let Some(mut boost) = Boost::new(name, updaters, producers, request, starts_at) else { continue };
+            let Some(mut boost) = Boost::new(name, updaters, producers, request, timing, starts_at) else { continue };
             boost.is_deferred = !boost.is_due(now.mono);
             boost.overdue_at = first_fetch.map_or(starts_at, |tick| now.mono + (tick - now.wall));
             self.created += 1;
@@ -99,11 +113,9 @@ impl Boosts {
         }
     }
 
-    /// Starts the pending boosts now. Returns whether there were any.
-    pub(super) fn start_pending(&mut self, now: MonoTime) -> bool {
-        let has_pending = self.active.iter().any(|boost| !boost.is_due(now));
-        self.active.iter_mut().for_each(|boost| boost.start_by(now));
-        has_pending
+    /// Applies a stage of the exit, from the next poll on. Returns whether the stage is new.
+    pub(super) fn set_exit(&mut self, stage: ExitStage) -> bool {
+        self.exit.replace(stage) != Some(stage)
     }
 
     /// Ends the boosts that await new copies from this producer alone. Returns whether there were any.
@@ -111,6 +123,12 @@ impl Boosts {
         let count = self.active.len();
         self.active.retain(|boost| boost.kind == BoostKind::Probe || boost.config().producers.iter().ne([producer]));
         self.active.len() < count
+    }
+
+    /// Slows the running boosts down, because the daemon has fallen silent under them.
+    pub(super) fn slow_down(&mut self, silent_since: MonoTime) {
+        self.active.iter_mut().for_each(|boost| boost.slow_down(silent_since));
+        self.bridges.slow_down();
     }
 
     /// Restarts the timeouts of the boosts after a silence of the daemon.
@@ -141,7 +159,11 @@ impl Boosts {
     }
 
     /// `hints_matter` says whether an `auto` updater downstream follows this daemon's update hints.
-    pub(super) fn poll_bridges(&mut self, observed: &Observation, hints_matter: bool, now: Now) {
+    pub(super) fn poll_bridges(&mut self, observed: &Observation, hints_matter: bool, timing: &ExactTiming, now: Now) {
+        self.bridges.set_sampling_interval(timing.shortest_interval());
+        if self.exit == Some(ExitStage::Leaving) {
+            self.bridges.slow_down();
+        }
         let new_name = || {
             self.created += 1;
             boost_name(self.created, now)
@@ -168,28 +190,67 @@ impl Boosts {
         };
         for boost in &mut self.active {
             boost.count_sets(sets_of);
+            if self.exit.is_some() {
+                boost.start_by(now.mono);
+            }
             if boost.is_due(now.mono) && !boost.config().producers.is_disjoint(&sources.busy) {
                 boost.await_upstream(now.mono);
             }
         }
         self.active.retain(|boost| now.mono < boost.deadline() && boost.is_worthwhile());
 
-        let is_due = |boost: &Boost| boost.is_due(now.mono);
-        let shared = interval_for(self.active.iter().filter(|boost| is_due(boost)).map(Boost::work_per_tick).sum());
-        for boost in &mut self.active {
-            if is_due(boost) {
-                boost.issue(shared, || {
-                    self.created += 1;
-                    boost_name(self.created, now)
-                });
-            }
-            boost.observe(observed, now.mono);
+        match self.exit {
+            Some(ExitStage::Finishing) => self.active.retain(|boost| boost.kind != BoostKind::Start),
+            Some(ExitStage::Leaving) => self.active.retain(Boost::owes_first_fetch),
+            None => {}
         }
-        self.active.len() < count
+        let has_ended = self.active.len() < count;
+        self.issue_due(sources, now);
+        self.active.iter_mut().for_each(|boost| boost.observe(observed, now.mono));
+        has_ended
+    }
+
+    /// Gives each boost that is due its interval.
+    fn issue_due(&mut self, sources: &BoostSources, now: Now) {
+        let mut new_name = || {
+            self.created += 1;
+            boost_name(self.created, now)
+        };
+        let mut slower = Vec::new();
+        for boost in self.active.iter_mut().filter(|boost| boost.is_due(now.mono) && boost.fetched_sets() > FEW_SETS) {
+            slower.extend(std::iter::from_fn(|| boost.split_off_slowest(&mut new_name)));
+        }
+        self.active.extend(slower);
+        self.active.retain(Boost::is_worthwhile);
+
+        let mut due: Vec<&mut Boost> = self.active.iter_mut().filter(|boost| boost.is_due(now.mono)).collect();
+        let in_small_boosts: usize =
+            due.iter().map(|boost| boost.fetched_sets()).filter(|sets| *sets <= FEW_SETS).sum();
+        let volume_of = |boost: &Boost| {
+            if self.exit == Some(ExitStage::Leaving) {
+                Volume::Lasting
+            } else if boost.kind != BoostKind::Probe && boost.fetched_sets().max(in_small_boosts) > FEW_SETS {
+                Volume::Many
+            } else if boost.is_for_all_sets() && !boost.config().producers.is_disjoint(&sources.uncounted) {
+                Volume::Unknown
+            } else {
+                Volume::Few
+            }
+        };
+        let alone: Vec<(Duration, Duration)> = due
+            .iter_mut()
+            .map(|boost| (boost.paced_interval(volume_of(boost), now.wall), boost.work_per_tick()))
+            .collect();
+        for (boost, (own, _)) in due.into_iter().zip(&alone) {
+            // A slower boost adds only a part of its work to each of these ticks.
+            let work =
+                alone.iter().map(|(interval, work)| work.mul_f64(own.div_duration_f64(*interval).min(1.0))).sum();
+            boost.issue(interval_for(work).max(*own), volume_of(boost), &mut new_name, now.mono);
+        }
     }
 
     /// Returns the boosts that the daemon should run now.
-    pub(super) fn due(&self, now: MonoTime) -> Vec<BoostConfig> {
+    pub(in crate::controller) fn due(&self, now: MonoTime) -> Vec<BoostConfig> {
         let due = self.active.iter().filter(|boost| boost.is_due(now)).map(Boost::config);
         due.chain(self.bridges.configs()).cloned().collect()
     }
@@ -212,7 +273,8 @@ impl Boosts {
                 (pause, Scope { all_samples: true, ..Scope::default() })
             }
         };
-        self.next_poll_at = now + pause;
+        // Nothing changes between two ticks.
+        self.next_poll_at = now + pause.max(self.running_intervals(now).min().unwrap_or_default() / 2);
         Some(scope)
     }
 
@@ -277,7 +339,7 @@ impl Boosts {
 
     /// Returns whether a boost for a producer has had to wait for a tick, or still has to.
     pub(in crate::controller) fn is_deferred(&self, producer: &Name) -> bool {
-        self.of_new_copies(producer).any(|boost| boost.is_deferred)
+        self.of_new_copies(producer).any(Boost::delays_sets)
     }
 
     /// Returns whether a new copy of a metric set is overdue for its first sample.
@@ -294,8 +356,8 @@ impl Boosts {
         self.active.iter().flat_map(|boost| &boost.config().producers).collect()
     }
 
-    pub(super) fn is_any_due(&self, now: MonoTime) -> bool {
-        self.active.iter().any(|boost| boost.is_due(now))
+    pub(in crate::controller) fn running_intervals(&self, now: MonoTime) -> impl Iterator<Item = Duration> {
+        self.active.iter().filter(move |boost| boost.is_due(now)).map(Boost::interval)
     }
 
     pub(in crate::controller) fn len(&self) -> usize {

@@ -138,8 +138,11 @@ impl Reconciler {
         let lookup_time = MAX_WAIT_AFTER_TICK + move_work(moving.map(|view| view.offered).sum());
         let is_looking_up = !assignment.awaiting_tick.is_empty()
             && since_last_tick(updaters, now.wall).is_some_and(|elapsed| elapsed < lookup_time);
-        if is_looking_up || self.boosts.is_any_due(now.mono) {
+        if is_looking_up {
             return MIN_HANDOVER_POLL_INTERVAL;
+        }
+        if let Some(interval) = self.boosts.running_intervals(now.mono).min() {
+            return (interval / 2).clamp(MIN_HANDOVER_POLL_INTERVAL, UNREADY_POLL_INTERVAL);
         }
         (until_next_tick(updaters, now.wall) + DELAY_AFTER_TICK)
             .clamp(MIN_HANDOVER_POLL_INTERVAL, MAX_HANDOVER_POLL_INTERVAL)

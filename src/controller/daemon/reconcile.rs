@@ -9,6 +9,7 @@ use super::gate::{GatedChanges, Needs, Reason, Span};
 use super::{Activity, PluginFault, ReconcileContext, ReconcileOutcome, Reconciler, read_back};
 use crate::agent::ApplyRequest;
 use crate::controller::facts::update_schedule::DELETION_WINDOW;
+use crate::controller::facts::update_schedule::ExactTiming;
 use crate::controller::sampling::{PluginStats, Restart};
 use crate::desired::{
     Assignment, Change, DaemonConfig, DaemonPlugins, IndexedCluster, Withheld, changes,
@@ -72,7 +73,9 @@ impl Reconciler {
         self.advance_reconnections(&assignment);
         self.recover_abandoned_sets(site, schedule, &assignment);
         self.boost_returned_sets(site, schedule, &assignment, outcome, now);
-        self.boosts.poll_bridges(&self.observed, site.is_upstream_of_auto(self.name()), now);
+        let timing =
+            site.relations.group_of(self.name()).map_or(const { &ExactTiming::NONE }, |group| schedule.exact(group));
+        self.boosts.poll_bridges(&self.observed, site.is_upstream_of_auto(self.name()), timing, now);
         outcome.has_ended_boosts = self.boosts.poll(&self.observed, &context.boost_sources, now);
         outcome.requeue_by(self.boosts.next_deadline(now.mono));
 

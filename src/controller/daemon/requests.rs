@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Reconciler;
+use super::{ExitStage, Reconciler};
 use crate::agent::Target;
 use crate::controller::facts::boost_request::BoostRequest;
 use crate::controller::facts::update_schedule::UpdateSchedule;
@@ -131,6 +131,10 @@ impl Reconciler {
         }
     }
 
+    pub(in crate::controller) fn has_order_in_flight(&self) -> bool {
+        self.in_flight.is_some()
+    }
+
     fn has_producer_start_in_flight(&self) -> bool {
         let changes = self.in_flight.as_deref().unwrap_or_default();
         changes.iter().any(|change| matches!(change.subject, Subject::ProducersStarted(_)))
@@ -154,9 +158,9 @@ impl Reconciler {
         }
     }
 
-    /// Starts the temporary updaters that are waiting for a tick. Returns whether there were any.
-    pub(in crate::controller) fn start_pending_boosts(&mut self, now: MonoTime) -> bool {
-        self.boosts.start_pending(now)
+    /// Winds the temporary updaters down, because maestro is about to exit. Returns whether the stage is new.
+    pub(in crate::controller) fn set_exit(&mut self, stage: ExitStage) -> bool {
+        self.boosts.set_exit(stage)
     }
 
     /// Ends the temporary updaters for a producer, and those that it was about to get. Returns whether there were any.

@@ -33,7 +33,7 @@ pub(super) struct Returns {
     /// The producers that have ready sets already, and offer the `named` sets or are about to.
     extended: BTreeSet<Name>,
     named: Option<ReturnedSets>,
-    next_batch_at: MonoTime,
+    last_batch_at: Option<MonoTime>,
 }
 
 #[derive(Debug, Default, Clone, Copy)]
@@ -110,11 +110,13 @@ impl Reconciler {
         if returned.is_empty() && self.returns.extended.is_empty() {
             return;
         }
-        if now.mono < self.returns.next_batch_at {
-            outcome.requeue_by(self.returns.next_batch_at);
+        // Slow boosts last long, and would pile up.
+        let pause = self.boosts.running_intervals(now.mono).fold(BATCH_INTERVAL, Duration::max);
+        if let Some(time) = self.returns.last_batch_at.map(|last| last + pause).filter(|time| now.mono < *time) {
+            outcome.requeue_by(time);
             return;
         }
-        self.returns.next_batch_at = now.mono + BATCH_INTERVAL;
+        self.returns.last_batch_at = Some(now.mono);
 
         let mut extended = std::mem::take(&mut self.returns.extended);
         let is_covered =

@@ -48,6 +48,9 @@ impl Reconciler {
         if let Some(silence) = self.view.contact.take_silence() {
             self.view.responsiveness.on_response(&silence, now);
             self.boosts.resume(now);
+            if !silence.was_unreachable {
+                self.boosts.slow_down(silence.since);
+            }
         }
     }
 

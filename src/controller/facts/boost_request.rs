@@ -50,6 +50,8 @@ impl BoostRequest {
 pub(in crate::controller) enum BoostKind {
     /// The sets arrive by a new path.
     Move,
+    /// A new owner looks the sets up, while the previous one still delivers them.
+    Overlap { doubles_messages: bool },
     /// The sets have reappeared.
     Return,
     /// The group is starting, and so are its sources.
@@ -63,7 +65,7 @@ pub(in crate::controller) enum BoostKind {
 impl BoostKind {
     /// Returns whether the boost is complete once the sets that it can see have a sample.
     pub(in crate::controller) fn knows_its_sets(self) -> bool {
-        matches!(self, BoostKind::Move | BoostKind::Return)
+        matches!(self, BoostKind::Move | BoostKind::Overlap { .. } | BoostKind::Return)
     }
 }
 

@@ -72,7 +72,12 @@ impl UpdateSchedule {
             });
             schedule.groups.insert(name.clone(), ticks.flatten().collect());
             let intervals = Intervals::of(group, &fetches);
-            schedule.exact.insert(name.clone(), ExactTiming::of(site, name, &intervals, &downstream, &in_step));
+            let replacements = group.updaters.iter().filter_map(|Updater { name, .. }| {
+                let fetched = fetches.get(name).into_iter().flatten().map(replacement_ticks);
+                Some((name.clone(), fetched.chain(pushes.get(name).copied()).min_by_key(|ticks| ticks.interval())?))
+            });
+            let exact = ExactTiming::of(site, name, &intervals, &downstream, &in_step, replacements.collect());
+            schedule.exact.insert(name.clone(), exact);
             schedule.intervals.insert(name.clone(), intervals);
             schedule.downstream.insert(name.clone(), downstream.into_iter().cloned().collect());
             let own: Option<Vec<_>> =
@@ -168,6 +173,10 @@ impl UpdateSchedule {
     pub(in crate::controller) fn is_fetched_slowly(&self, relations: &Relations, daemon: &Name) -> bool {
         self.ticks_affecting(relations, daemon).iter().any(|ticks| ticks.interval() > MAX_FAST_INTERVAL)
     }
+}
+
+fn replacement_ticks(fetch: &Fetch) -> Ticks {
+    Ticks::through(fetch.ticks.next_after(WallTime::ORIGIN) + fetch.on_offer_for, fetch.ticks.interval())
 }
 
 /// Returns how long a move at an interval may take: `at_least`, or [`INTERVALS_PER_MOVE`] intervals if that is longer.

@@ -194,7 +194,8 @@ pub(in crate::controller) fn sources_of(state: &ClusterState, aggregator: &Name,
             .is_some_and(|daemon| daemon.view().is_silent() || daemon.boosts().is_fetching_new_copies(now))
     };
     let busy = producers.iter().copied().filter(is_busy).cloned().collect();
-    BoostSources { sets: state.set_counts().of(aggregator, producers), busy }
+    let uncounted = state.set_counts().unknown(aggregator, producers.iter().copied());
+    BoostSources { sets: state.set_counts().of(aggregator, producers), uncounted, busy }
 }
 
 fn for_new_owner(
@@ -210,7 +211,13 @@ fn for_new_owner(
         && from == to
         && producers.iter().any(is_whole)
         && observed_sets(state, from, producers.iter()).is_empty();
-    let kind = if is_new { BoostKind::Start } else { BoostKind::Move };
+    let kind = if is_new {
+        BoostKind::Start
+    } else if phase == MovePhase::Starting && from != to {
+        BoostKind::Overlap { doubles_messages: !group.subscriptions.is_empty() }
+    } else {
+        BoostKind::Move
+    };
     let producers = producers.iter().cloned().collect();
     BoostRequest { aggregator: to.clone(), producers, sets: Arc::default(), kind, served_until }
 }

@@ -40,7 +40,8 @@
 //! 3. The reconciler queries the sets until each has a sample, or none makes progress. The boost then leaves the desired
 //!    state, and its updater is deleted.
 //!
-//! A storing aggregator drops its boosts for a moment to stop a producer (`daemon::gate`).
+//! A storing aggregator drops its boosts for a moment to stop a producer (`daemon::gate`). [`exit`] ends them when
+//! maestro stops.
 //!
 //! [`BoostRequest`]: super::facts::boost_request::BoostRequest
 //! [`Boosts`]: super::daemon::Boosts
@@ -49,5 +50,6 @@
 //! [`Repair::Reconnect`]: super::repairs::connection_repair::Repair::Reconnect
 
 pub(super) mod boosting;
+pub(super) mod exit;
 pub(super) mod served_ticks;
 pub(super) mod tick_probes;

@@ -110,8 +110,8 @@ impl<'a> PlanContext<'a> {
         hops.filter_map(|hop| self.views.boosts(hop.aggregator)?.start_for_sets(hop.producer, &sets)).chain(own).min()
     }
 
-    /// Returns whether the sets of a producer are deliberately left unready on an aggregator until their missed tick,
-    /// and a boost has yet to finish with them.
+    /// Returns whether the sets of a producer are deliberately left unready on an aggregator until their missed tick or
+    /// that of a slow boost, and the boost has yet to finish with them.
     pub(in crate::controller) fn awaits_missed_tick(self, aggregator: &Name, producer: &Name) -> bool {
         self.views.boosts(aggregator).is_some_and(|boosts| boosts.is_deferred(producer))
     }

@@ -9,6 +9,7 @@ use super::handover_progress::first_update_delay;
 use super::state::GroupState;
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::ldmsd::timing::SETTLING_TIME;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
 use crate::util::{MonoTime, Name, NameSet};
@@ -58,11 +59,13 @@ impl Readiness {
             return;
         }
         let delivery = Delivery::of(state, context);
-        let timeout_at = self.record_progress(delivery.pending, context.now.mono) + PROGRESS_TIMEOUT;
+        let slow_tick = slow_boost_delay(context);
+        let timeout = PROGRESS_TIMEOUT + context.exact_timing().levels * slow_tick;
+        let timeout_at = self.record_progress(delivery.pending, context.now.mono) + timeout;
         let report_at = if delivery.pending > 0 {
             timeout_at
         } else {
-            timeout_at.min(delivery.last_ready_at + first_update_delay(context))
+            timeout_at.min(delivery.last_ready_at + first_update_delay(context) + slow_tick)
         };
         if context.now.mono < report_at {
             outcome.awaits_sets = true;
@@ -88,6 +91,13 @@ impl Readiness {
         self.progress = Some(progress);
         progress.since
     }
+}
+
+/// Returns how much longer than usual a set may wait for the next tick of a boost.
+fn slow_boost_delay(context: PlanContext<'_>) -> Duration {
+    let boosts = context.up().filter_map(|(name, _)| context.views.boosts(name));
+    let longest = boosts.flat_map(|boosts| boosts.running_intervals(context.now.mono)).max();
+    longest.unwrap_or_default().saturating_sub(SETTLING_TIME)
 }
 
 /// Returns whether no producer is moving or about to move, and the aggregators that maestro can change match their

@@ -164,7 +164,7 @@ impl Controller {
             assigned_shard: _,
             health_events: _,
             tick_probes: _,
-            boosted_for_exit: _,
+            exit: _,
         } = self;
         scheduler.retain(state);
 

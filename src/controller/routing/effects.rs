@@ -125,13 +125,13 @@ impl Controller {
         }
     }
 
-    /// Starts the temporary updaters that are waiting for a tick, which this maestro instance may not live to see.
-    pub(in crate::controller) fn start_pending_boosts(&mut self, now: Now) {
+    /// Passes the stage of the exit on to the aggregators.
+    pub(in crate::controller) fn advance_exit(&mut self, now: Now) {
+        let Some(stage) = self.exit.advance(now.mono) else { return };
         let aggregators = self.state.planners.keys().flat_map(|group| self.state.members(group));
         for aggregator in aggregators.cloned().collect::<Vec<_>>() {
-            if self.state.daemons.get_mut(&aggregator).is_some_and(|daemon| daemon.start_pending_boosts(now.mono)) {
+            if self.state.daemons.get_mut(&aggregator).is_some_and(|daemon| daemon.set_exit(stage)) {
                 self.scheduler.reconcile_first(&aggregator, "maestro is about to exit");
-                self.boosted_for_exit.get_or_insert_default().insert(aggregator);
             }
         }
     }

@@ -56,6 +56,9 @@ impl Controller {
                 self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
                 if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
                     reconciler.on_responding(now.mono);
+                    if reconciler.is_boosted() {
+                        self.scheduler.reconcile_first(daemon, "it has been silent under a temporary updater");
+                    }
                 }
                 self.emit(event);
             }

@@ -3,8 +3,7 @@
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{LdmsVersion, SetCosts};
 
-use super::rows_by_tick;
-use crate::harness::clusters::{edited, read};
+use super::{rows_by_tick, with_many_sets};
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::Variant;
@@ -15,8 +14,7 @@ const SETS_PER_NODE: usize = 100;
 
 /// Returns the site with unconfigured daemons and a maestro that has just started.
 fn starting_site(variant: Variant) -> World {
-    let plugin = format!("meminfo: {{ config: {{ num_sets: {SETS_PER_NODE} }}, interval");
-    let cluster = read(&edited(&SITE.yaml(), &[("meminfo: { interval", &plugin)]));
+    let cluster = with_many_sets(SITE, SETS_PER_NODE);
     let mut world = World::in_variant(1, LdmsVersion::V45, variant, cluster);
     world.set_costs(&SITE.all_aggregators().into_iter().map(|each| (each, SetCosts::MEASURED)).collect());
     world.run_to_phase(SITE.interval_us, 6 * SECOND_US);
@@ -64,8 +62,7 @@ fn large_site_is_started_drained_and_failed_over_without_harm() {
 #[test]
 fn second_drain_waits_for_the_temporary_updater_of_the_first() {
     let shape = SHAPE;
-    let plugin = "meminfo: { config: { num_sets: 600 }, interval";
-    let cluster = read(&edited(&shape.yaml(), &[("meminfo: { interval", plugin)]));
+    let cluster = with_many_sets(shape, 600);
     let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, cluster);
     // The temporary updater of the store runs for several seconds.
     world.set_costs(&[(name("top-1"), SetCosts { lookup_us: 500, ..SetCosts::default() })].into());

@@ -5,7 +5,9 @@ mod large_site;
 pub(crate) mod moves;
 mod offsets;
 mod silences;
+pub(crate) mod slow_daemons;
 pub(crate) mod starts;
+mod temporary_updaters;
 mod troubled_stores;
 
 use std::collections::BTreeMap;
@@ -15,6 +17,8 @@ use maestro::report::catalog::daemons::AggregatorDown;
 use maestro::report::status::Verdict;
 use maestro::util::Interval;
 
+use crate::harness::clusters::{edited, read};
+use crate::harness::shape::Shape;
 use crate::harness::world::{SECOND_US, World};
 
 /// Writes the offsets that maestro 0.5.0 chooses into the cluster of a `Shape`.
@@ -23,6 +27,11 @@ fn with_narrow_offsets(mut cluster: Cluster) -> Cluster {
         group.updaters[0].offset = Some(Interval::from_us(level * 150_000));
     }
     cluster
+}
+
+pub(crate) fn with_many_sets(shape: Shape, sets_per_node: usize) -> Cluster {
+    let plugin = format!("meminfo: {{ config: {{ num_sets: {sets_per_node} }}, interval");
+    read(&edited(&shape.yaml(), &[("meminfo: { interval", &plugin)]))
 }
 
 /// Returns how many rows each sample time has.

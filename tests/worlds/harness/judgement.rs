@@ -66,6 +66,8 @@ pub(crate) enum Rule {
     /// maestro changes a daemon that has started from its generated file.
     NeedlessCommand,
     RepeatedReport,
+    /// maestro gives a daemon far more than its regular work.
+    Overload,
 }
 
 impl Rule {
@@ -78,7 +80,7 @@ impl Rule {
             | RestartChanges | LostBeyondCeiling => Class::Recovery,
             HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | DoubledWithoutCause
             | LateFailover | MissedAlarm | FalseAlarm | WrongEstimate | WrongPreview | NeedlessStop
-            | NeedlessCommand | RepeatedReport => Class::PromisedCost,
+            | NeedlessCommand | RepeatedReport | Overload => Class::PromisedCost,
         }
     }
 }

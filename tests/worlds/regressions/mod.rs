@@ -24,6 +24,7 @@
 //! | `takeovers` | Takeovers of running daemons that change between `peers` and `advertise`, or have objects of their own |
 //! | `updaters` | Changes of updaters and producers on running daemons |
 
+use crate::busy::slow_daemons::judge_slow_site;
 use crate::busy::starts::judge_start;
 use crate::configuration::generated_files::judge_generated_files;
 use crate::configuration::initial_states::{judge_initial_state, judge_maestros_own_state};
@@ -56,6 +57,7 @@ fn judge(name: &str) -> Judgement {
         "maestros_own_state" => judge_maestros_own_state(&from_text(text)),
         "plans" => judge_plans(&from_text(text)),
         "standbys" => judge_standbys(&from_text(text)),
+        "slow_site" => judge_slow_site(&from_text(text)),
         "start" => judge_start(&from_text(text)),
         "status" => judge_status(&from_text(text)),
         "steady_loss" => judge_steady_loss(&from_text(text)),

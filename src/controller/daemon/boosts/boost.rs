@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::pace::{JUST_MORE_THAN_A_SECOND, interval_for, work_per_tick};
-use crate::config::model::{Coverage, SetMatch, Updater, UpdaterMode, parse_share_name};
-use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
-use crate::controller::facts::update_schedule::{interval_of, ticks_of, until_current_tick_done};
+use super::pace::{JUST_MORE_THAN_A_SECOND, Pace, Urgency, Volume, interval_for, work_per_tick};
+use crate::config::model::{Coverage, SetMatch, Ticks, Updater, UpdaterMode, parse_share_name};
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
+use crate::controller::facts::update_schedule::{ExactTiming, interval_of, ticks_of, until_current_tick_done};
 use crate::controller::facts::workload::move_work;
 use crate::desired::{BoostConfig, sets_by_name};
 use crate::ldmsd::Observation;
@@ -34,7 +34,7 @@ const BULK_TICK_RATE: u32 = 2;
 /// How often a silence of its daemon may restart the timeouts of a boost that makes no progress. The boost itself may
 /// be the cause of the silences.
 const MAX_RESUMPTIONS: u32 = 3;
-/// The longest time for which a boost waits for an upstream aggregator that is still busy.
+/// The longest time for which a boost waits for an upstream aggregator that is still busy, beyond two of its ticks.
 const MAX_UPSTREAM_WAIT: Duration = Duration::from_secs(60);
 
 /// An updater from the configuration.
@@ -43,11 +43,16 @@ pub(super) struct RegularUpdater {
     updater: Updater,
     /// The producers and sets of the updater; `None` if only the daemon can evaluate its expressions.
     coverage: Option<Arc<Coverage>>,
+    replacements: Option<Ticks>,
 }
 
 impl RegularUpdater {
-    pub(super) fn of(updater: &Updater) -> RegularUpdater {
-        RegularUpdater { updater: updater.clone(), coverage: Coverage::of(updater).map(Arc::new) }
+    pub(super) fn of(updater: &Updater, timing: &ExactTiming) -> RegularUpdater {
+        RegularUpdater {
+            updater: updater.clone(),
+            coverage: Coverage::of(updater).map(Arc::new),
+            replacements: timing.replacement_ticks(updater),
+        }
     }
 
     pub(super) fn may_include(&self, producer: &Name) -> bool {
@@ -59,18 +64,21 @@ impl RegularUpdater {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Boost {
     config: BoostConfig,
     pub(super) kind: BoostKind,
     /// The regular updaters that the boost stands in for.
     updaters: Vec<RegularUpdater>,
     /// The sets to fetch; empty for all sets of the producers.
-    sets: BTreeSet<String>,
+    sets: SchemasBySet,
     /// The highest estimate so far of the number of sets of the producers.
     offered: usize,
-    /// The updater has been in the desired state, so the daemon may have it.
-    is_issued: bool,
+    pace: Pace,
+    /// `Some` once the updater has been in the desired state, so that the daemon may have it.
+    issued: Option<Issue>,
+    /// The last report has shown a sample of each set that the daemon was offered.
+    has_fetched_all: bool,
     starts_at: MonoTime,
     /// `starts_at` is a missed tick that was still ahead when the boost was requested.
     pub(super) is_deferred: bool,
@@ -87,6 +95,15 @@ pub(super) struct Boost {
     pub(super) is_queried: bool,
 }
 
+/// The current updater of a boost.
+#[derive(Debug, Clone, Copy)]
+struct Issue {
+    at: MonoTime,
+    volume: Volume,
+    /// The updater replaces a faster one, and the daemon has not shown it yet.
+    is_replacing: bool,
+}
+
 impl Boost {
     /// Returns a boost for `producers`, which all have the same regular `updaters`; `None` if it would gain nothing.
     pub(super) fn new(
@@ -94,17 +111,29 @@ impl Boost {
         updaters: Vec<RegularUpdater>,
         producers: BTreeSet<Name>,
         request: &BoostRequest,
+        timing: &ExactTiming,
         starts_at: MonoTime,
     ) -> Option<Boost> {
         let requested = request.sets.iter();
         let fetched = requested.filter(|(set, schema)| updaters.iter().any(|updater| updater.may_fetch(set, schema)));
-        let sets: BTreeSet<String> = fetched.map(|(set, _)| set.clone()).collect();
+        let sets: SchemasBySet = fetched.map(|(set, schema)| (set.clone(), schema.clone())).collect();
         if sets.is_empty() && !request.sets.is_empty() {
             return None;
         }
+        let next_fetch = |regular: &RegularUpdater| timing.next_fetch(&regular.updater, request.served_until?);
+        let urgency = match request.kind {
+            BoostKind::Start | BoostKind::Overlap { doubles_messages: false } => Urgency::None,
+            BoostKind::Return if request.served_until.is_none() => Urgency::None,
+            BoostKind::Probe | BoostKind::Overlap { doubles_messages: true } => Urgency::Prompt,
+            BoostKind::Move | BoostKind::UnknownSets | BoostKind::Return => {
+                Urgency::Sample(updaters.iter().map(next_fetch).min().flatten().unwrap_or(WallTime::ORIGIN))
+            }
+        };
         let mut boost = Boost {
             offered: sets.len(),
-            is_issued: false,
+            pace: Pace::new(updaters.iter().filter_map(|each| each.replacements).collect(), timing.levels, urgency),
+            issued: None,
+            has_fetched_all: false,
             config: BoostConfig { name, producers, sets: Vec::new(), interval_us: 0, follows_hints: false },
             kind: request.kind,
             updaters,
@@ -128,7 +157,11 @@ impl Boost {
     }
 
     fn choose_sets(&mut self) {
-        self.config.sets = if self.names_its_sets() { sets_by_name(&self.sets) } else { self.regular_matches() };
+        self.config.sets = if self.names_its_sets() {
+            sets_by_name(&self.sets.keys().cloned().collect())
+        } else {
+            self.regular_matches()
+        };
     }
 
     /// Raises the estimate of the sets. `sets_of` returns the number of a producer's sets.
@@ -136,16 +169,44 @@ impl Boost {
         self.offered = self.offered.max(self.config.producers.iter().map(sets_of).sum());
     }
 
+    /// Returns the estimated number of sets that each tick fetches.
+    pub(super) fn fetched_sets(&self) -> usize {
+        if self.names_its_sets() { self.sets.len() } else { self.offered }
+    }
+
+    /// Moves the updaters with the longest of several intervals to a new boost, which can then be slower.
+    pub(super) fn split_off_slowest(&mut self, mut new_name: impl FnMut() -> Name) -> Option<Boost> {
+        let interval = |regular: &RegularUpdater| regular.replacements.map(Ticks::interval);
+        let longest = self.updaters.iter().map(interval).max()?;
+        let (slow, fast): (Vec<_>, Vec<_>) = self.updaters.iter().cloned().partition(|each| interval(each) == longest);
+        if fast.is_empty() {
+            return None;
+        }
+        let mut parts = [fast, slow].map(|updaters| self.part_for(updaters, new_name())).into_iter().flatten();
+        *self = parts.next()?;
+        parts.next()
+    }
+
+    /// Returns a copy for some of the regular updaters; `None` if they fetch none of the sets.
+    fn part_for(&self, updaters: Vec<RegularUpdater>, name: Name) -> Option<Boost> {
+        let mut part = Boost { updaters, progress: 0, ..self.clone() };
+        part.config.name = name;
+        part.pace.replacements = part.updaters.iter().filter_map(|each| each.replacements).collect();
+        part.sets.retain(|set, schema| part.updaters.iter().any(|updater| updater.may_fetch(set, schema)));
+        part.choose_sets();
+        (part.is_for_all_sets() == self.is_for_all_sets()).then_some(part)
+    }
+
     pub(super) fn work_per_tick(&self) -> Duration {
         work_per_tick(if self.names_its_sets() { self.sets.len() } else { 0 }, self.offered)
     }
 
-    /// Returns the interval that the boost would have alone.
+    /// Returns the shortest interval that the boost could have alone.
     fn own_interval(&self) -> Duration {
         let is_bulk = match self.kind {
             BoostKind::Start => self.config.producers.len() >= MIN_BULK_PRODUCERS,
             BoostKind::Return => (if self.sets.is_empty() { self.offered } else { self.sets.len() }) > MAX_NAMED_SETS,
-            BoostKind::Move | BoostKind::UnknownSets | BoostKind::Probe => false,
+            BoostKind::Move | BoostKind::Overlap { .. } | BoostKind::UnknownSets | BoostKind::Probe => false,
         };
         let shortest = if is_bulk { JUST_MORE_THAN_A_SECOND / BULK_TICK_RATE } else { Duration::ZERO };
         interval_for(self.work_per_tick()).max(shortest)
@@ -157,17 +218,27 @@ impl Boost {
         self.updaters.iter().any(|regular| interval_of(&regular.updater) > Some(2 * self.own_interval()))
     }
 
-    /// Lengthens the interval to at least `shared`, and marks the boost as wanted on the daemon. A running updater
-    /// cannot be changed, so one that is too fast is replaced under the name from `new_name`.
-    pub(super) fn issue(&mut self, shared: Duration, new_name: impl FnOnce() -> Name) {
-        let interval = shared.max(self.own_interval());
-        if interval > self.interval() {
+    /// Returns the interval that the boost would have alone.
+    pub(super) fn paced_interval(&mut self, volume: Volume, now: WallTime) -> Duration {
+        self.pace.interval(volume, self.fetched_sets(), now).max(self.own_interval())
+    }
+
+    /// Marks the boost as wanted on the daemon. A running updater cannot be changed, so it is replaced under the name from
+    /// `new_name`. It speeds up only when its sets have been counted.
+    pub(super) fn issue(&mut self, interval: Duration, volume: Volume, new_name: impl FnOnce() -> Name, now: MonoTime) {
+        let Some(issue) = self.issued else {
+            self.issued = Some(Issue { at: now, volume, is_replacing: false });
+            return self.set_interval(interval);
+        };
+        let is_slower = interval > self.interval();
+        let is_counted = issue.volume == Volume::Unknown && volume != Volume::Unknown;
+        if is_slower || (is_counted && interval < self.interval()) {
             self.set_interval(interval);
-            if self.is_issued {
-                self.config.name = new_name();
-            }
+            self.config.name = new_name();
+            self.issued = Some(Issue { at: now, volume, is_replacing: is_slower });
+        } else {
+            self.issued = Some(Issue { volume, ..issue });
         }
-        self.is_issued = true;
     }
 
     fn set_interval(&mut self, interval: Duration) {
@@ -187,7 +258,7 @@ impl Boost {
         self.config.producers.iter().any(|producer| parse_share_name(producer).is_some())
     }
 
-    fn interval(&self) -> Duration {
+    pub(super) fn interval(&self) -> Duration {
         Duration::from_micros(self.config.interval_us.unsigned_abs())
     }
 
@@ -238,6 +309,22 @@ impl Boost {
         }
     }
 
+    /// Lengthens the interval, if the daemon may have had the updater when it fell silent.
+    pub(super) fn slow_down(&mut self, silent_since: MonoTime) {
+        if self.is_due(silent_since) && self.issued.is_some_and(|issue| issue.at <= silent_since) {
+            self.pace.slow_down(self.interval());
+        }
+    }
+
+    /// Returns whether moved sets wait for the missed tick or for a slow one, so that their absence is no fault.
+    pub(super) fn delays_sets(&self) -> bool {
+        self.is_deferred || (self.pace.owes_sample() && self.interval() > JUST_MORE_THAN_A_SECOND)
+    }
+
+    pub(super) fn owes_first_fetch(&self) -> bool {
+        self.pace.owes_sample() && !self.has_fetched_all
+    }
+
     /// Restarts the timeouts after a silence of the daemon.
     pub(super) fn resume(&mut self, now: MonoTime) {
         if self.is_due(now) && self.resumptions < MAX_RESUMPTIONS {
@@ -249,7 +336,8 @@ impl Boost {
     /// Restarts the timeouts, because the sets cannot advance here before they have advanced upstream. Sets that return
     /// are offered upstream before their boost is requested.
     pub(super) fn await_upstream(&mut self, now: MonoTime) {
-        if !matches!(self.kind, BoostKind::Probe | BoostKind::Return) && now < self.starts_at + MAX_UPSTREAM_WAIT {
+        let until = self.starts_at + MAX_UPSTREAM_WAIT + 2 * self.interval();
+        if !matches!(self.kind, BoostKind::Probe | BoostKind::Return) && now < until {
             self.progressed_at = now;
         }
     }
@@ -269,6 +357,7 @@ impl Boost {
     pub(super) fn repeat_at(&mut self, time: MonoTime) {
         (self.starts_at, self.overdue_at, self.progressed_at) = (time, time, time);
         (self.running_since, self.progress, self.is_deferred) = (None, 0, false);
+        self.pace.restart();
     }
 
     pub(super) fn stands_in_for_push(&self) -> bool {
@@ -280,12 +369,18 @@ impl Boost {
     }
 
     pub(super) fn awaits_any(&self, sets: &[&str]) -> bool {
-        self.is_for_all_sets() || sets.iter().any(|set| self.sets.contains(*set))
+        self.is_for_all_sets() || sets.iter().any(|set| self.sets.contains_key(*set))
     }
 
     /// Records whether the daemon runs the updater. It is removed for a moment while producers are stopped.
     pub(super) fn observe(&mut self, observed: &Observation, now: MonoTime) {
         let is_running = observed.updaters.get(&self.config.name).is_some_and(|updater| updater.running);
+        if let Some(issue) = &mut self.issued {
+            issue.is_replacing &= !is_running;
+            if issue.is_replacing {
+                return;
+            }
+        }
         self.running_since = is_running.then(|| self.running_since.unwrap_or(now));
     }
 
@@ -309,7 +404,7 @@ impl Boost {
     /// Returns the names of the sets to query; `None` if they are unknown, or certainly more than `limit`.
     pub(super) fn set_names(&self, observed: &Observation, limit: usize) -> Option<BTreeSet<String>> {
         if !self.is_for_all_sets() {
-            return (self.sets.len() <= limit).then(|| self.sets.clone());
+            return (self.sets.len() <= limit).then(|| self.sets.keys().cloned().collect());
         }
         if self.config.producers.len() > limit {
             return None;
@@ -344,6 +439,7 @@ impl Boost {
         } else {
             sampled.len() == self.sets.len()
         };
+        self.has_fetched_all = is_complete;
         let idle_since = self.progressed_at.max(self.running_since.unwrap_or(now));
         (is_complete && self.kind.knows_its_sets()) || now >= idle_since + self.stall_timeout()
     }
@@ -353,7 +449,7 @@ impl Boost {
             set.schema != SET_GROUP_SCHEMA
                 && self.updaters.iter().any(|updater| updater.may_fetch(&set.instance, &set.schema))
         } else {
-            self.sets.contains(&set.instance)
+            self.sets.contains_key(&set.instance)
         }
     }
 }

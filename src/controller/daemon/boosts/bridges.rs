@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::pace::{interval_for, work_per_tick};
+use super::pace::{FEW_SETS, gentle, interval_for, work_per_tick};
 use crate::config::model::{MatchField, SetMatch};
 use crate::controller::facts::update_schedule::tick_duration;
 use crate::desired::BoostConfig;
@@ -26,7 +26,13 @@ const MIN_TICK_DISTANCE: Duration = Duration::from_millis(10);
 const MAX_TICKS: u32 = 5;
 
 #[derive(Debug, Default)]
-pub(super) struct Bridges(Vec<Bridge>);
+pub(super) struct Bridges {
+    all: Vec<Bridge>,
+    /// The interval of a bridge for many sets.
+    gentle_interval: Duration,
+    /// The next poll gives each bridge that interval.
+    must_slow_down: bool,
+}
 
 #[derive(Debug)]
 struct Bridge {
@@ -44,9 +50,17 @@ enum Phase {
 }
 
 impl Bridges {
+    pub(super) fn set_sampling_interval(&mut self, interval: Duration) {
+        self.gentle_interval = gentle(interval);
+    }
+
+    pub(super) fn slow_down(&mut self) {
+        self.must_slow_down = true;
+    }
+
     /// Continues a boost that has done its job, if its sets turn out to be pushed.
     pub(super) fn extend_boost(&mut self, config: BoostConfig) {
-        self.0.push(Bridge { config, phase: Phase::Ready });
+        self.all.push(Bridge { config, phase: Phase::Ready });
     }
 
     /// Adds a bridge for each push updater whose requests the stop of `stopped` would cancel. Returns whether any is new.
@@ -57,7 +71,7 @@ impl Bridges {
         mut new_name: impl FnMut() -> Name,
         now: MonoTime,
     ) -> bool {
-        let count = self.0.len();
+        let count = self.all.len();
         if !pushes(stopped) || self.before_stop_of(&stopped.name).next().is_some() {
             return false;
         }
@@ -67,7 +81,9 @@ impl Bridges {
             let producers: BTreeSet<Name> =
                 other.producers.intersection(&stopped.producers).filter(has_sets).cloned().collect();
             if !producers.is_empty() {
-                let interval_us = micros(interval_for(work_per_tick(0, sets_of(&producers, observed)))).cast_signed();
+                let sets = sets_of(&producers, observed);
+                let shortest = if sets > FEW_SETS { self.gentle_interval } else { Duration::ZERO };
+                let interval_us = micros(interval_for(work_per_tick(0, sets)).max(shortest)).cast_signed();
                 let config = BoostConfig {
                     name: new_name(),
                     producers,
@@ -75,10 +91,10 @@ impl Bridges {
                     interval_us,
                     follows_hints: false,
                 };
-                self.0.push(Bridge { config, phase: Phase::BeforeStop(stopped.name.clone(), now) });
+                self.all.push(Bridge { config, phase: Phase::BeforeStop(stopped.name.clone(), now) });
             }
         }
-        self.0.len() > count
+        self.all.len() > count
     }
 
     /// Returns until when the stop of an updater waits for a bridge that is not running yet.
@@ -104,7 +120,12 @@ impl Bridges {
             let state = observed.producers.get(name).map(|producer| producer.state);
             !matches!(state, None | Some(ProducerState::Stopped | ProducerState::Standby))
         };
-        self.0.retain_mut(|Bridge { config, phase }| {
+        let must_slow_down = std::mem::take(&mut self.must_slow_down);
+        let gentle_us = micros(self.gentle_interval).cast_signed();
+        self.all.retain_mut(|Bridge { config, phase }| {
+            if config.interval_us < gentle_us && (must_slow_down || sets_of(&config.producers, observed) > FEW_SETS) {
+                (config.name, config.interval_us) = (new_name(), gentle_us);
+            }
             if config.follows_hints != hints_matter || !config.producers.iter().all(is_collected) {
                 config.producers.retain(is_collected);
                 (config.name, config.follows_hints) = (new_name(), hints_matter);
@@ -126,15 +147,15 @@ impl Bridges {
     }
 
     pub(super) fn configs(&self) -> impl Iterator<Item = &BoostConfig> {
-        self.0.iter().map(|bridge| &bridge.config)
+        self.all.iter().map(|bridge| &bridge.config)
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.0.iter().filter_map(|bridge| bridge.phase.end()).min()
+        self.all.iter().filter_map(|bridge| bridge.phase.end()).min()
     }
 
     fn before_stop_of(&self, updater: &Name) -> impl Iterator<Item = (&BoostConfig, MonoTime)> {
-        self.0.iter().filter_map(move |bridge| match &bridge.phase {
+        self.all.iter().filter_map(move |bridge| match &bridge.phase {
             Phase::BeforeStop(stopped, since) if stopped == updater => Some((&bridge.config, *since)),
             _ => None,
         })

@@ -1,11 +1,20 @@
-//! Chooses the interval of a daemon's boosts. Together, they keep the daemon busy for at most half of the time.
+//! Chooses the interval of a boost. The longest of these applies:
 //!
-//! An updater that ticks faster than its sets can be fetched gains nothing, and starves the daemon's other work.
+//! | Limit | Interval |
+//! |---|---|
+//! | The estimated capacity | All boosts together keep the daemon busy for at most half of the time |
+//! | Many sets, or an unknown number | A tenth of the regular interval, or less while that saves a sample |
+//! | The daemon has fallen silent under the boost | As for many sets, and half as long again as before, up to a third of the regular interval |
+//!
+//! The estimate alone is not enough: a daemon that is slower than assumed stops responding, and its updater can then not
+//! be deleted.
 
 use std::time::Duration;
 
-use crate::controller::facts::workload::{fetch_work, match_work};
-use crate::ldmsd::timing::{FETCH_TIME, SETTLING_TIME};
+use crate::config::model::Ticks;
+use crate::controller::facts::workload::{fetch_work, match_work, tick_work};
+use crate::ldmsd::timing::{CONNECT_TIME, FETCH_TIME, SETTLING_TIME};
+use crate::util::WallTime;
 use crate::util::alternation::MAX_NAMES_PER_ALTERNATION;
 
 /// Every interval is an integer fraction or a multiple of this time, so that a tick falls just after the one-second
@@ -14,6 +23,99 @@ pub(super) const JUST_MORE_THAN_A_SECOND: Duration = SETTLING_TIME.saturating_ad
 /// The possible numbers of ticks in [`JUST_MORE_THAN_A_SECOND`]. They are few, because a new interval needs a new
 /// updater.
 const TICK_RATES: [u32; 4] = [10, 5, 2, 1];
+/// A daemon that is ten times slower than assumed still fetches this many sets in half of the shortest interval.
+pub(super) const FEW_SETS: usize = 500;
+/// How many ticks a boost for many sets has in one regular interval.
+const MAX_SPEEDUP: u32 = 10;
+/// With fewer ticks than this, a boost could not look a set up and fetch it within one regular interval.
+const MIN_SPEEDUP: u32 = 3;
+
+/// How many sets a boost fetches, together with the others of its size.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Volume {
+    Few,
+    Many,
+    Unknown,
+    /// Any number, for an updater that maestro leaves behind.
+    Lasting,
+}
+
+/// The interval of one boost, and what it depends on.
+#[derive(Debug, Clone)]
+pub(super) struct Pace {
+    /// When the samples of each regular updater are replaced.
+    pub(super) replacements: Vec<Ticks>,
+    levels: u32,
+    urgency: Urgency,
+    /// When the boost started, or the daemon last ended a silence.
+    since: Option<WallTime>,
+    /// The shortest interval that is left after the silences of the daemon.
+    after_silence: Duration,
+}
+
+/// What a slow boost would cost.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Urgency {
+    None,
+    /// A failover waits for the boost, or each message arrives twice until it has done its job.
+    Prompt,
+    /// The sample that is on offer at this time, or at the start of the boost if that is later.
+    Sample(WallTime),
+}
+
+impl Pace {
+    pub(super) fn new(replacements: Vec<Ticks>, levels: u32, urgency: Urgency) -> Pace {
+        Pace { replacements, levels, urgency, since: None, after_silence: Duration::ZERO }
+    }
+
+    /// Returns the interval for a boost that fetches `sets`, whatever the capacity of the daemon.
+    pub(super) fn interval(&mut self, volume: Volume, sets: usize, now: WallTime) -> Duration {
+        let since = *self.since.get_or_insert(now);
+        let intervals = self.replacements.iter().map(|ticks| ticks.interval());
+        let regular = match volume {
+            Volume::Few if self.after_silence.is_zero() => None,
+            Volume::Few | Volume::Many | Volume::Lasting => intervals.min(),
+            Volume::Unknown => intervals.max(),
+        };
+        let limit = match self.urgency {
+            _ if volume == Volume::Lasting => None,
+            Urgency::None => None,
+            Urgency::Prompt => Some(JUST_MORE_THAN_A_SECOND),
+            Urgency::Sample(offered_at) => self.slowest_in_time(since, offered_at, sets, now),
+        };
+        gentle(regular.unwrap_or_default()).min(limit.unwrap_or(Duration::MAX)).max(self.after_silence)
+    }
+
+    /// Returns the longest interval that takes a sample through all levels before it is replaced; `None` once it has been.
+    fn slowest_in_time(&self, since: WallTime, offered_at: WallTime, sets: usize, now: WallTime) -> Option<Duration> {
+        // No pace saves a sample that is replaced before this time.
+        let earliest_fetch = since + SETTLING_TIME + fetch_work(sets);
+        let lost_at = self.replacements.iter().map(|ticks| ticks.next_after(offered_at.max(earliest_fetch))).min()?;
+        let for_ticks = (lost_at - since).saturating_sub(CONNECT_TIME + SETTLING_TIME + tick_work(sets));
+        // Each level needs a tick for its lookups, and the last one another to fetch. One tick is spare.
+        (now < lost_at).then(|| round_down(for_ticks / (self.levels + 2)))
+    }
+
+    /// Records that the daemon has fallen silent under a boost with the `current` interval.
+    pub(super) fn slow_down(&mut self, current: Duration) {
+        let regular = self.replacements.iter().map(|ticks| ticks.interval()).min().unwrap_or_default();
+        (self.since, self.after_silence) = (None, round_up(current * 3 / 2).min(round_down(regular / MIN_SPEEDUP)));
+    }
+
+    /// Starts over, for a boost that is repeated.
+    pub(super) fn restart(&mut self) {
+        self.since = None;
+    }
+
+    pub(super) fn owes_sample(&self) -> bool {
+        matches!(self.urgency, Urgency::Sample(_))
+    }
+}
+
+/// Returns the interval that causes at most ten times the work of a `regular` one.
+pub(super) fn gentle(regular: Duration) -> Duration {
+    round_up(regular / MAX_SPEEDUP)
+}
 
 /// Returns the CPU time for one tick of a boost. Its producers offer `offered` sets, and its match list names `named`
 /// of them. 0 means that all sets are fetched.
@@ -25,7 +127,18 @@ pub(super) fn work_per_tick(named: usize, offered: usize) -> Duration {
 
 /// Returns the shortest interval at which a daemon may be given this work.
 pub(super) fn interval_for(work_per_tick: Duration) -> Duration {
-    let at_least = work_per_tick.saturating_mul(2);
+    round_up(work_per_tick.saturating_mul(2))
+}
+
+/// Returns the longest possible interval within `at_most`, or else the shortest.
+fn round_down(at_most: Duration) -> Duration {
+    let count = at_most.as_micros() / JUST_MORE_THAN_A_SECOND.as_micros();
+    let multiple = JUST_MORE_THAN_A_SECOND.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
+    let fractions = TICK_RATES.into_iter().map(|rate| JUST_MORE_THAN_A_SECOND / rate);
+    round_up(fractions.filter(|interval| *interval <= at_most).fold(multiple, Duration::max))
+}
+
+fn round_up(at_least: Duration) -> Duration {
     let multiple = || {
         let count = at_least.as_micros().div_ceil(JUST_MORE_THAN_A_SECOND.as_micros());
         JUST_MORE_THAN_A_SECOND.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))

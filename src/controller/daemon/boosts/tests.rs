@@ -86,7 +86,7 @@ fn interval_us(producers: usize, sets: usize, kind: BoostKind, regular_interval_
 #[test]
 fn boost_is_skipped_if_it_would_hardly_be_faster() {
     assert_eq!(interval_us(1, 10, BoostKind::Move, SECOND_US), Some(105_000));
-    assert_eq!(interval_us(1, 9_000, BoostKind::Move, 20 * SECOND_US), Some(210_000));
+    assert_eq!(interval_us(1, 9_000, BoostKind::Move, 20 * SECOND_US), Some(2_100_000));
     assert_eq!(interval_us(1, 50_000, BoostKind::Move, SECOND_US), None);
     assert_eq!(interval_us(1, 10, BoostKind::Move, SECOND_US / 10), None);
 }
@@ -98,18 +98,52 @@ fn many_new_producers_are_fetched_twice_a_second() {
     assert_eq!(interval_us(100, 2, BoostKind::Move, 10 * SECOND_US), Some(105_000), "a lost aggregator had them");
 }
 
+/// Adds a boost for a producer with this many sets, at a second of an interval of 20 s. Returns all boosts.
+fn add_at(boosts: &mut Boosts, producer: &str, sets: usize, second: u64) -> Vec<BoostConfig> {
+    let request = request([producer.into()].into(), &[], BoostKind::Move);
+    boosts.add(&[updater(".*", 20 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(second * SECOND_US));
+    wanted_with(boosts, sets, &Observation::default(), at(second * SECOND_US))
+}
+
 #[test]
 fn second_boost_slows_the_first_one_down_under_a_new_name() {
+    for (sets, second, alone_us, together_us) in [(20_000, 17, 525_000, 1_050_000), (300, 0, 105_000, 2_100_000)] {
+        let mut boosts = Boosts::default();
+        let [alone, together] = ["agg-1", "agg-2"].map(|producer| add_at(&mut boosts, producer, sets, second));
+        assert_eq!(alone[0].interval_us, alone_us);
+        assert_eq!([together[0].interval_us, together[1].interval_us], [together_us; 2]);
+        assert_ne!(alone[0].name, together[0].name);
+    }
+}
+
+#[test]
+fn boost_of_many_sets_hurries_only_while_that_saves_a_sample() {
+    let intervals = [5, 13, 16, 19].map(|second| add_at(&mut Boosts::default(), "agg", 1_000, second)[0].interval_us);
+    assert_eq!(intervals, [2_100_000, 1_050_000, 525_000, 2_100_000]);
     let mut boosts = Boosts::default();
-    let mut add = |producer: &str| {
-        let request = request([producer.into()].into(), &[], BoostKind::Move);
-        boosts.add(&[updater(".*", 20 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(0));
-        wanted_with(&mut boosts, 20_000, &Observation::default(), at(0))
-    };
-    let (alone, together) = (add("agg-1"), add("agg-2"));
-    assert_eq!(alone[0].interval_us, 525_000);
-    assert_eq!([together[0].interval_us, together[1].interval_us], [1_050_000; 2]);
-    assert_ne!(alone[0].name, together[0].name);
+    add_at(&mut boosts, "agg", 1_000, 16);
+    assert_eq!(wanted(&mut boosts, &Observation::default(), at(20 * SECOND_US))[0].interval_us, 2_100_000);
+}
+
+#[test]
+fn each_silence_slows_a_boost_down_to_a_limit() {
+    let mut boosts = Boosts::default();
+    add_at(&mut boosts, "agg", 10, 0);
+    let intervals = [1, 2, 3, 4, 5].map(|second| {
+        boosts.slow_down(at(second * SECOND_US).mono);
+        wanted(&mut boosts, &Observation::default(), at(second * SECOND_US))[0].interval_us
+    });
+    assert_eq!(intervals, [2_100_000, 3_150_000, 5_250_000, 6_300_000, 6_300_000]);
+}
+
+#[test]
+fn many_slow_sets_do_not_get_the_pace_of_a_fast_updater() {
+    let updaters = [updater(".*", 2 * SECOND_US, &["fast"]), updater(".*", 60 * SECOND_US, &["slow"])];
+    let mut boosts = Boosts::default();
+    boosts.add(&updaters, &ExactTiming::NONE, &request(["agg".into()].into(), &[], BoostKind::Start), at(0));
+    let wanted = wanted_with(&mut boosts, 1_000, &Observation::default(), at(0));
+    let paces: Vec<_> = wanted.iter().map(|boost| (&*boost.sets[0].regex, boost.interval_us)).collect();
+    assert_eq!(paces, [("^fast$", 210_000), ("^slow$", 6_300_000)]);
 }
 
 /// Returns a boost for all sets of `s-1` that was requested at 0, and an observation in which it runs.
@@ -180,15 +214,17 @@ fn boost_of_a_few_sets_queries_only_those() {
 
 #[test]
 fn boosts_of_shares_are_paced_by_all_their_entries() {
+    // Only the fastest pace would save the sample.
+    let late = at(18 * SECOND_US);
     let intervals_with = |entries: usize| -> BTreeSet<i64> {
         let mut boosts = Boosts::default();
         for number in 1..=60 {
             let names: Vec<String> = (0..50).map(|set| format!("s-1/{number}/{set}")).collect();
             let sets: Vec<(&str, &str)> = names.iter().map(|set| (set.as_str(), "mem")).collect();
             let request = request([format!("s-1~{number}").into()].into(), &sets, BoostKind::Move);
-            boosts.add(&[updater(".*", 20 * SECOND_US, &[])], &ExactTiming::NONE, &request, at(SECOND_US));
+            boosts.add(&[updater(".*", 20 * SECOND_US, &[])], &ExactTiming::NONE, &request, late);
         }
-        let wanted = wanted_with(&mut boosts, entries, &Observation::default(), at(SECOND_US));
+        let wanted = wanted_with(&mut boosts, entries, &Observation::default(), late);
         wanted.into_iter().map(|boost| boost.interval_us).collect()
     };
     assert_eq!(intervals_with(50), [105_000].into());

@@ -29,6 +29,10 @@ pub(in crate::controller) struct ExactTiming {
     has_auto_downstream: bool,
     /// When the leading updaters look sets up. For an `auto` updater, that is not when it fetches.
     lookups: BTreeSet<Ticks>,
+    /// When the fastest sources of each updater, exact or not, replace the sample that they offer.
+    replacements: BTreeMap<Name, Ticks>,
+    /// The number of levels on the longest path through this group.
+    pub(in crate::controller) levels: u32,
 }
 
 impl ExactTiming {
@@ -40,6 +44,8 @@ impl ExactTiming {
         downstream: None,
         has_auto_downstream: false,
         lookups: BTreeSet::new(),
+        replacements: BTreeMap::new(),
+        levels: 1,
     };
 
     /// `downstream` lists all groups that the sets of `name` reach. `in_step` is from `Cluster::updaters_in_step`.
@@ -49,6 +55,7 @@ impl ExactTiming {
         intervals: &Intervals,
         downstream: &BTreeSet<&Name>,
         in_step: &BTreeMap<Name, Ticks>,
+        replacements: BTreeMap<Name, Ticks>,
     ) -> ExactTiming {
         let updaters = |group: &Name| site.cluster.groups.get(group).into_iter().flat_map(|group| &group.updaters);
         let exact = |updater: &Updater| in_step.get(&updater.name).copied();
@@ -87,12 +94,27 @@ impl ExactTiming {
                 .flat_map(|group| updaters(group))
                 .any(|updater| updater.mode == UpdaterMode::Auto),
             lookups: leading_updaters().filter_map(ticks_of).collect(),
+            replacements,
+            levels: downstream
+                .iter()
+                .map(|group| site.relations.level_of(group))
+                .fold(site.relations.level_of(name), u32::max),
         }
     }
 
     /// Returns when an updater fetches; `None` if only the daemon knows that.
     pub(in crate::controller) fn fetch_ticks(&self, updater: &Updater) -> Option<Ticks> {
         self.fetches.get(&updater.name).copied().or_else(|| ticks_of(updater))
+    }
+
+    /// Returns when a sample that an updater has not fetched is lost; `None` if only the daemon knows that.
+    pub(in crate::controller) fn replacement_ticks(&self, updater: &Updater) -> Option<Ticks> {
+        self.replacements.get(&updater.name).copied().or_else(|| Ticks::of(Some(&updater.interval), None))
+    }
+
+    /// Returns the shortest time between two samples that reach the group; zero if it is unknown.
+    pub(in crate::controller) fn shortest_interval(&self) -> Duration {
+        self.replacements.values().map(|ticks| ticks.interval()).min().unwrap_or_default()
     }
 
     /// Returns the missed tick of an updater's sets, whose old copies have served all ticks up to `served_until`.

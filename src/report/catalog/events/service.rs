@@ -3,6 +3,7 @@
 use crate::report::ClusterEvent;
 use crate::report::catalog::declare::events;
 use crate::util::words::pluralize;
+use crate::util::{Name, NameSet};
 
 events! {
     /// The process has started.
@@ -13,6 +14,16 @@ events! {
     /// maestro is exiting on request.
     MAESTRO_STOPPING = MaestroStopping {} => {
         ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")
+    }
+
+    /// maestro exits, although an aggregator still runs temporary updaters.
+    MAESTRO_STOPPING = TemporaryUpdatersLeft { aggregator: Name, updaters: NameSet } => {
+        let names: Vec<&str> = updaters.iter().map(Name::as_str).collect();
+        ClusterEvent::info(format!("{aggregator} keeps {}: {}", pluralize(names.len(), "temporary updater"), names.join(", ")))
+            .advice(
+                "The next maestro deletes temporary updaters. Without one, wait for the next sample, and then use \
+                 `updtr_stop` and `updtr_del` in ldmsd_controller.",
+            )
     }
 
     /// maestro or `maestro_ctrl local` has panicked, and exits with status 101.
