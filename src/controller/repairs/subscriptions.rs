@@ -40,7 +40,7 @@ pub(in crate::controller) fn subscribed_sources(
 /// Returns whether any aggregator subscribes to a daemon.
 pub(in crate::controller) fn has_subscribers(state: &ClusterState, source: &Name) -> bool {
     let mut groups = state.site.relations.groups_above(source).filter_map(|group| state.group(group));
-    groups.any(|group| !group.subscriptions.is_empty())
+    groups.any(|group| !group.subscriptions.is_empty() || stream_count(state, group) > 0)
 }
 
 /// Returns how many commands subscriptions may have added to the counter of a daemon. Only aggregators that are
