@@ -68,7 +68,7 @@ pub(in crate::controller) struct Boosts {
 /// How far a clean stop of maestro has got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::controller) enum ExitStage {
-    /// No boost waits for its tick. Those of a start end, and the others may finish.
+    /// No boost waits for its tick. Those of a start or an overlap end, and the others may finish.
     Finishing,
     /// Only the boosts stay whose end would lose a sample, at a slow pace.
     Leaving,
@@ -81,8 +81,7 @@ impl Boosts {
             let missed_tick = request.served_until.and_then(|until| timing.missed_tick(updater, until));
             now.mono + missed_tick.map_or(Duration::ZERO, |tick| tick - now.wall)
         };
-        let regular: Vec<_> =
-            updaters.iter().map(|updater| (RegularUpdater::of(updater, timing), start_of(updater))).collect();
+        let regular: Vec<_> = updaters.iter().map(|updater| (RegularUpdater::of(updater), start_of(updater))).collect();
         // Producers share a boost if they have the same updaters, and these need it at the same time.
         let mut shared: BTreeMap<(MonoTime, Vec<usize>), BTreeSet<Name>> = BTreeMap::new();
         for producer in &request.producers {
@@ -160,7 +159,7 @@ impl Boosts {
 
     /// `hints_matter` says whether an `auto` updater downstream follows this daemon's update hints.
     pub(super) fn poll_bridges(&mut self, observed: &Observation, hints_matter: bool, timing: &ExactTiming, now: Now) {
-        self.bridges.set_sampling_interval(timing.shortest_interval());
+        self.bridges.set_sampling_interval(timing.shortest_interval().unwrap_or_default());
         if self.exit == Some(ExitStage::Leaving) {
             self.bridges.slow_down();
         }
@@ -200,7 +199,9 @@ impl Boosts {
         self.active.retain(|boost| now.mono < boost.deadline() && boost.is_worthwhile());
 
         match self.exit {
-            Some(ExitStage::Finishing) => self.active.retain(|boost| boost.kind != BoostKind::Start),
+            Some(ExitStage::Finishing) => {
+                self.active.retain(|boost| !matches!(boost.kind, BoostKind::Start | BoostKind::Overlap { .. }))
+            }
             Some(ExitStage::Leaving) => self.active.retain(Boost::owes_first_fetch),
             None => {}
         }
@@ -216,13 +217,6 @@ impl Boosts {
             self.created += 1;
             boost_name(self.created, now)
         };
-        let mut slower = Vec::new();
-        for boost in self.active.iter_mut().filter(|boost| boost.is_due(now.mono) && boost.fetched_sets() > FEW_SETS) {
-            slower.extend(std::iter::from_fn(|| boost.split_off_slowest(&mut new_name)));
-        }
-        self.active.extend(slower);
-        self.active.retain(Boost::is_worthwhile);
-
         let mut due: Vec<&mut Boost> = self.active.iter_mut().filter(|boost| boost.is_due(now.mono)).collect();
         let in_small_boosts: usize =
             due.iter().map(|boost| boost.fetched_sets()).filter(|sets| *sets <= FEW_SETS).sum();

@@ -2,6 +2,7 @@
 
 use super::Reconciler;
 use super::returns::Returns;
+use crate::agent::LATE_REPLY_AGE;
 use crate::controller::facts::contact::{Contact, Suspect};
 use crate::controller::facts::responsiveness::Responsiveness;
 use crate::util::MonoTime;
@@ -46,9 +47,12 @@ impl Reconciler {
     /// Records a response of the same process.
     pub(in crate::controller) fn on_responding(&mut self, now: MonoTime) {
         if let Some(silence) = self.view.contact.take_silence() {
+            // The network, or a delay that every response has, is not the fault of a boost.
+            let may_be_overload =
+                !silence.was_unreachable && !self.view.responsiveness.is_usual(&silence, LATE_REPLY_AGE, now);
             self.view.responsiveness.on_response(&silence, now);
             self.boosts.resume(now);
-            if !silence.was_unreachable {
+            if may_be_overload {
                 self.boosts.slow_down(silence.since);
             }
         }

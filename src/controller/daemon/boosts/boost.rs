@@ -4,9 +4,9 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::pace::{JUST_MORE_THAN_A_SECOND, Pace, Urgency, Volume, interval_for, work_per_tick};
-use crate::config::model::{Coverage, SetMatch, Ticks, Updater, UpdaterMode, parse_share_name};
-use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
+use super::pace::{JUST_MORE_THAN_A_SECOND, Pace, Volume, interval_for, work_per_tick};
+use crate::config::model::{Coverage, SetMatch, Updater, UpdaterMode, parse_share_name};
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
 use crate::controller::facts::update_schedule::{ExactTiming, interval_of, ticks_of, until_current_tick_done};
 use crate::controller::facts::workload::move_work;
 use crate::desired::{BoostConfig, sets_by_name};
@@ -43,16 +43,11 @@ pub(super) struct RegularUpdater {
     updater: Updater,
     /// The producers and sets of the updater; `None` if only the daemon can evaluate its expressions.
     coverage: Option<Arc<Coverage>>,
-    replacements: Option<Ticks>,
 }
 
 impl RegularUpdater {
-    pub(super) fn of(updater: &Updater, timing: &ExactTiming) -> RegularUpdater {
-        RegularUpdater {
-            updater: updater.clone(),
-            coverage: Coverage::of(updater).map(Arc::new),
-            replacements: timing.replacement_ticks(updater),
-        }
+    pub(super) fn of(updater: &Updater) -> RegularUpdater {
+        RegularUpdater { updater: updater.clone(), coverage: Coverage::of(updater).map(Arc::new) }
     }
 
     pub(super) fn may_include(&self, producer: &Name) -> bool {
@@ -64,14 +59,14 @@ impl RegularUpdater {
     }
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(super) struct Boost {
     config: BoostConfig,
     pub(super) kind: BoostKind,
     /// The regular updaters that the boost stands in for.
     updaters: Vec<RegularUpdater>,
     /// The sets to fetch; empty for all sets of the producers.
-    sets: SchemasBySet,
+    sets: BTreeSet<String>,
     /// The highest estimate so far of the number of sets of the producers.
     offered: usize,
     pace: Pace,
@@ -116,22 +111,13 @@ impl Boost {
     ) -> Option<Boost> {
         let requested = request.sets.iter();
         let fetched = requested.filter(|(set, schema)| updaters.iter().any(|updater| updater.may_fetch(set, schema)));
-        let sets: SchemasBySet = fetched.map(|(set, schema)| (set.clone(), schema.clone())).collect();
+        let sets: BTreeSet<String> = fetched.map(|(set, _)| set.clone()).collect();
         if sets.is_empty() && !request.sets.is_empty() {
             return None;
         }
-        let next_fetch = |regular: &RegularUpdater| timing.next_fetch(&regular.updater, request.served_until?);
-        let urgency = match request.kind {
-            BoostKind::Start | BoostKind::Overlap { doubles_messages: false } => Urgency::None,
-            BoostKind::Return if request.served_until.is_none() => Urgency::None,
-            BoostKind::Probe | BoostKind::Overlap { doubles_messages: true } => Urgency::Prompt,
-            BoostKind::Move | BoostKind::UnknownSets | BoostKind::Return => {
-                Urgency::Sample(updaters.iter().map(next_fetch).min().flatten().unwrap_or(WallTime::ORIGIN))
-            }
-        };
         let mut boost = Boost {
             offered: sets.len(),
-            pace: Pace::new(updaters.iter().filter_map(|each| each.replacements).collect(), timing.levels, urgency),
+            pace: Pace::new(updaters.iter().map(|each| &each.updater), request, timing),
             issued: None,
             has_fetched_all: false,
             config: BoostConfig { name, producers, sets: Vec::new(), interval_us: 0, follows_hints: false },
@@ -157,11 +143,7 @@ impl Boost {
     }
 
     fn choose_sets(&mut self) {
-        self.config.sets = if self.names_its_sets() {
-            sets_by_name(&self.sets.keys().cloned().collect())
-        } else {
-            self.regular_matches()
-        };
+        self.config.sets = if self.names_its_sets() { sets_by_name(&self.sets) } else { self.regular_matches() };
     }
 
     /// Raises the estimate of the sets. `sets_of` returns the number of a producer's sets.
@@ -172,29 +154,6 @@ impl Boost {
     /// Returns the estimated number of sets that each tick fetches.
     pub(super) fn fetched_sets(&self) -> usize {
         if self.names_its_sets() { self.sets.len() } else { self.offered }
-    }
-
-    /// Moves the updaters with the longest of several intervals to a new boost, which can then be slower.
-    pub(super) fn split_off_slowest(&mut self, mut new_name: impl FnMut() -> Name) -> Option<Boost> {
-        let interval = |regular: &RegularUpdater| regular.replacements.map(Ticks::interval);
-        let longest = self.updaters.iter().map(interval).max()?;
-        let (slow, fast): (Vec<_>, Vec<_>) = self.updaters.iter().cloned().partition(|each| interval(each) == longest);
-        if fast.is_empty() {
-            return None;
-        }
-        let mut parts = [fast, slow].map(|updaters| self.part_for(updaters, new_name())).into_iter().flatten();
-        *self = parts.next()?;
-        parts.next()
-    }
-
-    /// Returns a copy for some of the regular updaters; `None` if they fetch none of the sets.
-    fn part_for(&self, updaters: Vec<RegularUpdater>, name: Name) -> Option<Boost> {
-        let mut part = Boost { updaters, progress: 0, ..self.clone() };
-        part.config.name = name;
-        part.pace.replacements = part.updaters.iter().filter_map(|each| each.replacements).collect();
-        part.sets.retain(|set, schema| part.updaters.iter().any(|updater| updater.may_fetch(set, schema)));
-        part.choose_sets();
-        (part.is_for_all_sets() == self.is_for_all_sets()).then_some(part)
     }
 
     pub(super) fn work_per_tick(&self) -> Duration {
@@ -369,7 +328,7 @@ impl Boost {
     }
 
     pub(super) fn awaits_any(&self, sets: &[&str]) -> bool {
-        self.is_for_all_sets() || sets.iter().any(|set| self.sets.contains_key(*set))
+        self.is_for_all_sets() || sets.iter().any(|set| self.sets.contains(*set))
     }
 
     /// Records whether the daemon runs the updater. It is removed for a moment while producers are stopped.
@@ -392,19 +351,19 @@ impl Boost {
 
     /// Returns when the boost ends if the daemon does not cooperate.
     pub(super) fn deadline(&self) -> MonoTime {
-        self.progressed_at + self.stall_timeout() + RESPONSE_TIMEOUT + move_work(self.offered)
+        self.progressed_at + self.stall_timeout(self.interval()) + RESPONSE_TIMEOUT + move_work(self.offered)
     }
 
-    fn stall_timeout(&self) -> Duration {
+    fn stall_timeout(&self, tick: Duration) -> Duration {
         // A boost that does not know its sets always runs until this timeout, so it gets no extension.
         let lookups = if self.kind.knows_its_sets() { move_work(self.offered) } else { Duration::ZERO };
-        STALL_TIMEOUT + 2 * self.interval() + lookups
+        STALL_TIMEOUT + 2 * tick + lookups
     }
 
     /// Returns the names of the sets to query; `None` if they are unknown, or certainly more than `limit`.
     pub(super) fn set_names(&self, observed: &Observation, limit: usize) -> Option<BTreeSet<String>> {
         if !self.is_for_all_sets() {
-            return (self.sets.len() <= limit).then(|| self.sets.keys().cloned().collect());
+            return (self.sets.len() <= limit).then(|| self.sets.clone());
         }
         if self.config.producers.len() > limit {
             return None;
@@ -441,7 +400,10 @@ impl Boost {
         };
         self.has_fetched_all = is_complete;
         let idle_since = self.progressed_at.max(self.running_since.unwrap_or(now));
-        (is_complete && self.kind.knows_its_sets()) || now >= idle_since + self.stall_timeout()
+        // A set appears without a tick, so the wait for one does not grow with a slow pace.
+        let awaits_tick = !self.is_for_all_sets() || is_sampled_by_producer.values().any(|is_sampled| !is_sampled);
+        let timeout = self.stall_timeout(if awaits_tick { self.interval() } else { self.own_interval() });
+        (is_complete && self.kind.knows_its_sets()) || now >= idle_since + timeout
     }
 
     fn selects(&self, set: &CollectedSet) -> bool {
@@ -449,7 +411,7 @@ impl Boost {
             set.schema != SET_GROUP_SCHEMA
                 && self.updaters.iter().any(|updater| updater.may_fetch(&set.instance, &set.schema))
         } else {
-            self.sets.contains_key(&set.instance)
+            self.sets.contains(&set.instance)
         }
     }
 }

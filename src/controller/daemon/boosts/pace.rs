@@ -11,7 +11,9 @@
 
 use std::time::Duration;
 
-use crate::config::model::Ticks;
+use crate::config::model::{Ticks, Updater};
+use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
+use crate::controller::facts::update_schedule::ExactTiming;
 use crate::controller::facts::workload::{fetch_work, match_work, tick_work};
 use crate::ldmsd::timing::{CONNECT_TIME, FETCH_TIME, SETTLING_TIME};
 use crate::util::WallTime;
@@ -29,6 +31,9 @@ pub(super) const FEW_SETS: usize = 500;
 const MAX_SPEEDUP: u32 = 10;
 /// With fewer ticks than this, a boost could not look a set up and fetch it within one regular interval.
 const MIN_SPEEDUP: u32 = 3;
+/// A running boost delays the next move and makes a failover inexact, for all sets. The slow sets of a group therefore get
+/// no longer interval than this, or than its fastest sets.
+const MAX_BESIDE_FASTER_SETS: Duration = JUST_MORE_THAN_A_SECOND.saturating_mul(2);
 
 /// How many sets a boost fetches, together with the others of its size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,12 +46,16 @@ pub(super) enum Volume {
 }
 
 /// The interval of one boost, and what it depends on.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(super) struct Pace {
     /// When the samples of each regular updater are replaced.
-    pub(super) replacements: Vec<Ticks>,
+    replacements: Vec<Ticks>,
     levels: u32,
     urgency: Urgency,
+    /// The interval for many sets.
+    gentle: Duration,
+    /// The longest interval after any number of silences.
+    slowest: Duration,
     /// When the boost started, or the daemon last ended a silence.
     since: Option<WallTime>,
     /// The shortest interval that is left after the silences of the daemon.
@@ -55,7 +64,7 @@ pub(super) struct Pace {
 
 /// What a slow boost would cost.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Urgency {
+enum Urgency {
     None,
     /// A failover waits for the boost, or each message arrives twice until it has done its job.
     Prompt,
@@ -64,26 +73,52 @@ pub(super) enum Urgency {
 }
 
 impl Pace {
-    pub(super) fn new(replacements: Vec<Ticks>, levels: u32, urgency: Urgency) -> Pace {
-        Pace { replacements, levels, urgency, since: None, after_silence: Duration::ZERO }
+    /// Returns the pace of a boost that stands in for some regular `updaters`.
+    pub(super) fn new<'u>(
+        updaters: impl Iterator<Item = &'u Updater> + Clone,
+        request: &BoostRequest,
+        timing: &ExactTiming,
+    ) -> Pace {
+        let next_fetch =
+            updaters.clone().map(|updater| timing.next_fetch(updater, request.served_until?)).min().flatten();
+        let urgency = match request.kind {
+            BoostKind::Start | BoostKind::Overlap { doubles_messages: false } => Urgency::None,
+            BoostKind::Return if request.served_until.is_none() => Urgency::None,
+            BoostKind::Probe | BoostKind::Overlap { doubles_messages: true } => Urgency::Prompt,
+            BoostKind::Move | BoostKind::UnknownSets | BoostKind::Return => {
+                Urgency::Sample(next_fetch.unwrap_or(WallTime::ORIGIN))
+            }
+        };
+        let replacements: Vec<Ticks> = updaters.filter_map(|updater| timing.replacement_ticks(updater)).collect();
+        let intervals = || replacements.iter().map(|ticks| ticks.interval());
+        let (shortest, longest) = (intervals().min().unwrap_or_default(), intervals().max().unwrap_or_default());
+        let of_group = timing.shortest_interval().unwrap_or(shortest);
+        let for_sets_at = |regular| gentle(regular).min(gentle(of_group).max(MAX_BESIDE_FASTER_SETS));
+        Pace {
+            // At a start, the faster sets have no sample to lose or to double.
+            gentle: for_sets_at(if request.kind == BoostKind::Start { longest } else { shortest }),
+            slowest: round_down((MIN_SPEEDUP * for_sets_at(longest)).min(longest / MIN_SPEEDUP)),
+            replacements,
+            levels: timing.levels,
+            urgency,
+            since: None,
+            after_silence: Duration::ZERO,
+        }
     }
 
     /// Returns the interval for a boost that fetches `sets`, whatever the capacity of the daemon.
     pub(super) fn interval(&mut self, volume: Volume, sets: usize, now: WallTime) -> Duration {
         let since = *self.since.get_or_insert(now);
-        let intervals = self.replacements.iter().map(|ticks| ticks.interval());
-        let regular = match volume {
-            Volume::Few if self.after_silence.is_zero() => None,
-            Volume::Few | Volume::Many | Volume::Lasting => intervals.min(),
-            Volume::Unknown => intervals.max(),
-        };
+        if volume == Volume::Few && self.after_silence.is_zero() {
+            return Duration::ZERO;
+        }
         let limit = match self.urgency {
-            _ if volume == Volume::Lasting => None,
             Urgency::None => None,
             Urgency::Prompt => Some(JUST_MORE_THAN_A_SECOND),
             Urgency::Sample(offered_at) => self.slowest_in_time(since, offered_at, sets, now),
         };
-        gentle(regular.unwrap_or_default()).min(limit.unwrap_or(Duration::MAX)).max(self.after_silence)
+        let limit = limit.filter(|_| volume != Volume::Lasting);
+        limit.map_or(self.gentle, |limit| limit.min(self.gentle)).max(self.after_silence)
     }
 
     /// Returns the longest interval that takes a sample through all levels before it is replaced; `None` once it has been.
@@ -98,8 +133,7 @@ impl Pace {
 
     /// Records that the daemon has fallen silent under a boost with the `current` interval.
     pub(super) fn slow_down(&mut self, current: Duration) {
-        let regular = self.replacements.iter().map(|ticks| ticks.interval()).min().unwrap_or_default();
-        (self.since, self.after_silence) = (None, round_up(current * 3 / 2).min(round_down(regular / MIN_SPEEDUP)));
+        (self.since, self.after_silence) = (None, round_up(current * 3 / 2).min(self.slowest));
     }
 
     /// Starts over, for a boost that is repeated.

@@ -137,13 +137,16 @@ fn each_silence_slows_a_boost_down_to_a_limit() {
 }
 
 #[test]
-fn many_slow_sets_do_not_get_the_pace_of_a_fast_updater() {
-    let updaters = [updater(".*", 2 * SECOND_US, &["fast"]), updater(".*", 60 * SECOND_US, &["slow"])];
-    let mut boosts = Boosts::default();
-    boosts.add(&updaters, &ExactTiming::NONE, &request(["agg".into()].into(), &[], BoostKind::Start), at(0));
-    let wanted = wanted_with(&mut boosts, 1_000, &Observation::default(), at(0));
-    let paces: Vec<_> = wanted.iter().map(|boost| (&*boost.sets[0].regex, boost.interval_us)).collect();
-    assert_eq!(paces, [("^fast$", 210_000), ("^slow$", 6_300_000)]);
+fn fast_sets_decide_the_pace_of_a_move_but_not_of_a_start() {
+    let updaters = [updater(".*", 2 * SECOND_US, &["fast"]), updater(".*", 300 * SECOND_US, &["slow"])];
+    for (kind, interval_us) in
+        [(BoostKind::Start, 2_100_000), (BoostKind::Overlap { doubles_messages: false }, 210_000)]
+    {
+        let mut boosts = Boosts::default();
+        boosts.add(&updaters, &ExactTiming::NONE, &request(["agg".into()].into(), &[], kind), at(0));
+        let wanted = wanted_with(&mut boosts, 1_000, &Observation::default(), at(0));
+        assert_eq!(Vec::from_iter(wanted.iter().map(|boost| boost.interval_us)), [interval_us]);
+    }
 }
 
 /// Returns a boost for all sets of `s-1` that was requested at 0, and an observation in which it runs.

@@ -112,9 +112,9 @@ impl ExactTiming {
         self.replacements.get(&updater.name).copied().or_else(|| Ticks::of(Some(&updater.interval), None))
     }
 
-    /// Returns the shortest time between two samples that reach the group; zero if it is unknown.
-    pub(in crate::controller) fn shortest_interval(&self) -> Duration {
-        self.replacements.values().map(|ticks| ticks.interval()).min().unwrap_or_default()
+    /// Returns the shortest time between two samples that reach the group; `None` if it is unknown.
+    pub(in crate::controller) fn shortest_interval(&self) -> Option<Duration> {
+        self.replacements.values().map(|ticks| ticks.interval()).min()
     }
 
     /// Returns the missed tick of an updater's sets, whose old copies have served all ticks up to `served_until`.
