@@ -7,7 +7,7 @@ use super::catalog::condition_codes;
 
 /// Returns the `selected` events of a period and of the incidents that overlap it. `all` also has the events of other
 /// daemons, and both are in the order of time.
-pub(crate) fn overlapping(selected: &[LoggedEvent], all: &[LoggedEvent], period_ms: &Range<u64>) -> Vec<LoggedEvent> {
+pub fn overlapping(selected: &[LoggedEvent], all: &[LoggedEvent], period_ms: &Range<u64>) -> Vec<LoggedEvent> {
     let overlaps = |from_ms, until_ms| from_ms < period_ms.end && until_ms >= period_ms.start;
     let lasting = condition_codes();
     let mut found = Vec::new();

@@ -13,7 +13,7 @@ mod condition_log;
 mod details;
 mod event;
 mod event_filter;
-pub(crate) mod incidents;
+pub mod incidents;
 mod log_layer;
 mod logged_event;
 mod recent;

@@ -15,6 +15,7 @@ mod join;
 pub(crate) mod nodes;
 pub mod notifications;
 mod refusal;
+mod status_log;
 pub mod text;
 mod upgrades;
 
@@ -27,6 +28,7 @@ pub use hold::Hold;
 pub use join::PeerStatus;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
+pub use status_log::StatusLog;
 pub use upgrades::RunningVersion;
 
 use crate::report::StatusReason;

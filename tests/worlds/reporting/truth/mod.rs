@@ -2,6 +2,8 @@
 //! faults last, and again after each remedy.
 
 mod changes;
+mod node_views;
+mod one_node;
 mod oracle;
 mod remedies;
 mod scenarios;
@@ -183,6 +185,7 @@ pub(crate) fn judge_truth(scenario: &ChangedSite) -> Judgement {
             site.world.violations(Rule::WrongEstimate, site.understated_loss(changed_us, remedies));
         }
     }
+    site.check_past(changed_us);
     // The first samples of a job are never collected.
     site.is_scheduling = false;
     site.run(2 + 4 * site.interval_s);
@@ -205,6 +208,7 @@ fn check_status_at_rest(site: &mut Site) {
 }
 
 fn check_status(site: &mut Site) {
+    site.check_events();
     for failure in site.untruths() {
         site.world.violation(failure.rule, failure.text);
     }

@@ -13,11 +13,11 @@ use super::site::{Site, nodes};
 use crate::harness::judgement::{Failure, Rule};
 use crate::harness::world::SECOND_US;
 
-const PERIODIC_PLUGINS: [&str; 3] = ["meminfo", "loadavg", "vmstat"];
+pub(super) const PERIODIC_PLUGINS: [&str; 3] = ["meminfo", "loadavg", "vmstat"];
 
 impl Site {
     /// A metric set that should be sampled is missing if it has had no row for this long.
-    fn window_us(&self) -> u64 {
+    pub(super) fn window_us(&self) -> u64 {
         (10 + 3 * self.interval_s) * SECOND_US
     }
 
@@ -54,7 +54,10 @@ impl Site {
             let text =
                 format_daemon_details(&status::daemon_details(cluster, &relations, &status, &node).unwrap(), &status);
             let severity = status::nodes(cluster, &relations, &status, Some(&node)).unwrap()[0].severity;
-            if text.starts_with("OK") != missing.is_empty() || (severity == Severity::Well) != missing.is_empty() {
+            // maestro never knows whether an unmanaged daemon is up.
+            let is_managed = cluster.daemons[&node].endpoints.iter().any(|endpoint| endpoint.maestro_comm);
+            let healthy = if is_managed { Severity::Well } else { Severity::Unknown };
+            if text.starts_with("OK") != missing.is_empty() || (severity == healthy) != missing.is_empty() {
                 let rule = if missing.is_empty() { Rule::FalseAlarm } else { Rule::MissedAlarm };
                 let text = format!("a view is wrong: {missing:?} lack rows, the tone is {severity:?}, and {text}");
                 wrong.push(Failure { rule, text });

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::config::model::Cluster;
 use maestro::ldmsd::LdmsVersion;
+use maestro::report::ClusterEvent;
 use maestro::report::catalog::storage::DecompositionChanged;
+use maestro::report::status::StatusLog;
 use maestro::simulation::daemon::JobEvent;
 use maestro::util::Name;
 use serde::{Deserialize, Serialize};
@@ -95,6 +97,9 @@ pub(super) struct Site {
     /// The IDs of the tasks that run on each node.
     tasks: BTreeMap<Name, Vec<u64>>,
     seconds: u64,
+    status_log: StatusLog,
+    /// The events that maestro derives from its own status, with their times.
+    pub(super) status_events: Vec<(u64, ClusterEvent)>,
 }
 
 impl Site {
@@ -112,7 +117,19 @@ impl Site {
         world.history.expected_findings = MISTAKES.into_iter().chain([DecompositionChanged::CODE]).collect();
         world.skip_convergence_check();
         let (yaml, taken, tasks) = (YAML.to_owned(), BTreeMap::new(), BTreeMap::new());
-        Site { world, interval_s, yaml, bystanders: Vec::new(), jobs, taken, is_scheduling: true, tasks, seconds: 0 }
+        Site {
+            world,
+            interval_s,
+            yaml,
+            bystanders: Vec::new(),
+            jobs,
+            taken,
+            is_scheduling: true,
+            tasks,
+            seconds: 0,
+            status_log: StatusLog::default(),
+            status_events: Vec::new(),
+        }
     }
 
     pub(super) fn configure(&mut self, yaml: String) {
@@ -124,6 +141,10 @@ impl Site {
         for _ in 0..seconds {
             self.world.run_for(SECOND_US);
             self.seconds += 1;
+            if self.seconds.is_multiple_of(5) {
+                let events = self.status_log.update(&self.world.joined_status());
+                self.status_events.extend(events.into_iter().map(|event| (self.world.now_us(), event)));
+            }
             for node in nodes() {
                 self.record_samples(&node);
                 let is_due = |job: &&Job| job.on == node && [job.from, job.to].contains(&self.seconds);

@@ -8,6 +8,7 @@ use maestro::report::catalog::daemons::AggregatorDown;
 use maestro::report::catalog::metric_sets::{MissedFetch, SamplesMissed};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, SetCosts};
+use maestro::util::Name;
 use serde::{Deserialize, Serialize};
 
 use super::DECOMPOSITIONS;
@@ -95,6 +96,17 @@ impl Site {
         (samples.clone().count(), samples.filter(|sample| !stored.contains(sample)).count())
     }
 
+    /// Returns the nodes with a metric set that has lost several samples of a period.
+    fn losing_nodes(&self, during_us: Range<u64>) -> Vec<Name> {
+        let is_losing = |node: &Name| {
+            let set = format!("{node}/meminfo");
+            let stored = self.row_times(&set);
+            let taken = self.taken.get(&set).into_iter().flat_map(|times| times.range(during_us.clone()));
+            taken.filter(|time_us| !stored.contains(time_us)).count() > 1
+        };
+        nodes().filter(is_losing).collect()
+    }
+
     fn missed(&mut self) -> Vec<SamplesMissed> {
         self.world.status().findings.iter().filter_map(|condition| condition.details.get().cloned()).collect()
     }
@@ -161,6 +173,10 @@ pub(crate) fn judge_steady_loss(scenario: &StrainedSite) -> Judgement {
     if !is_named || verdict == Verdict::Ok {
         site.world.violation(Rule::MissedAlarm, format!("the status is {verdict}, with {reported:?}"));
     }
+    let losing = site.losing_nodes(begin_us..site.world.now_us() - 2 * interval_s * SECOND_US);
+    let called_ok: Vec<_> = losing.into_iter().filter(|node| site.status_of(node).starts_with("OK")).collect();
+    site.world
+        .violations(Rule::MissedAlarm, called_ok.iter().map(|node| format!("{node} is OK, and keeps losing rows")));
     let failures = site.world.history.count::<AggregatorDown>();
     for _ in 0..10 {
         site.run_under(strain, 2);
