@@ -41,6 +41,9 @@ pub struct LoggedEvent {
     /// Whether samples may have been lost that `gap` does not count.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_loss_unknown: bool,
+    /// The time of the newest event that had been deleted for lack of room when this one was recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_until_ms: Option<u64>,
 }
 
 impl LoggedEvent {
@@ -69,6 +72,12 @@ impl From<&ClusterEvent> for LoggedEvent {
             ..LoggedEvent::from_text(event.is_warning, public(&event.line(), !event.quoted.is_empty()))
         }
     }
+}
+
+/// Returns the time since which a record lacks no event; `None` if it is empty.
+pub(crate) fn complete_since_ms(record: &[LoggedEvent]) -> Option<u64> {
+    let deleted_until_ms = record.iter().filter_map(|event| event.deleted_until_ms).max();
+    deleted_until_ms.or(record.iter().map(|event| event.at_ms).min())
 }
 
 /// Returns the first line of a message in the form that everybody may read, with secrets hidden.

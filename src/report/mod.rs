@@ -30,7 +30,7 @@ pub use event::{ClusterEvent, Gap, MetricUpdate, Moving};
 pub use event_filter::{EventFilter, select};
 pub(crate) use log_layer::EventLogLayer;
 pub use logged_event::LoggedEvent;
-pub(crate) use logged_event::now_ms;
+pub(crate) use logged_event::{complete_since_ms, now_ms};
 pub use recorder::EventRecorder;
 pub use template::{MessageTemplate, TOGETHER_MS};
 pub(crate) use template::{clock, utc};

@@ -1,5 +1,5 @@
-//! A bounded buffer of recent events. Similar events are merged and limited in number, so that frequent events do not
-//! displace rare ones. Events are similar, or of one kind, if they have the same [`SimilarityKey`].
+//! A bounded buffer of recent events. Similar events are merged: those with the same [`SimilarityKey`]. A full buffer
+//! gives up events of its commonest code, so that a flapping daemon does not displace rare ones.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -10,8 +10,6 @@ use crate::util::{Name, NameSet};
 
 /// The maximum number of events.
 const CAPACITY: usize = 1000;
-/// The maximum number of similar events, so that a flapping daemon does not displace one-time events.
-const MAX_SIMILAR_EVENTS: usize = 100;
 /// Similar events on different daemons are merged if they occur within this time.
 pub(super) const MERGE_WINDOW_MS: u64 = 10_000;
 
@@ -36,7 +34,7 @@ pub(super) struct MergedEvent {
     joined: usize,
 }
 
-/// What events must have in common to be merged, and to count against one limit.
+/// What events must have in common to be merged.
 #[derive(Debug, PartialEq, Eq)]
 struct SimilarityKey {
     code: Code,
@@ -78,19 +76,14 @@ impl RecentEvents {
             && event.uncollected.is_empty()
             && !event.reports_loss()
             && let Some(daemon) = event.daemons.first()
-            && let Some(similar) = just_now.find(|entry| entry.kind == kind)
-            // A repetition on the same daemon is a separate event, because its state changed in between.
-            && Arc::make_mut(&mut similar.merged.event).daemons.insert(daemon.clone())
+            // An event must stay after the previous one of its daemon, or a recovery could precede its failure.
+            && let Some(similar) = just_now.find(|entry| entry.kind == kind || entry.is_about(&event.code, daemon))
+            && !similar.is_about(&event.code, daemon)
         {
+            Arc::make_mut(&mut similar.merged.event).daemons.insert(daemon.clone());
             similar.merged.joined += 1;
             similar.is_written = false;
             return similar.to_ref();
-        }
-        let mut of_kind = self.entries.iter().enumerate().filter(|(_, entry)| entry.kind == kind);
-        if let Some((oldest, _)) = of_kind.next()
-            && of_kind.count() + 1 >= MAX_SIMILAR_EVENTS
-        {
-            self.entries.remove(oldest);
         }
         let entry = self.entry(event, 0, false);
         let recorded = entry.to_ref();
@@ -104,13 +97,23 @@ impl RecentEvents {
     }
 
     /// Adds an entry as the newest, under a free etcd key number.
-    fn push(&mut self, entry: Entry) {
+    fn push(&mut self, mut entry: Entry) {
         if self.entries.len() >= CAPACITY {
-            self.entries.pop_front();
+            Arc::make_mut(&mut entry.merged.event).deleted_until_ms = self.make_room();
         }
         let used: BTreeSet<u16> = self.entries.iter().map(|entry| entry.number).collect();
         let number = (0..).find(|number| !used.contains(number)).unwrap_or_default();
         self.entries.push_back(Entry { number, ..entry });
+    }
+
+    /// Deletes the oldest event of the commonest code. Returns the time of the newest event that was ever deleted.
+    fn make_room(&mut self) -> Option<u64> {
+        let mut counts: BTreeMap<&Code, usize> = BTreeMap::new();
+        self.entries.iter().for_each(|entry| *counts.entry(&entry.kind.code).or_default() += 1);
+        let (commonest, _) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+        let oldest = self.entries.iter().position(|entry| entry.kind.code == *commonest)?;
+        let earlier = self.own().filter_map(|event| event.deleted_until_ms).max();
+        self.entries.remove(oldest).map(|entry| entry.at_ms()).max(earlier)
     }
 
     /// Counts how often the newest event has occurred in a row for its daemons, within `period_ms`.
@@ -181,6 +184,10 @@ impl Entry {
         EntryRef { serial: self.serial, joined: self.merged.joined }
     }
 
+    fn is_about(&self, code: &Code, daemon: &Name) -> bool {
+        self.kind.code == *code && self.merged.event.daemons.contains(daemon)
+    }
+
     fn at_ms(&self) -> u64 {
         self.merged.event.at_ms
     }
@@ -225,11 +232,12 @@ fn similarity_key(event: &LoggedEvent) -> SimilarityKey {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::complete_since_ms;
 
     fn down(sampler: usize, at_ms: u64) -> LoggedEvent {
         let text = format!("node-{sampler} cannot be reached: cannot connect to [fd00::a{sampler}]:411: refused");
         let daemons = NameSet::from_iter([Name::from(format!("node-{sampler}"))]);
-        LoggedEvent { at_ms, daemons, ..LoggedEvent::from_text(true, text) }
+        LoggedEvent { at_ms, daemons, code: Code::new("DOWN"), ..LoggedEvent::from_text(true, text) }
     }
 
     fn info(text: &str, at_ms: u64) -> LoggedEvent {
@@ -298,13 +306,26 @@ mod tests {
     fn flapping_daemon_does_not_displace_a_one_time_event() {
         let mut recent = RecentEvents::default();
         recent.record(info("the configuration is held back", 0));
-        for time in 1..=500 {
+        for time in 1..CAPACITY as u64 {
             recent.record(down(7, time * MERGE_WINDOW_MS));
         }
+        assert_eq!((all(&recent).len(), complete_since_ms(&all(&recent))), (CAPACITY, Some(0)));
+        for time in 0..3 {
+            recent.record(down(7, (CAPACITY as u64 + time) * MERGE_WINDOW_MS));
+        }
         let all = all(&recent);
-        assert_eq!(all.len(), 1 + MAX_SIMILAR_EVENTS);
+        assert_eq!((all.len(), complete_since_ms(&all)), (CAPACITY, Some(3 * MERGE_WINDOW_MS)));
         assert_eq!(all[0].text, "the configuration is held back");
-        assert_eq!(all[MAX_SIMILAR_EVENTS].at_ms, 500 * MERGE_WINDOW_MS);
+    }
+
+    #[test]
+    fn merging_keeps_the_order_of_each_daemons_events() {
+        let up = |sampler, at_ms| LoggedEvent { is_warning: false, is_resolved: true, ..down(sampler, at_ms) };
+        let mut recent = RecentEvents::default();
+        for event in [up(1, 0), down(2, 1), up(2, 2)] {
+            recent.record(event);
+        }
+        assert_eq!(Vec::from_iter(all(&recent).iter().map(|event| event.is_resolved)), [true, false, true]);
     }
 
     #[test]
@@ -330,9 +351,9 @@ mod tests {
         assert_eq!(written, [0], "it has joined the first");
         recent.mark_unwritten(&written.into_iter().collect());
         assert_eq!(recent.take_unwritten().len(), 1);
-        for time in 0..3 * MAX_SIMILAR_EVENTS as u64 {
+        for time in 0..CAPACITY as u64 + 100 {
             recent.record(down(7, 3 * MERGE_WINDOW_MS * time));
-            assert!(recent.take_unwritten().iter().all(|(number, _)| *number <= MAX_SIMILAR_EVENTS as u16 + 1));
+            assert!(recent.take_unwritten().iter().all(|(number, _)| *number < CAPACITY as u16));
         }
     }
 

@@ -11,6 +11,7 @@ use tracing::debug;
 use super::source::cluster_name;
 use crate::config_store::{EtcdStore, State, StateChanges, StateKey, StateKind, StateStore, StoreError};
 use crate::report::{EventRecorder, LoggedEvent};
+use crate::util::NameSet;
 
 /// The maximum size of an event in etcd. A larger event, whose names do not fold into a hostlist, is stored without
 /// names.
@@ -60,8 +61,14 @@ impl EventLogWriter {
         for (number, event) in self.recorder.take_unwritten() {
             let text = serde_json::to_string(&event).ok().filter(|text| text.len() <= MAX_EVENT_BYTES);
             let short = || {
-                let LoggedEvent { at_ms, code, is_warning, is_resolved, text, group, .. } = event;
-                let short = LoggedEvent { at_ms, code, is_resolved, group, ..LoggedEvent::from_text(is_warning, text) };
+                let short = LoggedEvent {
+                    is_loss_unknown: event.reports_loss(),
+                    gap: None,
+                    daemons: NameSet::default(),
+                    uncollected: NameSet::default(),
+                    moves: Vec::new(),
+                    ..event
+                };
                 serde_json::to_string(&short).ok()
             };
             let key = StateKey { kind: StateKind::EventLog, name: self.instance.clone(), part: Some(number) };

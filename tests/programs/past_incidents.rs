@@ -28,5 +28,5 @@ async fn outage_downstream_is_found_by_its_period_after_maestro_was_killed() {
             .stdout
     };
     assert!(events(&time, &time).contains("!! aggregator top is down"), "{}", events(&time, &time));
-    assert!(events("3d", "2d").contains("Z\nThe record begins at "), "{}", events("3d", "2d"));
+    assert!(events("3d", "2d").contains("Z\nThe record is complete since "), "{}", events("3d", "2d"));
 }

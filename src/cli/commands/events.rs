@@ -14,7 +14,7 @@ use crate::cli::target::name_query::query_by_names;
 use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::http::QueryError;
-use crate::report::{Code, EventFilter, Gap, LoggedEvent, incidents, now_ms, select, utc};
+use crate::report::{Code, EventFilter, Gap, LoggedEvent, complete_since_ms, incidents, now_ms, select, utc};
 use crate::runtime::{cluster_name, read_event_log, read_from_etcd};
 use crate::util::printable::printable_lines;
 use crate::util::time::millis;
@@ -98,8 +98,8 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
         |events: &[LoggedEvent]| events.iter().map(|event| format_event(event, &utc(event.at_ms))).collect::<String>();
     if events.is_empty() && !arguments.follow {
         outln!("no matching events between {} and {}", utc(period_ms.start), utc(period_ms.end.min(now_ms())));
-        match all.first() {
-            Some(first) => outln!("The record begins at {}. Times without a zone are in UTC.", utc(first.at_ms)),
+        match complete_since_ms(&all).map(utc) {
+            Some(time) => outln!("The record is complete since {time}. Times without a zone are in UTC."),
             None => outln!("The record is empty."),
         }
     }

@@ -20,7 +20,7 @@ export function drawEvents(events, now_ms, name) {
   section.hidden = false;
   say(part(section, "h2"), name ? `Recent events for ${name}` : "Recent events");
   part(section, "table").hidden = !newest.length;
-  say(part(section, "p"), newest.length ? "" : `No ${onlyWarnings() ? "warnings" : "events"} in the last 24 hours.`);
+  say(part(section, "p"), newest.length ? "" : `No ${onlyWarnings() ? "warnings" : "events"} of the last 24 hours are on record.`);
   const key = ({ at_ms, text }) => `${at_ms} ${text}`;
   fill(part(section, "tbody"), newest, key, () => make("event"), (row, event) => {
     row.dataset.code = event.code;
