@@ -10,6 +10,7 @@ mod code;
 pub(crate) mod compatibility;
 mod condition;
 mod condition_log;
+mod deferred_lines;
 mod details;
 mod event;
 mod event_filter;

@@ -59,7 +59,7 @@ struct Entry {
 /// Identifies the entry in which an event was recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct EntryRef {
-    serial: u64,
+    pub(super) serial: u64,
     /// The number of daemons that have been merged into the entry's first event.
     pub(super) joined: usize,
 }
@@ -122,10 +122,6 @@ impl RecentEvents {
         let recent = self.entries.iter().rev().take_while(|entry| newest.at_ms().abs_diff(entry.at_ms()) < period_ms);
         let same_daemons = recent.filter(|entry| entry.merged.event.daemons == newest.merged.event.daemons);
         same_daemons.take_while(|entry| entry.kind == newest.kind).count()
-    }
-
-    pub(super) fn get(&self, recorded: EntryRef) -> Option<LoggedEvent> {
-        self.entries.iter().find(|entry| entry.serial == recorded.serial).map(|entry| entry.merged.to_event())
     }
 
     pub(super) fn all(&self) -> Vec<MergedEvent> {
@@ -204,15 +200,22 @@ impl MergedEvent {
     pub(super) fn to_event(&self) -> LoggedEvent {
         let mut event = LoggedEvent::clone(&self.event);
         if self.joined > 0 {
-            let others: NameSet =
-                event.daemons.iter().filter(|name| self.first.as_ref() != Some(name)).cloned().collect();
-            // The other daemons belong to the first sentence, which states the problem.
-            let end = event.text.find(". ").unwrap_or(event.text.len());
-            let list = compact_hostlist(&others, Some(NAMES_WIDTH));
-            event.text.insert_str(end, &format!(" (also {list}, {} in total)", event.daemons.len()));
+            event.text = with_other_daemons(event.text, self.first.as_ref(), &event.daemons);
         }
         event
     }
+}
+
+/// Adds the other `daemons` to a text that names only the `first`.
+pub(super) fn with_other_daemons(mut text: String, first: Option<&Name>, daemons: &NameSet) -> String {
+    let others: NameSet = daemons.iter().filter(|name| first != Some(name)).cloned().collect();
+    if !others.is_empty() {
+        // The other daemons belong to the first sentence, which states the problem.
+        let end = text.find(". ").unwrap_or(text.len());
+        let list = compact_hostlist(&others, Some(NAMES_WIDTH));
+        text.insert_str(end, &format!(" (also {list}, {} in total)", daemons.len()));
+    }
+    text
 }
 
 fn similarity_key(event: &LoggedEvent) -> SimilarityKey {
@@ -364,10 +367,9 @@ mod tests {
             previous.record(info(text, time));
         }
         let mut recent = RecentEvents::default();
-        let recorded = recent.record(info("maestro starts", 7));
+        recent.record(info("maestro starts", 7));
         recent
             .load(previous.take_unwritten().into_iter().map(|(number, merged)| (number, merged.to_event())).collect());
-        assert_eq!(recent.get(recorded).map(|event| event.text).as_deref(), Some("maestro starts"));
         recent.set_peer_events(vec![("mgmt-2".into(), info("another instance", 1))]);
         let texts: Vec<String> = all(&recent).into_iter().map(|event| event.text).collect();
         assert_eq!(texts, ["a", "b", "another instance", "c", "maestro starts"]);
@@ -377,12 +379,12 @@ mod tests {
     #[test]
     fn daemons_join_an_event_that_was_written_and_reloaded() {
         let mut recent = RecentEvents::default();
-        let recorded = recent.record(down(1, 0));
+        recent.record(down(1, 0));
         let written = recent.take_unwritten().into_iter().map(|(number, merged)| (number, merged.to_event())).collect();
         recent.record(down(2, 1));
         recent.load(written);
         recent.record(down(3, 2));
         assert_eq!(all(&recent).len(), 1);
-        assert_eq!(recent.get(recorded).map(|event| event.daemons.len()), Some(3));
+        assert_eq!(all(&recent)[0].daemons.len(), 3);
     }
 }

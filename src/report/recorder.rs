@@ -8,20 +8,16 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
+use super::deferred_lines::{DeferredLines, FOLDING_PERIOD, Summary};
 use super::event_filter::predicate;
 use super::logged_event::now_ms;
 use super::recent::{EntryRef, MergedEvent, RecentEvents};
-use super::{ClusterEvent, Code, Condition, ConditionId, EventFilter, LoggedEvent};
+use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
+use crate::util::Name;
 use crate::util::time::millis;
-use crate::util::words::pluralize;
-use crate::util::{Name, NameSet};
 
 /// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
 const MAX_LOGGED_INDIVIDUALLY: usize = 5;
-/// The delay before the summary line is logged.
-const SUMMARY_DELAY: Duration = Duration::from_secs(10);
-/// An event that keeps repeating for the same daemons gets one line in this period.
-const FOLDING_PERIOD: Duration = Duration::from_secs(300);
 /// How long a query waits for the events of other maestro instances.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -36,8 +32,7 @@ struct Shared {
     /// The conditions of the cluster, which the controller replaces all at once.
     in_cluster: Mutex<BTreeMap<ConditionId, Condition>>,
     recent: Mutex<RecentEvents>,
-    /// How many repetitions of an event await their line in the log.
-    folded: Mutex<BTreeMap<(Code, NameSet), usize>>,
+    deferred: Mutex<DeferredLines>,
     /// The serialized notification state, and whether it has unwritten changes.
     notification_state: Mutex<(Option<String>, bool)>,
     /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
@@ -100,38 +95,24 @@ impl EventRecorder {
         }
         let recorded = self.record(LoggedEvent::from(&event));
         let may_fold = !event.daemons.is_empty() && event.gap.is_none();
-        if may_fold && lock(&self.0.recent).repetitions(recorded, millis(FOLDING_PERIOD)) > MAX_LOGGED_INDIVIDUALLY {
-            return self.fold(event);
+        let summary = if may_fold
+            && lock(&self.0.recent).repetitions(recorded, millis(FOLDING_PERIOD)) > MAX_LOGGED_INDIVIDUALLY
+        {
+            Some(Summary::Repetitions)
+        } else {
+            (recorded.joined >= MAX_LOGGED_INDIVIDUALLY).then_some(Summary::Daemons(recorded))
+        };
+        // Lines are logged under this lock, which keeps them in order.
+        let mut deferred = lock(&self.0.deferred);
+        deferred.take_outdated_by(&event, summary.is_some()).iter().for_each(ClusterEvent::log_only);
+        let Some(summary) = summary else { return event.log_only() };
+        if let Some(id) = deferred.add(summary, event) {
+            let recorder = self.clone();
+            tokio::spawn(async move {
+                sleep(summary.delay()).await;
+                lock(&recorder.0.deferred).take(id).inspect(ClusterEvent::log_only);
+            });
         }
-        match recorded.joined {
-            0..MAX_LOGGED_INDIVIDUALLY => event.log_only(),
-            MAX_LOGGED_INDIVIDUALLY => {
-                let recorder = self.clone();
-                tokio::spawn(async move {
-                    sleep(SUMMARY_DELAY).await;
-                    let joined = lock(&recorder.0.recent).get(recorded);
-                    if let Some(LoggedEvent { text, daemons, .. }) = joined {
-                        let summary = ClusterEvent { what: text, advice: String::new(), quoted: Vec::new(), ..event };
-                        summary.of(&daemons).log_only();
-                    }
-                });
-            }
-            _ => {}
-        }
-    }
-
-    fn fold(&self, event: ClusterEvent) {
-        let key = (event.code.clone(), event.daemons.clone());
-        if *lock(&self.0.folded).entry(key.clone()).and_modify(|count| *count += 1).or_insert(1) > 1 {
-            return;
-        }
-        let recorder = self.clone();
-        tokio::spawn(async move {
-            sleep(FOLDING_PERIOD).await;
-            let count = pluralize(lock(&recorder.0.folded).remove(&key).unwrap_or(1), "more event");
-            let what = format!("{count} like this in the last {} min: {}", FOLDING_PERIOD.as_secs() / 60, event.what);
-            ClusterEvent { what, advice: String::new(), ..event }.log_only();
-        });
     }
 
     /// Records an event without logging it.
@@ -283,14 +264,28 @@ mod tests {
     #[tokio::test]
     async fn event_is_folded_only_while_it_repeats_without_a_break() {
         let recorder = EventRecorder::default();
-        let folded = || lock(&recorder.0.folded).values().sum::<usize>();
+        let folded = || lock(&recorder.0.deferred).take(1).map(|line| line.what);
         for _ in 0..20 {
             recorder.raise(conflict(&["a"]));
             recorder.clear(ConflictingWriter::CODE);
         }
-        assert_eq!(folded(), 0);
+        assert_eq!(folded(), None);
         (0..20).for_each(|_| recorder.emit(conflict(&["a"]).started()));
-        assert_eq!(folded(), 15);
+        assert!(folded().unwrap().starts_with("15 more events"));
+    }
+
+    #[tokio::test]
+    async fn no_failure_waits_for_its_line_after_a_recovery() {
+        for daemons in [["a1", "a2", "a3", "a4", "a5", "a6", "a7"], ["a1"; 7]] {
+            for recovers in [false, true] {
+                let recorder = EventRecorder::default();
+                daemons.iter().for_each(|daemon| recorder.emit(conflict(&[daemon]).started()));
+                if recovers {
+                    recorder.emit(conflict(&["a1"]).resolved());
+                }
+                assert_eq!(lock(&recorder.0.deferred).take(1).is_none(), recovers);
+            }
+        }
     }
 
     #[test]
