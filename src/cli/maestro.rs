@@ -226,7 +226,7 @@ pub fn maestro(version: &'static str) -> ExitCode {
     let arguments: Arguments = cli::arguments(version);
     let level = if arguments.debug { LogLevel::Debug } else { arguments.log_level };
     let logging = Logging { level, format: arguments.log_format.unwrap_or_else(LogFormat::for_stderr) };
-    let recorder = EventRecorder::default();
+    let recorder = EventRecorder::of_new_process();
     cli::run_daemon(logging, Some(recorder.clone()), || {
         ClusterEvent::from(MaestroStarting { version }).log_only();
         start(arguments, recorder).context("maestro")

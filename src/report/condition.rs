@@ -118,9 +118,22 @@ impl Condition {
             advice: self.advice.clone(),
             daemons: self.daemons(),
             group: self.group.clone(),
+            object: self.object.clone(),
             details: self.details.clone(),
             ..ClusterEvent::default()
         }
+    }
+
+    /// Returns the event for daemons that a current condition has begun to affect.
+    pub(super) fn spread_to(&self, daemons: NameSet) -> ClusterEvent {
+        let what = format!("now also affecting {}: {}", daemons.excerpt(), self.what);
+        ClusterEvent { what, daemons, details: Details::default(), ..self.started() }
+    }
+
+    /// Returns the event for daemons that have left a condition which continues for others.
+    pub(super) fn withdrawn_from(&self, daemons: NameSet) -> ClusterEvent {
+        let what = format!("no longer reported for {}: {}", daemons.excerpt(), self.what);
+        ClusterEvent { what, daemons, details: Details::default(), ..self.resolved() }
     }
 
     /// Returns the event for an end that need not be a recovery: the daemon may be down, or the diagnosis has changed.

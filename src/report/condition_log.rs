@@ -2,18 +2,28 @@
 
 use std::collections::BTreeMap;
 
+use super::catalog::is_per_node;
 use super::{ClusterEvent, Condition, ConditionId};
+use crate::util::NameSet;
 
 /// The events for the ends of conditions whose outcome is known: a recovery, or a number of lost samples.
 pub(crate) type Endings = BTreeMap<ConditionId, ClusterEvent>;
 
-/// The conditions whose start has been logged. One condition covers any number of daemons, so it takes two events.
+/// The conditions whose start has been logged. One condition covers any number of daemons, so it takes two events. A
+/// loss also has one when it spreads, because the events of each node must explain its missing rows.
 #[derive(Debug, Default)]
-pub(crate) struct ConditionLog(BTreeMap<ConditionId, Condition>);
+pub(crate) struct ConditionLog(BTreeMap<ConditionId, Logged>);
+
+#[derive(Debug)]
+struct Logged {
+    condition: Condition,
+    /// The daemons for which a start has been logged, and no end.
+    named: NameSet,
+}
 
 impl ConditionLog {
     pub(crate) fn get(&self, id: &ConditionId) -> Option<&Condition> {
-        self.0.get(id)
+        self.0.get(id).map(|logged| &logged.condition)
     }
 
     /// Returns the events for the difference to the `current` conditions. A condition without an entry in `endings` is
@@ -24,11 +34,38 @@ impl ConditionLog {
         current: BTreeMap<ConditionId, Condition>,
         endings: &mut Endings,
     ) -> Vec<ClusterEvent> {
-        let previous = std::mem::replace(&mut self.0, current);
-        let ended = previous.iter().filter(|(id, _)| !self.0.contains_key(id));
-        let ends = ended.map(|(id, condition)| endings.remove(id).unwrap_or_else(|| condition.withdrawn()));
-        let started = self.0.iter().filter(|(id, _)| !previous.contains_key(id));
-        ends.chain(started.map(|(_, condition)| condition.started())).collect()
+        let mut events = Vec::new();
+        for (id, Logged { condition, mut named }) in self.0.extract_if(.., |id, _| !current.contains_key(id)) {
+            let mut end = endings.remove(&id).unwrap_or_else(|| condition.withdrawn());
+            end.daemons.append(&mut named);
+            events.push(end);
+        }
+        for (id, condition) in current {
+            if let Some(logged) = self.0.get_mut(&id) {
+                events.extend(logged.update(condition));
+            } else {
+                events.push(condition.started());
+                self.0.insert(id, Logged { named: condition.daemons(), condition });
+            }
+        }
+        events
+    }
+}
+
+impl Logged {
+    fn update(&mut self, condition: Condition) -> Vec<ClusterEvent> {
+        let previous = std::mem::replace(&mut self.condition, condition);
+        let is_per_node = is_per_node(&previous.code) && self.condition.is_warning();
+        if !is_per_node && self.condition.lost.is_none() {
+            return Vec::new();
+        }
+        let daemons = self.condition.daemons();
+        let joined: NameSet = daemons.difference(&self.named).cloned().collect();
+        // The victims of a fault on an aggregator come and go with their jobs, which would flood the log.
+        let left: NameSet = self.named.difference(&daemons).filter(|_| is_per_node).cloned().collect();
+        self.named = self.named.difference(&left).chain(&joined).cloned().collect();
+        let end = (!left.is_empty()).then(|| previous.withdrawn_from(left));
+        end.into_iter().chain((!joined.is_empty()).then(|| self.condition.spread_to(joined))).collect()
     }
 }
 
@@ -36,19 +73,23 @@ impl ConditionLog {
 mod tests {
     use super::*;
     use crate::report::catalog::daemon_settings::ConflictingWriter;
+    use crate::report::catalog::metric_sets::TooManySets;
 
-    #[test]
-    fn condition_is_logged_when_it_starts_and_ends_but_not_when_it_spreads() {
+    /// Returns the number of daemons of each event, and whether it is an end, while a condition spreads and recurs.
+    fn events(condition: fn(NameSet) -> Condition) -> Vec<(usize, bool)> {
         let mut log = ConditionLog::default();
-        let mut update = |count: usize| -> Vec<(usize, bool)> {
-            let daemons = (0..count).map(|number| format!("node-{number}").into()).collect();
-            let condition = Condition::from(ConflictingWriter { daemons });
+        let update = |count: usize| {
+            let condition = condition((0..count).map(|number| format!("node-{number}").into()).collect());
             let current = (count > 0).then(|| (condition.id(), condition)).into_iter().collect();
             log.update(current, &mut Endings::new())
-                .iter()
-                .map(|event| (event.daemons.len(), event.is_resolved))
-                .collect()
         };
-        assert_eq!([1, 2, 10_000, 0, 3].map(&mut update).concat(), [(1, false), (10_000, true), (3, false)]);
+        [1, 2, 10_000, 0, 3].map(update).concat().iter().map(|event| (event.daemons.len(), event.is_resolved)).collect()
+    }
+
+    #[test]
+    fn spreading_is_logged_only_for_a_loss() {
+        assert_eq!(events(|aggregators| TooManySets { aggregators }.into()), [(1, false), (10_000, true), (3, false)]);
+        let of_loss = events(|daemons| ConflictingWriter { daemons }.into());
+        assert_eq!(of_loss, [(1, false), (1, false), (9_998, false), (10_000, true), (3, false)]);
     }
 }

@@ -35,6 +35,8 @@ pub struct ClusterEvent {
     pub daemons: NameSet,
     /// The affected group of aggregators, if there is exactly one.
     pub group: Option<Name>,
+    /// As in [`Condition::object`](super::Condition::object), so that the end of a condition finds its start.
+    pub object: String,
     /// The producers that move because of the event.
     pub moves: Vec<Moving>,
     /// The producers that are no longer collected.

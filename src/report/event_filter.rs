@@ -1,16 +1,17 @@
 //! Filters events by time, by code, or by the daemons, producers and hosts that an operator names.
 
-use std::collections::BTreeSet;
 use std::iter::successors;
 use std::time::Duration;
 
 use super::catalog::{condition_codes, event_codes};
 use super::code::Code;
+use super::incidents;
 use super::logged_event::{LoggedEvent, now_ms};
+use super::way::{Problem, Way};
 use crate::config::model::{Cluster, UnknownNames, find_daemons};
 use crate::config::model::{Relations, parse_share_name};
 use crate::util::time::millis;
-use crate::util::{Name, excerpt};
+use crate::util::{Name, NameSet, excerpt};
 
 impl Code {
     /// Returns the code in the catalog that an operator has typed, in upper or lower case.
@@ -44,11 +45,11 @@ impl LoggedEvent {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventFilter {
     /// The daemons and their producers.
-    names: BTreeSet<Name>,
+    pub names: NameSet,
     /// The aggregators that may collect from the daemons.
-    collectors: BTreeSet<Name>,
+    collectors: Way,
     /// The aggregators of the later levels. The log does not say through which of them a daemon's samples went.
-    downstream: BTreeSet<Name>,
+    downstream: Way,
 }
 
 impl EventFilter {
@@ -57,7 +58,7 @@ impl EventFilter {
     /// # Errors
     /// [`UnknownNames`]
     pub fn of<S: AsRef<str>>(cluster: &Cluster, hostlists: &[S]) -> Result<EventFilter, UnknownNames> {
-        let mut names = BTreeSet::new();
+        let mut names = NameSet::default();
         for daemon in find_daemons(cluster, hostlists)? {
             names.insert(daemon.name.clone());
             for endpoint in &daemon.endpoints {
@@ -71,18 +72,21 @@ impl EventFilter {
             producers.filter(|producer| names.contains(&producer.daemon)).map(|producer| &producer.name).collect();
         names.extend(own.into_iter().cloned());
         let relations = Relations::of(cluster);
-        let above = |daemons: &BTreeSet<Name>| -> BTreeSet<Name> {
-            let groups: BTreeSet<&Name> = daemons.iter().flat_map(|daemon| relations.groups_above(daemon)).collect();
-            groups
-                .into_iter()
-                .filter_map(|name| cluster.groups.get(name))
-                .flat_map(|group| group.aggregators.clone())
-                .collect()
+        let above = |daemons: &NameSet| {
+            let groups: NameSet = daemons.iter().flat_map(|daemon| relations.groups_above(daemon)).cloned().collect();
+            let members =
+                groups.iter().filter_map(|name| cluster.groups.get(name)).flat_map(|group| &group.aggregators);
+            Way { aggregators: members.cloned().collect(), groups }
         };
-        let collectors = above(&names.iter().filter(|name| relations.group_of(name).is_none()).cloned().collect());
+        let collectors = above(&names);
+        let levels = successors(Some(above(&collectors.aggregators)), |level| Some(above(&level.aggregators)));
+        let mut downstream = Way::default();
         // The limit ends the iteration if groups collect from each other in a cycle.
-        let levels = successors(Some(above(&collectors)), |level| Some(above(level))).take(cluster.groups.len());
-        Ok(EventFilter { downstream: levels.flatten().collect(), names, collectors })
+        for mut level in levels.take(cluster.groups.len()) {
+            downstream.aggregators.append(&mut level.aggregators);
+            downstream.groups.append(&mut level.groups);
+        }
+        Ok(EventFilter { names, collectors, downstream })
     }
 
     /// Returns whether an event is about any of the selected daemons, or about the path of a selected sampler.
@@ -94,7 +98,7 @@ impl EventFilter {
                     || self.contains(&moving.to)
                     || moving.producers.iter().any(|name| self.contains(name))
             })
-|| self.is_incident_on_path(event)
+            || self.is_incident_on_path(event)
             // Some events have only their log message.
             || event.text.split_whitespace().any(|word| {
                 self.contains(&Name::from(word.trim_matches([',', ';', ':', '.', '(', ')'])))
@@ -103,7 +107,8 @@ impl EventFilter {
 
     /// An event that lists its victims, with a counted loss or a failover on the first level, concerns only those.
     fn is_incident_on_path(&self, event: &LoggedEvent) -> bool {
-        let is_on = |aggregators: &BTreeSet<Name>| event.daemons.iter().any(|daemon| aggregators.contains(daemon));
+        let LoggedEvent { code, daemons, group, object, .. } = event;
+        let is_on = |way: &Way| way.is_obstructed_by(Problem { code, daemons, group: group.as_ref(), object });
         let is_problem = event.is_loss_unknown || (event.is_warning && event.gap.is_none());
         is_problem && (is_on(&self.downstream) || (is_on(&self.collectors) && event.moves.is_empty()))
     }
@@ -114,15 +119,20 @@ impl EventFilter {
     }
 }
 
-/// Returns the events that are at most `ago` old and match the filter, if there is one.
-pub fn select(mut events: Vec<LoggedEvent>, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
-    events.retain(predicate(ago, filter));
-    events
+/// Returns the events of a `record` that are at most `ago` old. With a filter, returns those that concern its daemons, and
+/// the starts and ends of their incidents in that time.
+pub fn select(mut record: Vec<LoggedEvent>, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
+    let Some(filter) = filter else {
+        record.retain(is_within(ago));
+        return record;
+    };
+    let period_ms = now_ms().saturating_sub(millis(ago))..u64::MAX;
+    incidents::overlapping(&record, |event| filter.concerns(event), &filter.names, &period_ms)
 }
 
-pub(super) fn predicate(ago: Duration, filter: Option<&EventFilter>) -> impl Fn(&LoggedEvent) -> bool {
+pub(super) fn is_within(ago: Duration) -> impl Fn(&LoggedEvent) -> bool {
     let from_ms = now_ms().saturating_sub(millis(ago));
-    move |event| event.at_ms >= from_ms && filter.is_none_or(|filter| filter.concerns(event))
+    move |event| event.at_ms >= from_ms
 }
 
 #[cfg(test)]
@@ -130,7 +140,6 @@ mod tests {
     use super::*;
     use crate::config::parse;
     use crate::report::Moving;
-    use crate::util::NameSet;
 
     fn cluster() -> Cluster {
         let yaml = include_str!("../../tests/fixtures/programs/cluster.yaml").replace("NETWORK", "10.0.0");

@@ -30,6 +30,9 @@ pub struct LoggedEvent {
     pub daemons: NameSet,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<Name>,
+    /// Distinguishes independent incidents with the same code. Earlier releases do not record it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub object: String,
     /// The producers that move because of the event.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub moves: Vec<Moving>,
@@ -65,6 +68,7 @@ impl From<&ClusterEvent> for LoggedEvent {
             is_resolved: event.is_resolved,
             daemons: event.daemons.clone(),
             group: event.group.clone(),
+            object: public(&event.object, false),
             moves: event.moves.clone(),
             uncollected: event.uncollected.clone(),
             gap: event.gap.clone(),

@@ -21,6 +21,7 @@ mod recent;
 mod recorder;
 pub mod status;
 mod template;
+mod way;
 
 pub use catalog::severity::{Impact, Severity};
 pub use code::Code;

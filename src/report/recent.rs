@@ -40,6 +40,7 @@ struct SimilarityKey {
     code: Code,
     is_warning: bool,
     group: Option<Name>,
+    object: String,
     /// The text without the daemon's name and without words that contain digits, such as addresses and counts. A merged
     /// event keeps only one text, so events with different reasons must stay separate.
     text: String,
@@ -228,6 +229,7 @@ fn similarity_key(event: &LoggedEvent) -> SimilarityKey {
         code: event.code.clone(),
         is_warning: event.is_warning,
         group: event.group.clone(),
+        object: event.object.clone(),
         text: words.collect(),
     }
 }

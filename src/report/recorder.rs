@@ -8,8 +8,9 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
+use super::catalog::events::service::FirstInstanceStarted;
 use super::deferred_lines::{DeferredLines, FOLDING_PERIOD, Summary};
-use super::event_filter::predicate;
+use super::event_filter::{is_within, select};
 use super::logged_event::now_ms;
 use super::recent::{EntryRef, MergedEvent, RecentEvents};
 use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
@@ -32,6 +33,8 @@ struct Shared {
     /// The conditions of the cluster, which the controller replaces all at once.
     in_cluster: Mutex<BTreeMap<ConditionId, Condition>>,
     recent: Mutex<RecentEvents>,
+    /// When the process started, until it knows whether another instance was running then.
+    started_ms: Mutex<Option<u64>>,
     deferred: Mutex<DeferredLines>,
     /// The serialized notification state, and whether it has unwritten changes.
     notification_state: Mutex<(Option<String>, bool)>,
@@ -47,6 +50,25 @@ struct Shared {
 
 /// Reporting.
 impl EventRecorder {
+    /// Creates the recorder of a maestro process that is starting now.
+    pub(crate) fn of_new_process() -> EventRecorder {
+        EventRecorder(Arc::new(Shared { started_ms: Mutex::new(Some(now_ms())), ..Shared::default() }))
+    }
+
+    /// Records the start of the process if it has ended a time without any instance. `leads` returns whether this
+    /// instance is the leader, which is the one that has run longest. Only its first answer counts.
+    pub(crate) fn record_start(&self, leads: impl FnOnce() -> Option<bool>) {
+        let mut started_ms = lock(&self.0.started_ms);
+        if let Some(at_ms) = *started_ms
+            && let Some(leads) = leads()
+        {
+            *started_ms = None;
+            if leads {
+                self.record(LoggedEvent { at_ms, ..LoggedEvent::from(&ClusterEvent::from(FirstInstanceStarted {})) });
+            }
+        }
+    }
+
     /// Starts a condition, or updates its details. Only the start is logged.
     pub(crate) fn raise(&self, condition: impl Into<Condition>) {
         let mut condition = condition.into();
@@ -142,19 +164,24 @@ impl EventRecorder {
     pub fn since(&self, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
         // Matching thousands of names is slow, so release the lock first.
         let all = lock(&self.0.recent).all();
-        let is_selected = predicate(ago, filter);
-        all.iter().filter(|recorded| is_selected(&recorded.event)).map(MergedEvent::to_event).collect()
+        // An incident may have begun at any time.
+        let is_needed = is_within(if filter.is_some() { Duration::MAX } else { ago });
+        select(
+            all.iter().filter(|recorded| is_needed(&recorded.event)).map(MergedEvent::to_event).collect(),
+            ago,
+            filter,
+        )
     }
 
     /// Returns the events of this maestro instance that are at most `ago` old.
     pub(crate) fn own_since(&self, ago: Duration) -> Vec<Arc<LoggedEvent>> {
-        let is_selected = predicate(ago, None);
+        let is_selected = is_within(ago);
         lock(&self.0.recent).own().filter(|event| is_selected(event)).cloned().collect()
     }
 
     /// Returns the cached events that are at most `ago` old, of the other instances for which `is_wanted` holds.
     pub(crate) fn of_peers_since(&self, ago: Duration, is_wanted: impl Fn(&Name) -> bool) -> Vec<Arc<LoggedEvent>> {
-        let is_selected = predicate(ago, None);
+        let is_selected = is_within(ago);
         let recent = lock(&self.0.recent);
         let selected = recent.of_peers().filter(|(instance, event)| is_wanted(instance) && is_selected(event));
         selected.map(|(_, event)| Arc::clone(event)).collect()

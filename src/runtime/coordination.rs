@@ -87,6 +87,12 @@ impl Coordination {
         matches!(self, Coordination::Peers(peers) if !peers.is_leader())
     }
 
+    /// Returns whether this instance is the leader; `None` while no leader is known.
+    pub(super) fn leads(&self, host: &Name) -> Option<bool> {
+        let (me, maestros) = self.maestros(host);
+        maestros.iter().find(|maestro| maestro.leads).map(|leader| leader.name == me)
+    }
+
     pub(super) fn awaits_daemons(&self) -> bool {
         matches!(self, Coordination::Peers(peers) if peers.coordinator.awaits_daemons())
     }

@@ -40,6 +40,7 @@ const DISK_CODES: [Code; 5] =
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct StoreDirectory {
     aggregators: NameSet,
+    policies: NameSet,
     /// The container subdirectories that hold the stored files, except those whose names contain variables.
     containers: BTreeSet<PathBuf>,
     /// Whether a store needs the directory to exist.
@@ -104,6 +105,7 @@ fn store_directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<Pa
                 let Some(path) = path.filter(|path| path.starts_with('/') && !path.has_variable()) else { continue };
                 let store = directories.entry(PathBuf::from(&path)).or_default();
                 store.aggregators.insert(aggregator.name.clone());
+                store.policies.insert(policy.name.clone());
                 store.must_exist |= plugin.library().has(PluginProperty::NeedsExistingPath);
                 store.may_lock |= plugin.library().has(PluginProperty::LocksContainer);
                 let container = policy.container.as_ref().filter(|container| !container.has_variable());
@@ -116,7 +118,10 @@ fn store_directories(cluster: &Cluster, hosts: &BTreeSet<String>) -> BTreeMap<Pa
 
 /// Polls the disk of a directory, and raises and clears its conditions. Never returns.
 async fn watch_disk(path: PathBuf, store: StoreDirectory, recorder: EventRecorder) {
-    let condition = |fault: DiskFault| fault.condition(&store.aggregators, &path, store.may_lock);
+    let condition = |fault: DiskFault| {
+        let condition = fault.condition(&store.aggregators, &path, store.may_lock);
+        if condition.lost.is_some() { Condition { policies: store.policies.clone(), ..condition } } else { condition }
+    };
     let start = Instant::now();
     let mut disk = DiskState::default();
     let mut reported = None;
@@ -225,6 +230,7 @@ mod tests {
         };
         let store = StoreDirectory {
             aggregators: [Name::from("top")].into_iter().collect(),
+            policies: ["load", "memory"].map(Name::from).into_iter().collect(),
             containers: BTreeSet::from(["/data/csv/all".into()]),
             ..StoreDirectory::default()
         };

@@ -30,3 +30,19 @@ async fn outage_downstream_is_found_by_its_period_after_maestro_was_killed() {
     assert!(events(&time, &time).contains("!! aggregator top is down"), "{}", events(&time, &time));
     assert!(events("3d", "2d").contains("Z\nThe record is complete since "), "{}", events("3d", "2d"));
 }
+
+#[tokio::test]
+async fn time_without_maestro_is_an_incident_of_every_node() {
+    let (site, maestro) = Site::with_maestro().await;
+    maestro.end("TERM").await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let time = humantime::format_rfc3339_seconds(std::time::SystemTime::now()).to_string();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let mut maestro = site.maestro(&WITH_FILE);
+    maestro.until_healthy().await;
+
+    let events = site
+        .maestro_ctrl(&["--address", &maestro.address, "events", "sampler-1", "--since", &time, "--until", &time])
+        .stdout;
+    assert!(events.contains("[MAESTRO_STOPPING]") && events.contains("[MAESTRO_STARTING]"), "{events}");
+}

@@ -14,6 +14,7 @@ use crate::cli::target::name_query::query_by_names;
 use crate::cli::time::parse_time_ago;
 use crate::config::model::UnknownNames;
 use crate::http::QueryError;
+use crate::report::status::Node;
 use crate::report::{Code, EventFilter, Gap, LoggedEvent, complete_since_ms, incidents, now_ms, select, utc};
 use crate::runtime::{cluster_name, read_event_log, read_from_etcd};
 use crate::util::printable::printable_lines;
@@ -76,9 +77,15 @@ pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyho
     };
     let before_now = |ago| now_ms().saturating_sub(millis(ago));
     let period_ms = before_now(arguments.since)..arguments.until.map_or(u64::MAX, before_now);
-    let (mut events, all) = read_record(maestro, &arguments.names).await?;
-    if arguments.until.is_some() {
-        events = incidents::overlapping(&events, &all, &period_ms);
+    let Record { selected: mut events, all, daemons } = read_record(maestro, &arguments.names).await?;
+    if arguments.until.is_some() || !arguments.names.is_empty() {
+        // More daemons may have been merged into an event between the two queries.
+        let is_selected = |event: &LoggedEvent| {
+            events.iter().any(|one| {
+                (one.at_ms, &one.code) == (event.at_ms, &event.code) && one.daemons.is_subset(&event.daemons)
+            })
+        };
+        events = incidents::overlapping(&all, is_selected, &daemons, &period_ms);
     } else {
         events.retain(|event| period_ms.contains(&event.at_ms));
     }
@@ -137,11 +144,22 @@ pub(super) async fn query(maestro: &Finder, since: Duration, names: &[String]) -
     Ok(events)
 }
 
+struct Record {
+    all: Vec<LoggedEvent>,
+    /// The events about `daemons`, or all events if that is empty.
+    selected: Vec<LoggedEvent>,
+    daemons: NameSet,
+}
+
 /// Returns the recorded events about `names`, and all of them. They come from etcd if no maestro responds.
-async fn read_record(maestro: &Finder, names: &[String]) -> anyhow::Result<(Vec<LoggedEvent>, Vec<LoggedEvent>)> {
+async fn read_record(maestro: &Finder, names: &[String]) -> anyhow::Result<Record> {
     let error = match query(maestro, Duration::MAX, names).await {
-        Ok(all) if names.is_empty() => return Ok((all.clone(), all)),
-        Ok(selected) => return Ok((selected, query(maestro, Duration::MAX, &[]).await?)),
+        Ok(all) if names.is_empty() => return Ok(Record { selected: all.clone(), all, daemons: NameSet::default() }),
+        Ok(selected) => {
+            let nodes: Vec<Node> = query_by_names(maestro, "/nodes?", names).await?;
+            let daemons = nodes.into_iter().map(|node| node.name).collect();
+            return Ok(Record { all: query(maestro, Duration::MAX, &[]).await?, selected, daemons });
+        }
         Err(error) if matches!(error.downcast_ref(), Some(QueryError::Refused(_))) => return Err(error),
         Err(error) => error,
     };
@@ -154,7 +172,7 @@ async fn read_record(maestro: &Finder, names: &[String]) -> anyhow::Result<(Vec<
     Ok(record)
 }
 
-async fn read_saved_events(maestro: &Finder, names: &[String]) -> anyhow::Result<(Vec<LoggedEvent>, Vec<LoggedEvent>)> {
+async fn read_saved_events(maestro: &Finder, names: &[String]) -> anyhow::Result<Record> {
     let store = maestro.store()?;
     let prefix = maestro.prefix.clone();
     let filter = match names {
@@ -165,7 +183,8 @@ async fn read_saved_events(maestro: &Finder, names: &[String]) -> anyhow::Result
         }
     };
     let all = read_event_log(&store, prefix).await?;
-    Ok((select(all.clone(), Duration::MAX, filter.as_ref()), all))
+    let selected = select(all.clone(), Duration::MAX, filter.as_ref());
+    Ok(Record { all, selected, daemons: filter.map(|filter| filter.names).unwrap_or_default() })
 }
 
 /// Formats an event: its message and code, followed by the affected daemons and any lost samples.

@@ -62,6 +62,11 @@ pub fn condition_codes() -> BTreeSet<Code> {
     areas.into_iter().flatten().cloned().collect()
 }
 
+/// Returns whether each daemon of a condition has a fault of its own, from which it recovers independently.
+pub(super) fn is_per_node(code: &Code) -> bool {
+    plugins::CODES.contains(code) || *code == collection::ProducersNotCollected::CODE
+}
+
 /// Returns the codes that only events have.
 pub fn event_codes() -> BTreeSet<Code> {
     let conditions = condition_codes();

@@ -1,11 +1,15 @@
 //! Finds the conditions that affect one daemon. `status NAME`, `nodes` and the web UI judge a daemon by them.
 
 use super::Status;
-use crate::config::model::{Cluster, Relations};
-use crate::report::catalog::collection::ProducersNotCollected;
+use crate::config::model::{Cluster, Relations, StoragePolicy, schema_matcher};
+use crate::desired::Subject;
+use crate::report::catalog::collection::{CollectionUnknown, ProducersNotCollected};
+use crate::report::catalog::daemon_settings::{CommandRejected, ConfigWithheld};
 use crate::report::catalog::daemons::AggregatorDown;
+use crate::report::catalog::storage::StoragePolicyCrashes;
+use crate::report::way::{Problem, Way};
 use crate::report::{Condition, Severity};
-use crate::util::Name;
+use crate::util::{HasVariable, Name, NameSet};
 
 impl Condition {
     pub(super) fn concerns(&self, daemon: &Name) -> bool {
@@ -21,44 +25,79 @@ impl Condition {
         !self.is_harmless && (self.severity == Severity::Critical || self.lost.is_some() || !self.policies.is_empty())
     }
 
-    /// Returns whether a condition on the way to the stores applies to the metric sets of a daemon.
-    pub(super) fn covers_sets_of(&self, cluster: &Cluster, relations: &Relations, daemon: &Name) -> bool {
-        let policies = cluster.groups.values().flat_map(|group| group.stores.values());
-        let mut schemas =
-            policies.filter(|policy| self.policies.contains(&policy.name)).map(|policy| policy.schema.as_deref());
-        let may_have = |schema: &str| {
-            let mut plugins = relations.plugins_of(cluster, daemon).filter(|plugin| !plugin.stores()).peekable();
-            plugins.peek().is_none() || plugins.any(|plugin| plugin.schema().is_none_or(|own| own == schema))
-        };
-        self.policies.is_empty() || schemas.any(|schema| schema.is_none_or(may_have))
+    /// Returns whether a condition of an aggregator holds up the samples of others now. `broken_in` has the groups that
+    /// do not collect them.
+    fn holds_up_samples(&self, cluster: &Cluster, broken_in: &NameSet) -> bool {
+        if [AggregatorDown::CODE, ProducersNotCollected::CODE, CollectionUnknown::CODE].contains(&self.code) {
+            self.group.as_ref().is_some_and(|group| broken_in.contains(group))
+        } else if [CommandRejected::CODE, ConfigWithheld::CODE, StoragePolicyCrashes::CODE].contains(&self.code) {
+            let mut samplers = cluster.plugins.values().filter(|plugin| plugin.makes_sets() && !plugin.stores());
+            self.stops_data()
+                && samplers.all(|plugin| Subject::Plugin(plugin.instance.clone()).to_string() != self.object)
+        } else {
+            true
+        }
     }
 }
 
-/// Returns the conditions that keep the data which an aggregator collects from a store, and that name no sampler.
-pub(super) fn on_the_way_from<'s>(relations: &Relations, status: &'s Status, aggregator: &Name) -> Vec<&'s Condition> {
-    let mut path = vec![aggregator];
-    let mut broken_in = Vec::new();
-    let mut next = 0;
-    while let Some(&daemon) = path.get(next) {
-        next += 1;
+/// Returns whether a storage policy may select a metric set that a daemon samples or collects.
+pub(super) fn may_store(cluster: &Cluster, relations: &Relations, policy: &StoragePolicy, daemon: &Name) -> bool {
+    let mut plugins = relations.plugins_of(cluster, daemon).filter(|plugin| !plugin.stores()).peekable();
+    let has_variable = policy.schema.iter().chain(&policy.regex).any(|text| text.has_variable());
+    let matches = schema_matcher(policy);
+    relations.group_of(daemon).is_some()
+        || has_variable
+        || plugins.peek().is_none()
+        || plugins.any(|plugin| plugin.schema().is_none_or(&matches))
+}
+
+/// Returns the conditions that keep the samples of a daemon from a store once `aggregator` has them.
+pub(super) fn on_the_way<'s>(
+    cluster: &Cluster,
+    relations: &Relations,
+    status: &'s Status,
+    daemon: &Name,
+    aggregator: &Name,
+) -> Vec<&'s Condition> {
+    let (way, broken_in) = way_from(cluster, relations, status, aggregator);
+    let is_obstacle = |condition: &&Condition| {
+        let Condition { code, group, object, policies, .. } = condition;
+        let all =
+            way.groups.iter().filter_map(|group| cluster.groups.get(group)).flat_map(|group| group.stores.values());
+        let mut affected = all.filter(|policy| policies.contains(&policy.name));
+        let daemons = if condition.names.is_empty() { &condition.daemons() } else { &condition.names };
+        way.is_obstructed_by(Problem { code, daemons, group: group.as_ref(), object })
+            && condition.holds_up_samples(cluster, &broken_in)
+            && (policies.is_empty() || affected.any(|policy| may_store(cluster, relations, policy, daemon)))
+    };
+    status.assessment.conditions.iter().filter(is_obstacle).collect()
+}
+
+/// Returns the current way from an aggregator to the stores, and the groups in which it ends early.
+fn way_from(cluster: &Cluster, relations: &Relations, status: &Status, aggregator: &Name) -> (Way, NameSet) {
+    let (mut way, mut broken_in) = (Way::default(), NameSet::default());
+    let mut next = vec![aggregator];
+    while let Some(daemon) = next.pop() {
+        if !way.aggregators.insert(daemon.clone()) {
+            continue;
+        }
+        way.groups.extend(relations.group_of(daemon).cloned());
         for (name, producer) in relations.collected_by(daemon) {
-            let Some(group) = status.groups.iter().find(|group| group.name == *name) else { continue };
-            if group.uncollected(producer).is_some() {
-                broken_in.push(name);
-            } else if let Some(owner) = group.owner_of(producer).filter(|owner| !path.contains(&&owner.name)) {
-                path.push(&owner.name);
+            match status.groups.iter().find(|group| group.name == *name) {
+                Some(group) if group.uncollected(producer).is_some() => {
+                    broken_in.insert(name.clone());
+                    way.aggregators.extend(group.aggregators.iter().map(|member| member.name.clone()));
+                }
+                Some(group) => next.extend(group.owner_of(producer).map(|owner| &owner.name)),
+                None => next.extend(only_member(cluster, name)),
             }
         }
     }
-    let is_on_the_way = |condition: &&Condition| {
-        if [AggregatorDown::CODE, ProducersNotCollected::CODE].contains(&condition.code) {
-            condition.group.as_ref().is_some_and(|group| broken_in.contains(&group))
-        } else {
-            // With `group`, the names are those of samplers, which can be aggregators too.
-            !condition.policies.is_empty()
-                && condition.group.is_none()
-                && path.iter().any(|daemon| condition.lists(daemon))
-        }
-    };
-    status.assessment.conditions.iter().filter(is_on_the_way).collect()
+    (way, broken_in)
+}
+
+/// Returns the aggregator that has all producers of a group, with or without a plan.
+pub(super) fn only_member<'c>(cluster: &'c Cluster, group: &Name) -> Option<&'c Name> {
+    let members = &cluster.groups.get(group)?.aggregators;
+    members.first().filter(|_| members.len() == 1)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::affecting::on_the_way_from;
+use super::affecting::{may_store, on_the_way};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes, rejection};
@@ -180,17 +180,14 @@ impl DetailBuilder<'_> {
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
-            paths: self.paths(name, &findings_for(name, self.status), &mut Vec::new()),
+            paths: self.paths(name, name, &findings_for(name, self.status), &mut Vec::new()),
             refusals: self.refusals_of_daemon(name).cloned().collect(),
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
         for aggregator in detail.paths.iter().filter_map(|way| way.aggregator.as_ref()) {
-            let all = on_the_way_from(self.relations, self.status, aggregator).into_iter();
-            for condition in all
-                .filter(|condition| condition.covers_sets_of(self.cluster, self.relations, name))
-                .map(DaemonCondition::from)
-            {
+            let all = on_the_way(self.cluster, self.relations, self.status, name, aggregator);
+            for condition in all.into_iter().map(DaemonCondition::from) {
                 if !detail.conditions.contains(&condition) {
                     detail.conditions.push(condition);
                 }
@@ -218,9 +215,9 @@ impl DetailBuilder<'_> {
         keys.into_iter().filter_map(|key| self.cluster.plugins.get(key))
     }
 
-    /// Returns the paths of a daemon's samples. `findings` are the findings about the daemon at the start of the path.
+    /// Returns the paths of the samples of `source` from a daemon on. `findings` are those about `source`.
     /// `visited` lists the groups on the path so far, because groups may collect from each other in a cycle.
-    fn paths(&self, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<DataPath> {
+    fn paths(&self, source: &Name, daemon: &Name, findings: &[&Condition], visited: &mut Vec<Name>) -> Vec<DataPath> {
         let producers = producers_of(self.relations, daemon).into_iter();
         let all: BTreeSet<(&Name, Name)> = producers
             .flat_map(|(group, name)| self.reported_names(group, name).map(move |name| (group, name)))
@@ -235,16 +232,25 @@ impl DetailBuilder<'_> {
             let owner = || Some(group_status?.owner_of(&producer)?.name.clone());
             let aggregator = missing.and_then(|missing| missing.aggregator.clone()).or_else(owner);
             visited.push(group.clone());
-            let on =
-                aggregator.as_ref().map(|aggregator| self.paths(aggregator, findings, visited)).unwrap_or_default();
+            let on = aggregator
+                .as_ref()
+                .map(|aggregator| self.paths(source, aggregator, findings, visited))
+                .unwrap_or_default();
             visited.pop();
             let is_refused = |policy: &Name| {
-                let refuses = |name| self.refusals_of_daemon(name).any(|refusal| refusal.policies.contains(policy));
-                aggregator.as_ref().is_some_and(refuses)
+                let fails_on = |name| {
+                    let mut on_aggregators =
+                        self.status.assessment.conditions.iter().filter(|condition| condition.group.is_none());
+                    on_aggregators.any(|condition| condition.policies.contains(policy) && condition.concerns(name))
+                };
+                aggregator.as_ref().is_some_and(fails_on)
                     || self.matches_nothing(policy)
                     || findings.iter().any(|condition| condition.policies.contains(policy))
             };
-            let policies = self.cluster.groups.get(group).into_iter().flat_map(|group| group.stores.keys());
+            let policies = self.cluster.groups.get(group).into_iter().flat_map(|group| group.stores.values());
+            let policies = policies
+                .filter(|policy| may_store(self.cluster, self.relations, policy, source))
+                .map(|policy| &policy.name);
             let stores: Vec<Name> = policies.filter(|policy| !is_refused(policy)).cloned().collect();
             let mut path = DataPath {
                 producer,

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::affecting::on_the_way_from;
+use super::affecting::on_the_way;
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
 use crate::config::model::{Cluster, Daemon, Exemption, Relations, UnknownNames, find_daemons, parse_share_name};
@@ -174,7 +174,8 @@ pub fn nodes(
     };
     let states = producer_states(status);
     let mut unstored: HashMap<&Name, Vec<&str>> = HashMap::new();
-    let mut on_the_way: HashMap<&Name, Vec<&Condition>> = HashMap::new();
+    // Daemons with the same aggregator and the same plugins meet the same obstacles.
+    let mut obstacles = HashMap::new();
     let without_plugins = status.findings.iter().find(|condition| condition.code == NoPlugins::CODE);
     let node = |daemon: &Daemon| {
         let name = &daemon.name;
@@ -197,13 +198,10 @@ pub fn nodes(
         let own =
             status.assessment.conditions.iter().filter(|condition| condition.stops_data() && condition.concerns(name));
         let downstream = aggregator.map(|aggregator| {
-            on_the_way.entry(aggregator).or_insert_with(|| on_the_way_from(relations, status, aggregator))
+            let kind = (aggregator, relations.sampler_groups_of(name), relations.group_of(name));
+            &*obstacles.entry(kind).or_insert_with(|| on_the_way(cluster, relations, status, name, aggregator))
         });
-        let downstream = downstream
-            .into_iter()
-            .flatten()
-            .map(|condition| *condition)
-            .filter(|condition| condition.covers_sets_of(cluster, relations, name));
+        let downstream = downstream.into_iter().flatten().copied().filter(|condition| !condition.is_harmless);
         let losses: Vec<&Condition> = own.chain(downstream).collect();
         for policy in losses.iter().flat_map(|condition| &condition.policies).map(Name::to_string) {
             if !not_stored.contains(&policy) {

@@ -6,12 +6,14 @@ use super::Status;
 use crate::report::catalog::events;
 use crate::report::catalog::severity::{GRACE_PERIOD, age};
 use crate::report::{ClusterEvent, Condition, ConditionId, ConditionLog, Endings};
+use crate::util::{Name, NameSet};
 
 #[derive(Default)]
 pub struct StatusLog {
     log: ConditionLog,
-    /// When each current condition was first seen. Every start and every failover causes some for a moment.
-    seen_ms: BTreeMap<ConditionId, u64>,
+    /// When each current condition was first seen, as a whole and for each of its daemons. Every start and every failover
+    /// causes some for a moment.
+    seen_ms: BTreeMap<(ConditionId, Option<Name>), u64>,
 }
 
 impl StatusLog {
@@ -23,11 +25,22 @@ impl StatusLog {
         let id = |condition: &Condition| {
             ConditionId::new(condition.code.clone(), condition.group.as_deref().unwrap_or(&condition.object))
         };
-        let unlogged = status.assessment.conditions.iter().rev().filter(is_unlogged);
-        let mut current: BTreeMap<_, _> = unlogged.map(|condition| (id(condition), condition.clone())).collect();
-        self.seen_ms.retain(|id, _| current.contains_key(id));
-        current
-            .retain(|id, _| age(*self.seen_ms.entry(id.clone()).or_insert(status.at_ms), status.at_ms) >= GRACE_PERIOD);
+        let seen_before = std::mem::take(&mut self.seen_ms);
+        let mut current: BTreeMap<ConditionId, Condition> = BTreeMap::new();
+        for condition in status.assessment.conditions.iter().filter(is_unlogged) {
+            let mut is_lasting = |daemon: Option<&Name>| {
+                let key = (id(condition), daemon.cloned());
+                let seen_ms = seen_before.get(&key).copied().unwrap_or(status.at_ms);
+                self.seen_ms.insert(key, seen_ms);
+                age(seen_ms, status.at_ms) >= GRACE_PERIOD
+            };
+            let daemons = condition.daemons();
+            let mut lasting: NameSet = daemons.iter().filter(|daemon| is_lasting(Some(daemon))).cloned().collect();
+            if is_lasting(None) && lasting.is_empty() == daemons.is_empty() {
+                let unnamed = || Condition { names: NameSet::default(), cases: Vec::new(), ..condition.clone() };
+                current.entry(id(condition)).or_insert_with(unnamed).names.append(&mut lasting);
+            }
+        }
         self.log.update(current, &mut Endings::new())
     }
 }

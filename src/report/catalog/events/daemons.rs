@@ -128,7 +128,8 @@ events! {
         /// The object, such as `plugin meminfo`.
         subject: String,
     } => {
-        ClusterEvent::resolved(format!("{daemon} accepted {subject}")).of([daemon])
+        let event = ClusterEvent::resolved(format!("{daemon} accepted {subject}")).of([daemon]);
+        ClusterEvent { object: subject.clone(), ..event }
     }
 
     /// A daemon's command counter shows commands that maestro did not send. Not reported for a daemon that aggregators

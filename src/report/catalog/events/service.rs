@@ -11,6 +11,12 @@ events! {
         ClusterEvent::info(format!("maestro {version} is starting"))
     }
 
+    /// The process has started while no other instance was running.
+    MAESTRO_STARTING = FirstInstanceStarted {} => {
+        ClusterEvent::info("maestro has started")
+            .advice("An outage while maestro was not running has no event. Check the stored data for that time.")
+    }
+
     /// maestro is exiting on request.
     MAESTRO_STOPPING = MaestroStopping {} => {
         ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")

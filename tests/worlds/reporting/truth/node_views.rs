@@ -38,7 +38,12 @@ impl Site {
         all.sort_by_key(|event| event.at_ms);
         let filter = EventFilter::of(&self.world.topology, &[node]).unwrap();
         let selected = select(all.clone(), Duration::MAX, Some(&filter));
-        incidents::overlapping(&selected, &all, &(period_us.start / MS_US..period_us.end / MS_US))
+        incidents::overlapping(
+            &all,
+            |event| selected.contains(event),
+            &filter.names,
+            &(period_us.start / MS_US..period_us.end / MS_US),
+        )
     }
 
     pub(super) fn row_times(&self, set: &str) -> BTreeSet<u64> {
