@@ -147,6 +147,12 @@ impl ClusterEvent {
         if is_possible { self.with_uncounted_loss(text) } else { self }
     }
 
+    /// Adds, if `is_possible`, a loss for which maestro has nothing to count by.
+    pub(crate) fn with_uncountable_loss(self, is_possible: bool) -> ClusterEvent {
+        let text = "maestro cannot count all samples that were lost. Check the stored data.";
+        if is_possible { self.with_uncounted_loss(text) } else { self }
+    }
+
     fn with_uncounted_loss(mut self, text: &str) -> ClusterEvent {
         if !self.advice.is_empty() {
             self.advice.push(' ');

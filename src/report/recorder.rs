@@ -88,7 +88,7 @@ impl EventRecorder {
     pub fn clear(&self, id: impl Into<ConditionId>) {
         let cleared = lock(&self.0.in_process).remove(&id.into());
         if let Some(condition) = cleared {
-            self.emit(condition.resolved());
+            self.emit(condition.resolved().with_uncountable_loss(condition.lost.is_some()));
         }
     }
 
@@ -96,7 +96,7 @@ impl EventRecorder {
     pub(crate) fn withdraw(&self, id: impl Into<ConditionId>) {
         let removed = lock(&self.0.in_process).remove(&id.into());
         if let Some(condition) = removed {
-            self.emit(condition.withdrawn());
+            self.emit(condition.withdrawn().with_uncountable_loss(condition.lost.is_some()));
         }
     }
 

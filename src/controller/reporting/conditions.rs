@@ -63,8 +63,10 @@ impl Conditions {
         let ids = self.findings.get(&location).into_iter().flatten().map(|entry| &entry.finding.id);
         for condition in ids.filter(|id| is_cured(id)).filter_map(|id| self.log.get(id)) {
             // `SAMPLES_NOT_STORED` counts what a withheld policy loses.
-            let is_uncounted = condition.lost > Some(0) && condition.code != StoragePolicyCrashes::CODE;
-            self.endings.entry(condition.id()).or_insert_with(|| condition.resolved().with_unknown_loss(is_uncounted));
+            let is_uncounted = condition.lost.is_some() && condition.code != StoragePolicyCrashes::CODE;
+            self.endings
+                .entry(condition.id())
+                .or_insert_with(|| condition.resolved().with_uncountable_loss(is_uncounted));
         }
         self.remove_if(&location, is_cured);
         self.add(location, findings, since);
