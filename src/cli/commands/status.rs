@@ -198,9 +198,15 @@ pub(super) fn is_healthy(detail: &DaemonDetail, status: &Status) -> bool {
         _ if detail.drained.is_some() => true,
         DaemonState::Down { .. } => false,
         _ if is_critical(detail) => false,
+        _ if detail.paths.is_empty() && is_unchecked(detail, status) => true,
         state if detail.paths.is_empty() => *state == DaemonState::Up && status.aggregator(&detail.daemon).is_some(),
         _ => detail.paths.iter().all(is_collected),
     }
+}
+
+/// Returns whether a daemon is in a group that maestro does not manage, or its samples pass through one.
+fn is_unchecked(detail: &DaemonDetail, status: &Status) -> bool {
+    !detail.unmanaged_groups().is_empty() || status.unmanaged_notes().any(|note| note.names.contains(&detail.daemon))
 }
 
 fn is_critical(detail: &DaemonDetail) -> bool {
@@ -208,7 +214,7 @@ fn is_critical(detail: &DaemonDetail) -> bool {
 }
 
 fn is_collected(way: &DataPath) -> bool {
-    way.why.is_none() && way.aggregator.is_some() && way.on.iter().all(is_collected)
+    way.why.is_none() && (way.aggregator.is_some() || way.is_unmanaged) && way.on.iter().all(is_collected)
 }
 
 /// Returns the warnings that count towards the result. Earlier releases do not say which do, except for a wrong clock.
@@ -268,6 +274,10 @@ pub(super) fn headline(daemons: &[DaemonDetail], status: &Status) -> String {
         ", with a warning"
     };
     let daemons: Vec<&DaemonDetail> = daemons.iter().filter(|detail| detail.drained.is_none()).collect();
+    if daemons.iter().any(|detail| is_unchecked(detail, status)) {
+        let names = hostlist::fold(daemons.iter().map(|detail| &detail.daemon));
+        return format!("{verdict}: the path of {names} has aggregators that maestro cannot check{remark}");
+    }
     let are_up = daemons.iter().all(|detail| detail.state == DaemonState::Up);
     let are_collected = daemons.iter().all(|detail| !detail.paths.is_empty());
     let how = match (are_up, are_collected) {
@@ -315,6 +325,7 @@ mod tests {
             group: "g".into(),
             aggregator: Some(aggregator.into()),
             why: None,
+            is_unmanaged: false,
             stores,
             on,
             steps: Vec::new(),

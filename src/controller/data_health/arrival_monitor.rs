@@ -10,6 +10,7 @@ mod hidden_sets;
 mod missed_fetches;
 mod policy_facts;
 mod responses;
+mod stalled_sets;
 mod undelivered_sets;
 mod unfetched_sets;
 mod unstored_samples;
@@ -28,6 +29,7 @@ use self::file_columns::FileColumns;
 use self::hidden_sets::HiddenSets;
 use self::missed_fetches::MissedFetches;
 use self::policy_facts::PolicyFacts;
+use self::stalled_sets::StalledSets;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
@@ -88,6 +90,7 @@ pub(in crate::controller) struct ArrivalMonitor {
     file_columns: FileColumns,
     hidden_sets: HiddenSets,
     missed_fetches: MissedFetches,
+    stalled_sets: StalledSets,
     undelivered_sets: UndeliveredSets,
     unfetched_sets: UnfetchedSets,
     unstored_samples: UnstoredSamples,
@@ -318,6 +321,9 @@ impl ArrivalMonitor {
                 compare_with_upstream(state, &routes, &self.policy_facts.metric_names, group, &arrived, &unchecked);
             here.findings.extend(unchecked.finding(state, group, &here.arrived));
             here.findings.extend(policy_facts::unverified(state, &here.intakes, &here.arrived));
+            let (stalled, unverified) = self.stalled_sets.find(state, group, &here.arrived, now.mono);
+            here.missing.extend(stalled);
+            here.findings.extend(unverified);
             findings.insert(group.clone(), here.findings);
             intakes.extend(here.intakes);
             arrived.insert(group, here.arrived);

@@ -24,6 +24,8 @@ pub(crate) enum Cause {
     NotDelivered { aggregator: Name, is_selected: bool },
     /// The plugin that creates the set is not sampling as configured.
     Plugin { plugin: Name, fault: SamplingFault },
+    /// The set of an unmanaged sampler stands still on its aggregator.
+    NotSampled { plugin: Name },
     /// The set arrives on the aggregator, but no rows are stored. `by` names the store plugin if the fault affects all
     /// of its policies, and the storage policy otherwise.
     NotStored { aggregator: Name, by: Name, fault: StoreFault },

@@ -12,7 +12,9 @@ use crate::report::catalog::metric_sets::{
     AffectedSets, SetMemoryFull, SetNameConflict, SetsNotDelivered, SetsNotPermitted, SetsNotPulled, SetsNotReady,
     SetsStale,
 };
-use crate::report::catalog::plugins::{PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped};
+use crate::report::catalog::plugins::{
+    PluginBlocked, PluginHung, PluginIdle, PluginNoSamples, PluginStopped, UnmanagedPluginStopped,
+};
 use crate::report::catalog::storage::{
     DecompositionNoRows, DecompositionRequired, MetricDifference, NotWriting, SchemaMismatch, StoreColumnsChanged,
     StoreMetricMissing, StoreNotSending, StoreNotWriting, StoreSite, StoreStalled,
@@ -65,6 +67,9 @@ fn summarize(group: Name, cause: Cause, mut missing: Vec<Missing>, aggregators: 
             SetsNotDelivered { group, aggregator, is_selected, sets }.into()
         }
         Cause::Plugin { plugin, fault } => sampling_fault(fault, plugin, sets.samplers, sets.lost, None),
+        Cause::NotSampled { plugin } => {
+            UnmanagedPluginStopped { group, plugin, samplers: sets.samplers, lost_sets: sets.lost }.into()
+        }
         Cause::NotStored { aggregator, by, fault } => store_fault(
             fault,
             StoreSite { group, aggregator, store: by },

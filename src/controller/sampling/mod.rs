@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
+pub(crate) use self::plugin_state::is_on_schedule;
 use self::plugin_state::{PluginState, RunState};
 use self::plugin_stats::MIN_SAMPLES_TO_CLASSIFY;
 pub(crate) use self::plugin_stats::{NewSample, PluginBehavior, PluginStats};

@@ -80,6 +80,10 @@ pub(super) struct PluginState {
     pub(super) reloaded_at: Option<MonoTime>,
 }
 
+pub(crate) fn is_on_schedule(ticks: Ticks, sampled_at: WallTime) -> bool {
+    ticks.since_last(sampled_at).min(ticks.until_next(sampled_at)) <= fraction(ticks.interval(), JITTER_DIVISOR)
+}
+
 impl PluginState {
     pub(super) fn has_sets(&self) -> bool {
         self.set_id.is_some()
@@ -114,9 +118,7 @@ impl PluginState {
 
     /// Returns whether a new sample fits the schedule of the previous one, or `None` if there is no schedule yet.
     pub(super) fn is_on_schedule(&self, sampled_at: WallTime) -> Option<bool> {
-        let ticks = self.ticks()?;
-        let deviation = ticks.since_last(sampled_at).min(ticks.until_next(sampled_at));
-        Some(deviation <= fraction(self.interval, JITTER_DIVISOR))
+        Some(is_on_schedule(self.ticks()?, sampled_at))
     }
 
     /// Records a sample that was taken between `previous_poll` and `now`.

@@ -89,6 +89,7 @@ pub enum BlindSpot {
     LoadedDecomposition,
     MetricList,
     NoListing,
+    UndescribedPlugins,
 }
 
 /// Why most of the missed fetches have brought no sample.
@@ -212,6 +213,10 @@ conditions! {
                 "The aggregator does not list its metric sets, so maestro keeps its last result for them. Restore the \
                  connection from maestro to the aggregator. Until then, check the stored data."
             }
+            BlindSpot::UndescribedPlugins => {
+                "maestro does not know the plugins of these samplers, so it cannot tell a stopped one from an idle one. \
+                 List the samplers and their plugins in the YAML file."
+            }
             BlindSpot::UnsharedSets => {
                 "Another maestro instance manages these samplers, and cannot pass on that many metric sets. Upgrade it \
                  if it runs 0.5.0 or earlier. Until then, check the stored data."
@@ -222,6 +227,18 @@ conditions! {
             .resolution(format!("{subject} is no longer unverified"))
             .affecting(samplers)
             .object(subject)
+    }
+
+    /// No aggregator of a group has a `maestro_comm` endpoint.
+    NOT_VERIFIED = GroupNotManaged { group: Name, aggregators: NameSet } => {
+        Condition::new(Impact::None, format!("maestro does not manage {group}"))
+            .advice(
+                "It is unknown what this group collects and stores. Give each aggregator an endpoint with \
+                 `maestro_comm: true`, or start it from a generated file and check the stored data.",
+            )
+            .affecting(aggregators)
+            .in_group(group)
+            .object(group)
     }
 
     /// The list of an aggregator's metric sets exceeds the limit on a response.

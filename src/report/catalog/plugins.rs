@@ -47,6 +47,16 @@ conditions! {
         with_plugin_details(condition, plugin, samplers)
     }
 
+    /// The aggregators of a group get no new samples from a plugin of samplers that maestro does not manage.
+    PLUGIN_STOPPED = UnmanagedPluginStopped { group: Name, plugin: Name, samplers: NameSet, lost_sets: usize } => {
+        let condition = Condition::critical(*lost_sets, format!("plugin {plugin} has stopped on {}", list(samplers)))
+            .advice(
+                "Its metric sets stand still, while others of the same node advance. Without a `maestro_comm` endpoint, \
+                 maestro cannot restart the plugin. Check the ldmsd log for the error, and restart the ldmsd.",
+            );
+        with_plugin_details(condition, plugin, samplers).in_group(group).object(format!("{plugin} via {group}"))
+    }
+
     /// A plugin has begun a sample and does not finish it.
     PLUGIN_HUNG = PluginHung { plugin: Name, samplers: NameSet, lost_sets: usize } => {
         let condition = Condition::critical(*lost_sets, format!("plugin {plugin} is hung on {}", list(samplers)))

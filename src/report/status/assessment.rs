@@ -59,7 +59,8 @@ pub(super) fn sentence(status: &Status, conditions: &[Condition], drained: &str)
         return "There is no configuration yet".to_owned();
     }
     if status.groups.is_empty() {
-        return "The configuration has no aggregators".to_owned();
+        let which = if status.unmanaged_notes().next().is_some() { " that maestro manages" } else { "" };
+        return format!("The configuration has no aggregators{which}");
     }
     let (first, downstream): (Vec<&Group>, Vec<&Group>) = status.groups.iter().partition(|group| group.level == 1);
     let missing = status.findings.iter().filter_map(|condition| condition.lost).reduce(|one, other| one + other);

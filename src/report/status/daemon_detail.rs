@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::affecting::{may_store, on_the_way};
+use super::affecting::{may_store, on_the_way, only_member};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes, rejection};
@@ -134,12 +134,27 @@ pub struct DataPath {
     pub aggregator: Option<Name>,
     /// Why the producer is not being collected; `None` if it is.
     pub why: Option<UncollectedReason>,
+    /// Whether maestro manages no aggregator of the group, and so cannot check this hop.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unmanaged: bool,
     pub stores: Vec<Name>,
     /// The paths from this aggregator to downstream aggregators.
     pub on: Vec<DataPath>,
     /// The texts for the web UI: this hop, followed by its storage policies if it has any.
     #[serde(default)]
     pub steps: Vec<String>,
+}
+
+impl DaemonDetail {
+    /// Returns the groups on the daemon's paths that maestro cannot check.
+    pub(crate) fn unmanaged_groups(&self) -> BTreeSet<&Name> {
+        let (mut groups, mut next) = (BTreeSet::new(), Vec::from_iter(&self.paths));
+        while let Some(path) = next.pop() {
+            groups.extend(path.is_unmanaged.then_some(&path.group));
+            next.extend(&path.on);
+        }
+        groups
+    }
 }
 
 /// Returns the details of the daemons that `hostlist` matches, in natural order. A hostlist may name daemons,
@@ -193,6 +208,9 @@ impl DetailBuilder<'_> {
                 }
             }
         }
+        let notes: Vec<_> =
+            detail.unmanaged_groups().into_iter().filter_map(|group| self.status.unmanaged_note(group)).collect();
+        detail.conditions.extend(notes.into_iter().map(DaemonCondition::from));
         detail.conditions.sort_by_key(|condition| condition.severity);
         detail.about = [about(&detail, self.status), condition_lines(&detail, self.status)].concat();
         detail
@@ -229,7 +247,14 @@ impl DetailBuilder<'_> {
             }
             let group_status = self.group(group);
             let missing = group_status.and_then(|group| group.uncollected(&producer));
-            let owner = || Some(group_status?.owner_of(&producer)?.name.clone());
+            let is_unmanaged = self.status.unmanaged_note(group).is_some();
+            let owner = || {
+                if is_unmanaged {
+                    only_member(self.cluster, group).cloned()
+                } else {
+                    Some(group_status?.owner_of(&producer)?.name.clone())
+                }
+            };
             let aggregator = missing.and_then(|missing| missing.aggregator.clone()).or_else(owner);
             visited.push(group.clone());
             let on = aggregator
@@ -258,7 +283,8 @@ impl DetailBuilder<'_> {
                 aggregator,
                 why: missing
                     .map(|missing| missing.why.clone())
-                    .or_else(|| group_status.is_none().then_some(UncollectedReason::NotPlanned)),
+                    .or_else(|| (group_status.is_none() && !is_unmanaged).then_some(UncollectedReason::NotPlanned)),
+                is_unmanaged,
                 stores,
                 on,
                 steps: Vec::new(),
@@ -345,6 +371,9 @@ pub(crate) fn condition_lines(detail: &DaemonDetail, status: &Status) -> Vec<Str
 
 /// Describes the aggregator on a path and, as a second item, its storage policies if it has any.
 pub(crate) fn steps(path: &DataPath) -> Vec<String> {
+    if path.is_unmanaged {
+        return vec![format!("{} (not managed)", path.group)];
+    }
     let step = path.aggregator.as_ref().map_or_else(|| format!("no aggregator of {}", path.group), Name::to_string);
     let problem = |why: &UncollectedReason| format!(" (not collected: {why})");
     let stores = (!path.stores.is_empty()).then(|| format!("stores {}", comma_separated(&path.stores)));

@@ -14,6 +14,7 @@ use super::{
 use crate::config::model::{Cluster, Relations};
 use crate::report::Condition;
 use crate::report::StatusReason;
+use crate::report::catalog::metric_sets::GroupNotManaged;
 use crate::report::compatibility::without_codes;
 use crate::util::words::truncated_hostlist;
 use crate::util::{Name, NameSet};
@@ -123,12 +124,16 @@ impl Status {
         }
     }
 
-    /// Adds the groups of the `cluster` that no instance has reported, so that they do not count as collected. Skips
-    /// groups without a managed aggregator, for which no instance is responsible.
+    /// Adds the groups of the `cluster` that no instance has reported, so that they do not count as collected. No
+    /// instance is responsible for a group without a managed aggregator, so that gets a note.
     fn add_unknown_groups(&mut self, cluster: &Cluster) {
         let relations = LazyCell::new(|| Relations::of(cluster));
         for (name, group) in &cluster.groups {
             let is_managed = group.aggregators.iter().any(|aggregator| cluster.is_managed(aggregator));
+            if !is_managed && self.unmanaged_note(name).is_none() {
+                let aggregators = group.aggregators.iter().cloned().collect();
+                self.findings.push(GroupNotManaged { group: name.clone(), aggregators }.into());
+            }
             if !is_managed || self.groups.iter().any(|known| known.name == *name) {
                 continue;
             }

@@ -32,6 +32,7 @@ pub use status_log::StatusLog;
 pub use upgrades::RunningVersion;
 
 use crate::report::StatusReason;
+use crate::report::catalog::metric_sets::GroupNotManaged;
 use crate::report::{Condition, LoggedEvent, Severity};
 use crate::util::{Name, NameSet, serde_hostlist};
 pub use assessment::Assessment;
@@ -260,6 +261,17 @@ impl Status {
     /// Returns the aggregator with this name.
     pub(crate) fn aggregator(&self, name: &Name) -> Option<&Aggregator> {
         self.aggregators().find(|aggregator| aggregator.name == *name)
+    }
+
+    /// Returns the condition that says that maestro manages no aggregator of a group.
+    pub(crate) fn unmanaged_note(&self, group: &Name) -> Option<&Condition> {
+        self.unmanaged_notes().find(|note| note.group.as_ref() == Some(group))
+    }
+
+    pub(crate) fn unmanaged_notes(&self) -> impl Iterator<Item = &Condition> {
+        self.findings
+            .iter()
+            .filter(|note| note.code == GroupNotManaged::CODE && note.group.as_deref() == Some(&note.object))
     }
 
     /// Returns whether a daemon rejects every change from maestro's user.

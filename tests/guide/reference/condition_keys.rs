@@ -269,6 +269,10 @@ impl Examples {
         let plugin = || Name::from("vmstat");
         let key = |state: &str| format!("found plugin vmstat {state} on n[1-2]");
         self.add(PluginStopped { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("has stopped"));
+        self.add(
+            UnmanagedPluginStopped { group: "top".into(), plugin: plugin(), samplers: nodes(), lost_sets: 2 },
+            "found PLUGIN_STOPPED vmstat via top",
+        );
         self.add(PluginHung { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("hangs"));
         self.add(PluginBlocked { plugin: plugin(), samplers: nodes(), lost_sets: 2 }, &key("is blocked"));
         self.add(
@@ -322,7 +326,9 @@ impl Examples {
             },
             "found NOT_VERIFIED storage policy mem",
         );
+        self.add(GroupNotManaged { group: "top".into(), aggregators: only("top") }, "found NOT_VERIFIED top");
         for (producers, cause) in [
+            (NameSet::default(), MissedFetch::Overrun),
             (NameSet::default(), MissedFetch::Skipped),
             (only("n1-ep"), MissedFetch::Early { upstream: NameSet::default(), has_written_offset: true }),
             (NameSet::default(), MissedFetch::Early { upstream: only("agg-0"), has_written_offset: false }),

@@ -217,6 +217,7 @@ fn node() -> Node {
 
 fn daemon_detail() -> DaemonDetail {
     let data_path = |on| DataPath {
+        is_unmanaged: true,
         producer: "node-1".into(),
         group: "agg-[1-2]".into(),
         aggregator: Some("agg-1".into()),
@@ -252,6 +253,8 @@ fn daemon_detail() -> DaemonDetail {
 
 fn event() -> LoggedEvent {
     LoggedEvent {
+        object: "meminfo".into(),
+        deleted_until_ms: Some(1),
         at_ms: 1,
         code: SamplerDown::CODE,
         is_warning: true,

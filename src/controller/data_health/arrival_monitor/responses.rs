@@ -71,7 +71,7 @@ impl Unchecked {
                 let mut hops = downstream::hops_from(&state.site, &missing.sampler, Edges::Planned(state));
                 hops.any(|hop| self.has(hop.aggregator) && state.members(group).contains(hop.aggregator))
             }
-            Cause::SameName | Cause::NotFetched { .. } | Cause::Plugin { .. } => false,
+            Cause::SameName | Cause::NotFetched { .. } | Cause::Plugin { .. } | Cause::NotSampled { .. } => false,
         }
     }
 
