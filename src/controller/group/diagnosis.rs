@@ -2,14 +2,18 @@
 //!
 //! A producer has no problem if it has no sets to collect, or if no updater matches its sets.
 
+mod advertised_hosts;
+mod other_paths;
+
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
+use self::advertised_hosts::AdvertisedHosts;
+use self::other_paths::arrives_by_other_path;
 use super::GroupPlanner;
 use super::advertised::absent_daemons;
-use super::identification::endpoint_aliases;
-use crate::config::model::{Coverage, Daemon, Producer, ProducerKind, UpdaterMode};
+use crate::config::model::{Coverage, Producer, ProducerKind, UpdaterMode};
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::PlanContext;
 use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
@@ -17,7 +21,7 @@ use crate::report::catalog::collection::CollectionObstacle;
 use crate::report::catalog::severity::GRACE_PERIOD;
 use crate::report::status::UncollectedReason;
 use crate::util::time::times;
-use crate::util::{MonoTime, Name, address};
+use crate::util::{MonoTime, Name};
 
 /// Metric sets are configured, looked up and fetched for the first time within this time plus one update interval.
 const FIRST_SAMPLE_TIMEOUT: Duration =
@@ -183,8 +187,14 @@ impl<'a> Diagnosis<'a> {
             {
                 None
             }
-            // An aggregator holds each set only once. `DUPLICATE_PRODUCERS` reports the other producer.
-            CollectionState::NotReady if self.has_unmanaged_producer(name) => None,
+            CollectionState::NotReady if !self.is_certainly_matched(owner, name) => None,
+            // An aggregator holds each set only once. `DUPLICATE_PRODUCERS` reports an unmanaged producer.
+            CollectionState::NotReady
+                if self.has_unmanaged_producer(name)
+                    || arrives_by_other_path(self.context, &self.collected, &self.coverage, owner, name) =>
+            {
+                None
+            }
             CollectionState::NotReady => Some(UncollectedReason::NotReady),
             CollectionState::StandsBy => Some(down_or(UncollectedReason::NotReady)),
             CollectionState::Late | CollectionState::Stuck { is_confirmed: true } => {
@@ -192,6 +202,11 @@ impl<'a> Diagnosis<'a> {
             }
             CollectionState::Stopped | CollectionState::Connecting => Some(down_or(UncollectedReason::NotConnected)),
         }
+    }
+
+    /// An updater that only the daemon can evaluate may select nothing. `NOT_VERIFIED` reports it.
+    fn is_certainly_matched(&self, owner: &Name, name: &Name) -> bool {
+        self.coverage.split(Option::is_none).any(|known| self.context.is_matched_by_updater(known, owner, name))
     }
 
     /// Returns since when a producer has had no ready sets for its current reason.
@@ -473,51 +488,4 @@ fn explain_missing_advertisement(context: PlanContext<'_>) -> CollectionObstacle
         }
     }
     CollectionObstacle::NoAdvertisement { group: context.name.clone(), filters }
-}
-
-/// The host names under which daemons have advertised themselves, each with its daemon.
-#[derive(Default)]
-struct AdvertisedHosts<'p> {
-    by_lowercase_name: HashMap<String, (&'p Name, &'p str)>,
-    localhost: Option<(&'p Name, &'p str)>,
-}
-
-impl<'p> AdvertisedHosts<'p> {
-    fn of(advertised: impl Iterator<Item = &'p Producer>) -> AdvertisedHosts<'p> {
-        let mut hosts = AdvertisedHosts::default();
-        for producer in advertised {
-            let Some((host, _)) = producer.name.rsplit_once(':') else { continue };
-            hosts.by_lowercase_name.entry(host.to_ascii_lowercase()).or_insert((&producer.daemon, host));
-            if address::is_localhost(host) {
-                hosts.localhost.get_or_insert((&producer.daemon, host));
-            }
-        }
-        hosts
-    }
-
-    /// Returns another daemon that has advertised itself under the host name of `daemon`, or as `localhost`, together
-    /// with that host name. An aggregator rejects the second advertiser of a name.
-    fn find_conflict(&self, daemon: &Daemon) -> Option<(&'p Name, &'p str)> {
-        endpoint_aliases(daemon).find_map(|alias| self.by_lowercase_name.get(&alias).copied()).or(self.localhost)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::model::Endpoint;
-
-    #[test]
-    fn advertiser_with_the_same_host_name_is_a_conflict() {
-        let endpoints = vec![Endpoint { port: 411, ..Endpoint::default() }];
-        let daemon = Daemon { host: "node-2.example.org".into(), endpoints, ..Daemon::default() };
-        let other = Name::from("node-1");
-        for (producer, expected) in
-            [("Node-2:411", Some("Node-2")), ("localhost:411", Some("localhost")), ("node-1:411", None)]
-        {
-            let advertised = Producer::advertised(&producer.into(), &other);
-            let conflict = AdvertisedHosts::of([&advertised].into_iter()).find_conflict(&daemon);
-            assert_eq!(conflict, expected.map(|host| (&other, host)), "{producer}");
-        }
-    }
 }

@@ -167,9 +167,17 @@ fn second_path_to_a_store_raises_no_alarm() {
 
 #[test]
 fn variable_in_sets_that_excludes_an_aggregator_raises_no_alarm() {
-    let mut site = running(&YAML.replace("400ms", "400ms, sets: [ { regex: 'node-[1-4]${SUFFIX}', field: inst } ]"));
+    // The last two nodes, which share an aggregator, sample only what no policy stores.
+    let yaml = YAML
+        .replace("\"node-[1-5]\", plugins", "\"node-[1-4]\", plugins")
+        .replace(
+            "\"node-[1-6]\", plugins",
+            "\"node-[5-6]\", plugins: [ procstat ] }\n  - { daemons: \"node-[1-4]\", plugins",
+        )
+        .replace("  csv: {", "  procstat: { interval: 2s }\n  csv: {");
+    let mut site = running(&yaml.replace("400ms", "400ms, sets: [ { regex: 'node-[1-4]${SUFFIX}', field: inst } ]"));
     site.run(60);
-    assert!(site.row_times("node-5/meminfo").is_empty());
+    assert_eq!(site.world.sets_on(&name("agg-3")).len(), 2);
     let (verdict, sentence) = site.world.verdict();
     assert_eq!(verdict, Verdict::Ok, "{sentence}");
 }
