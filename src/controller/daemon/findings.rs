@@ -24,7 +24,7 @@ use crate::util::{Name, NameSet};
 impl Reconciler {
     /// Returns all current findings of the daemon.
     pub(super) fn findings(
-        &self,
+        &mut self,
         site: &IndexedCluster,
         config: &DaemonConfig,
         withheld: Vec<Withheld>,
@@ -138,11 +138,12 @@ impl Reconciler {
         })
     }
 
-    fn plugins_needing_restart(&self, config: &DaemonConfig) -> Vec<Finding> {
+    fn plugins_needing_restart(&mut self, config: &DaemonConfig) -> Vec<Finding> {
         let finding =
             |plugin: Name| Finding::new(move |all| PluginNeedsRestart { daemons: all.places, plugin: plugin.clone() });
         let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
-        plugins.needing_restart().cloned().map(finding).collect()
+        self.outdated_plugins = plugins.needing_restart().cloned().collect();
+        self.outdated_plugins.iter().cloned().map(finding).collect()
     }
 
     fn removals_needing_restart(&self, config: &DaemonConfig) -> impl Iterator<Item = Finding> {

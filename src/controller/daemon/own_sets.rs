@@ -42,6 +42,7 @@ impl Reconciler {
                 set.interval = self.interval_of_set(plugin, name).filter(|_| follows_timer);
                 set.is_too_slow = self.early_fetch(site, plugin, name).is_some();
                 set.is_overdue = is_overdue;
+                set.has_earlier_options = self.outdated_plugins.contains(plugin);
             }
         }
         let lacks_sets = |plugin: &&ObservedPlugin| {

@@ -59,6 +59,9 @@ pub(crate) struct SetReport {
     pub(in crate::controller) is_too_slow: bool,
     /// The plugin should be sampling and is not.
     pub(in crate::controller) is_overdue: bool,
+    /// The plugin has not been given the options that the configuration has now.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::controller) has_earlier_options: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

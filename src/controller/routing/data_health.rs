@@ -65,7 +65,9 @@ impl Controller {
     pub(in crate::controller) fn poll_arrival_monitor(&mut self, now: Now) {
         let Some(survey) = self.arrival_monitor.poll(&self.state, now) else { return };
         let sets = self.state.daemons.reports().profiles().flat_map(|profile| profile.all_sets());
-        self.state.plugin_stats.set_plugins_with_sets(sets.filter_map(|set| set.plugin.clone()).collect());
+        self.state
+            .plugin_stats
+            .set_plugins_with_sets(sets.filter_map(|set| Some((set.plugin.clone()?, set.has_earlier_options))));
         match survey {
             Survey::Started(requests) => {
                 for SurveyRequest { aggregator, session, include_stores, include_fetches, senders } in requests {

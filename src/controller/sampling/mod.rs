@@ -323,7 +323,7 @@ impl SamplingTracker {
     ) -> Option<SamplingFault> {
         let samples_elsewhere = plugin_stats.samples_somewhere(name);
         // The rejection is the cause, unless it only means that this node lacks a device.
-        if is_refused && !plugin.has_samples && !samples_elsewhere {
+        if is_refused && !plugin.has_samples && !(samples_elsewhere && plugin_stats.is_accepted_somewhere(name)) {
             return None;
         }
         let stalled_for = self.last_poll() - plugin.waiting_since;

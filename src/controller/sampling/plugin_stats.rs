@@ -34,6 +34,8 @@ pub(crate) struct PluginStats {
     /// The classification of each plugin by other instances. It applies until this instance has seen enough samples.
     learned: BTreeMap<Name, PluginBehavior>,
     with_sets: BTreeSet<Name>,
+    /// Those of `with_sets` whose current options a daemon has accepted.
+    accepted: BTreeSet<Name>,
     schemas_with_lists: BTreeSet<String>,
 }
 
@@ -116,9 +118,18 @@ impl PluginStats {
         self.has_changed |= before != Some(counts.behavior());
     }
 
-    /// Replaces the plugins that have a metric set on a daemon that is up.
-    pub(crate) fn set_plugins_with_sets(&mut self, plugins: BTreeSet<Name>) {
-        self.with_sets = plugins;
+    /// Replaces the plugins that have a metric set on a daemon that is up. Each comes with whether it has earlier
+    /// options there.
+    pub(crate) fn set_plugins_with_sets(&mut self, plugins: impl IntoIterator<Item = (Name, bool)>) {
+        (self.with_sets, self.accepted) = Default::default();
+        for (plugin, has_earlier_options) in plugins {
+            self.accepted.extend((!has_earlier_options).then(|| plugin.clone()));
+            self.with_sets.insert(plugin);
+        }
+    }
+
+    pub(crate) fn is_accepted_somewhere(&self, plugin: &Name) -> bool {
+        self.accepted.contains(plugin)
     }
 
     /// Returns whether a plugin has sampled, and still has a metric set on some daemon.

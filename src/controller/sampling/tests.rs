@@ -36,7 +36,7 @@ fn unfinished_sample(time_us: u64) -> LiteMap<Name, NewestSample> {
 /// seconds, and returns the newest timestamp of each daemon in microseconds, or 0 for none.
 fn faults_after(seconds: u64, timestamps_at: impl Fn(u64) -> [u64; 2]) -> [Option<SamplingFault>; 2] {
     let mut stats = PluginStats::default();
-    stats.set_plugins_with_sets([plugin()].into());
+    stats.set_plugins_with_sets([(plugin(), false)]);
     let mut trackers = [SamplingTracker::default(), SamplingTracker::default()];
     for second in (0..seconds).step_by(2) {
         let now = at(1 + second);
