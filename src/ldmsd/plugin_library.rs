@@ -91,6 +91,8 @@ pub(crate) enum PluginProperty {
     SamplesMessages,
     /// The metric set appears only with the first sample that succeeds, so its absence does not show a missing `config`.
     CreatesSetLate,
+    /// The plugin creates a metric set for each device that it finds while it samples.
+    HasSetsPerDevice,
     /// The plugin skips its samples without an error while its data source is absent.
     SkipsSamples,
     /// A metric set stays, without new samples, after its job has ended.
@@ -190,6 +192,13 @@ impl PluginLibrary {
             PluginRole::EventDriven if self.is_standard() && !may_stand_still => Expectation::WhilePresent,
             PluginRole::EventDriven | PluginRole::Consumer | PluginRole::Store => Expectation::OnEvent,
         }
+    }
+
+    /// Returns whether the plugin creates its periodic sets after its start, which alone writes the update hint.
+    pub(crate) fn lacks_update_hint(self) -> bool {
+        self.expectation() == Expectation::WhilePresent
+            || self.has(PluginProperty::CreatesSetLate)
+            || self.has(PluginProperty::HasSetsPerDevice)
     }
 
     /// Returns the options of [`PluginProperty::Requires`].

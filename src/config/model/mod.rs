@@ -8,6 +8,7 @@ mod address_identity;
 mod addresses;
 mod advertised;
 mod aggregator;
+mod auto_losses;
 mod coverage;
 mod daemon;
 mod differences;
@@ -33,6 +34,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use advertised::AdvertisedDaemons;
+pub(crate) use auto_losses::{AutoFault, AutoLoss};
 pub(crate) use coverage::{Coverage, ProducerCoverage, SetCoverage};
 pub use daemon::{AuthDomain, Daemon, Endpoint, MessagingService, Workload};
 pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};

@@ -191,7 +191,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin("perfevent2", Periodic, &[Reload, Rename, LoadTwice]),
     plugin("procdiskstats", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
     plugin("procinterrupts", Periodic, &[Reload, Rename, NamedLikeItsSchema]),
-    plugin("procnet", Periodic, &[Rename, NamedLikeItsSchema]).on(V4_4, &[Reload]),
+    plugin("procnet", Periodic, &[Rename, NamedLikeItsSchema, HasSetsPerDevice]).on(V4_4, &[Reload]),
     plugin("procnetdev", Periodic, &[Rename, NamedLikeItsSchema]).on(V4_4, &[Reload]),
     plugin("procnetdev2", Periodic, &[Reload, Rename, LoadTwice, NamedLikeItsSchema, HasLists]),
     plugin("procnfs", Periodic, &[Reload, Rename, NamedLikeItsSchema]),

@@ -105,6 +105,8 @@ pub enum MissedFetch {
     },
     /// The tick never ran.
     Omitted,
+    /// The tick never ran, because the offset of an `auto` updater has reached its interval.
+    Overrun,
 }
 
 impl MissedFetch {
@@ -115,6 +117,11 @@ impl MissedFetch {
             MissedFetch::Skipped => {
                 "It skips fetches because the previous ones have not finished. Check the speed of its stores, its CPU \
                  load and the links to its producers. Add aggregators, or choose a longer `interval`."
+                    .to_owned()
+            }
+            MissedFetch::Overrun => {
+                "Each `auto` level adds to the offset. Here the sum reaches the interval, so ldmsd skips ticks. Use \
+                 `mode: pull` on this level."
                     .to_owned()
             }
             MissedFetch::Omitted => format!(

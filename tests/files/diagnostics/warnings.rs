@@ -191,3 +191,32 @@ fn updater_that_slows_down_the_next_level() {
         &[(with_updaters("1s", "10s"), "23:13: warning", &["`meminfo`", "`top`", "10s"])],
     );
 }
+
+#[test]
+fn auto_updaters_are_reported_only_if_they_lose_samples() {
+    let auto = |interval| format!("{{ mode: auto, interval: {interval} }}");
+    for (plugin, first, second, expected) in [
+        ("name: lustre_client, interval: 2s", auto("10s"), auto("10s"), Some("no update hint")),
+        ("name: procnet, interval: 2s", auto("10s"), auto("2s"), Some("no update hint")),
+        ("name: lustre_client, interval: 2s", auto("2s"), auto("10s"), None),
+        ("name: lustre_client, interval: 2s", auto("10s") + ", { interval: 2s }", auto("10s"), None),
+        ("name: meminfo, interval: 2s", auto("10s"), auto("10s"), None),
+        ("name: meminfo, interval: 100ms", auto("1s"), auto("1s"), Some("reaches the interval")),
+        ("name: meminfo, interval: 200ms", auto("1s"), auto("1s"), Some("reaches the interval")),
+        ("name: meminfo, interval: 300ms, offset: 100ms", auto("1s"), auto("1s"), Some("reaches the interval")),
+        ("name: meminfo, interval: 250ms", auto("1s"), auto("1s"), None),
+        ("name: meminfo, interval: 1s, offset: -50ms", auto("1s"), auto("1s"), None),
+    ] {
+        let found = diagnostics_of(&format!(
+            "daemons: [ {{ names: 'a,b,s', hosts: 'a,b,s', endpoints: [ {{ ports: 411, maestro_comm: true }} ] }} ]
+aggregators:
+  - {{ daemons: a, peers: [ {{ daemons: s, updaters: [ {first} ] }} ] }}
+  - {{ daemons: b, peers: [ {{ daemons: a, updaters: [ {second} ] }} ] }}
+samplers: [ {{ daemons: s, plugins: [ p ] }} ]
+plugins: {{ p: {{ {plugin} }} }}"
+        ));
+        let messages = Vec::from_iter(found.iter().map(|found| &found.message).filter(|text| text.contains("`auto`")));
+        assert_eq!(messages.len(), usize::from(expected.is_some()), "{plugin}: {found:?}");
+        assert!(expected.is_none_or(|text| messages[0].contains(text)), "{plugin}: {messages:?}");
+    }
+}

@@ -1,17 +1,39 @@
-//! Warns about updaters whose order makes an `auto` updater of the next level too slow.
+//! Warns about `auto` updaters that fetch too rarely, by their own settings or by the order of the updaters upstream.
 //!
 //! Each `pull` updater of a metric set replaces the set's update hint with its own schedule. They do that in the order of
 //! their names, so an `auto` updater downstream follows the last one.
 
 use std::collections::BTreeSet;
 
-use crate::config::model::{AggregatorGroup, Cluster, Coverage, Plugin, Relations, Updater, UpdaterMode};
+use crate::config::model::{
+    AggregatorGroup, AutoFault, AutoLoss, Cluster, Coverage, Plugin, Relations, Updater, UpdaterMode,
+};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 use crate::util::Name;
 
 /// `cluster` must be [resolved](Cluster::resolved_for_daemons).
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
+    for AutoLoss { group, updater, plugin, fault } in cluster.auto_losses(relations) {
+        let name = &plugin.instance;
+        let (message, help) = match fault {
+            AutoFault::NoHint => (
+                format!(
+                    "the metric sets of `{name}` have no update hint, so this `auto` updater will fetch them only every {}",
+                    updater.interval.in_units()
+                ),
+                "give the updater the `interval` of that plugin",
+            ),
+            AutoFault::Overrun => (
+                format!(
+                    "each `auto` level adds to the offset, which reaches the interval in `{group}`, so this updater will \
+                     miss at least half of the samples of `{name}`"
+                ),
+                "use `mode: pull` in that group",
+            ),
+        };
+        report.warn_at(&ClusterPart::Mode(updater.name.clone()), message, help);
+    }
     for (name, group) in cluster.groups.iter().filter(|(_, group)| group.updaters.len() > 1) {
         let above: BTreeSet<&Name> = group.aggregators.iter().flat_map(|name| relations.groups_above(name)).collect();
         let has_auto = |group: &AggregatorGroup| group.updaters.iter().any(|updater| updater.mode == UpdaterMode::Auto);
@@ -43,7 +65,7 @@ fn slowed_set<'a>(
     next: &AggregatorGroup,
 ) -> Option<(&'a Updater, &'a str)> {
     let group = cluster.groups.get(name)?;
-    let (own, following) = (with_coverage(group)?, with_coverage(next)?);
+    let (own, following) = (group.updaters_with_coverage()?, next.updaters_with_coverage()?);
     let upstream = relations.all_upstream_groups(name);
     let mut samplers = cluster
         .daemons
@@ -73,9 +95,4 @@ fn slowed_set<'a>(
             (follows_hint && fetching.all(|(updater, _)| is_slow(updater))).then_some((*last, schema))
         })
     })
-}
-
-/// Returns `None` if only the daemons can evaluate an expression.
-fn with_coverage(group: &AggregatorGroup) -> Option<Vec<(&Updater, Coverage)>> {
-    group.updaters.iter().map(|updater| Some((updater, Coverage::of(updater)?))).collect()
 }

@@ -18,7 +18,7 @@ use self::ledger::{Gap, Ledger, Misses};
 use self::selection::{JudgedSet, judged_sets};
 use self::trend::Trend;
 use super::comparison::ArrivedSets;
-use crate::config::model::UpdaterMode;
+use crate::config::model::{AutoFault, UpdaterMode};
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::Reconciler;
 use crate::controller::data_health::MissingSets;
@@ -354,7 +354,9 @@ fn main_cause(state: &ClusterState, group: &Name, aggregator: &Name, producers: 
         return MissedFetch::Skipped;
     }
     if lost.omitted > lost.early {
-        return MissedFetch::Omitted;
+        let losses = state.site.cluster.auto_losses(&state.site.relations);
+        let overruns = losses.iter().any(|loss| loss.group == group && loss.fault == AutoFault::Overrun);
+        return if overruns { MissedFetch::Overrun } else { MissedFetch::Omitted };
     }
     let is_affected = |producer: &&Name| {
         (producers.is_empty() || producers.contains(producer)) && state.daemons.running(aggregator, producer).is_some()

@@ -61,18 +61,24 @@ pub(super) fn judged_sets<'a>(
         let interval =
             report.interval.filter(|interval| !interval.is_zero() && !report.is_overdue && !report.is_too_slow)?;
         let updater = daemon.observed().updaters.get(&counted.updater).filter(|updater| updater.running)?;
+        let plugin = report.plugin.as_ref().and_then(|instance| plugin_of(state, sampler, instance));
+        let is_hinted = plugin.is_none_or(|plugin| !plugin.library().lacks_update_hint());
         let is_due_at_each_fetch = match updater.mode {
-            UpdaterMode::Pull => Duration::from_micros(updater.interval_us.unsigned_abs()) == interval,
-            UpdaterMode::Auto => true,
+            // An aggregator gives each of its copies a hint.
+            UpdaterMode::Auto if is_hinted || source != sampler => true,
+            UpdaterMode::Pull | UpdaterMode::Auto => {
+                Duration::from_micros(updater.interval_us.unsigned_abs()) == interval
+            }
             UpdaterMode::Push | UpdaterMode::OnChange => false,
         };
-        let plugin = report.plugin.as_ref().and_then(|instance| plugin_of(state, sampler, instance));
         let is_sampled_periodically =
             plugin.is_some_and(|plugin| plugin.library().expectation() == Expectation::Periodic);
         let is_periodic = source == sampler && is_sampled_periodically;
         let timing = || state.timing(group, name, daemon.copies().newest(name)?);
         let has_each_tick = updater.mode == UpdaterMode::Pull
-            || (is_sampled_periodically && timing().is_some_and(|timing| timing.interval == interval));
+            || (is_sampled_periodically
+                && (is_hinted || source == sampler)
+                && timing().is_some_and(|timing| timing.interval == interval));
         let is_recent = |time: MonoTime| time + interval >= previous_reading;
         let boosted_until = daemon.view().producers.get(&counted.producer)?.boosted_until;
         let follows_boost = boosted_until.is_some_and(is_recent);
