@@ -15,6 +15,8 @@ use crate::util::{Name, NameSet};
 pub(super) const SILENT_STORE_ADVICE: &str =
     "A slow store can cause this, so check its file system first. Restart the ldmsd if no rows arrive.";
 
+const AUTH_ADVICE: &str = "The endpoint's `auth` must name the method of ldmsd's `-a`, as in `auth: munge`.";
+
 /// A service on maestro's own host that its connections need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LocalService {
@@ -139,9 +141,12 @@ conditions! {
             _ => Impact::Risk,
         };
         let down = count_daemons(aggregators);
+        let is_auth_mismatch = reasons.iter().any(StatusReason::is_auth_mismatch);
         let mut reasons: Vec<String> = reasons.iter().map(StatusReason::explain).collect();
         reasons.dedup();
-        let action = if *failover == Failover::Withheld && *may_be_storing {
+        let action = if is_auth_mismatch {
+            AUTH_ADVICE
+        } else if *failover == Failover::Withheld && *may_be_storing {
             "Check for a slow store, the load on the host, and the network between it and maestro."
         } else if *failover == Failover::Withheld {
             "Check the load on the host, and the network between it and maestro."
@@ -230,6 +235,7 @@ conditions! {
             "Check the node and its ldmsd. Collection resumes automatically when it is back.",
             "Check the nodes and their ldmsds. Collection resumes automatically when they are back.",
         );
+        let advice = if reason.is_auth_mismatch() { AUTH_ADVICE } else { advice };
         Condition::per_daemon(impact, MessageTemplate::new("sampler", "{are} down", "{are} up again"), samplers, *now_ms)
             .advice(format!("{}. {advice}", capitalize(&reason.explain())))
     }

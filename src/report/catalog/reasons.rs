@@ -34,6 +34,12 @@ impl DownReason {
 }
 
 impl StatusReason {
+    /// Returns whether the daemon is running, and expects other authentication.
+    pub(super) fn is_auth_mismatch(&self) -> bool {
+        let StatusReason::Typed(reason) = self else { return false };
+        matches!(reason.cause(), DownCause::Rejected(rejection) if rejection.reason.starts_with("Auth mismatch"))
+    }
+
     /// Returns whether the daemon has accepted the connection, and is silent on it.
     pub(crate) fn may_be_busy(&self) -> bool {
         // The status publishes some reasons only in words.
@@ -51,7 +57,9 @@ impl StatusReason {
 }
 
 fn explain_rejection(Rejection { reason, domain, plugin }: &Rejection) -> String {
-    if reason.starts_with("Auth mismatch") {
+    if reason.starts_with("Auth mismatch") && plugin == "none" {
+        "ldmsd requires authentication, but its endpoint in the YAML file has no `auth`".to_owned()
+    } else if reason.starts_with("Auth mismatch") {
         format!("authentication failed because ldmsd was not started with the configured method, `-a {plugin}`")
     } else {
         format!("ldmsd refused the connection for authentication domain {domain}: {reason}")
@@ -86,6 +94,10 @@ mod tests {
             (
                 "cannot be reached: the daemon refused the connection: Auth mismatch (authentication domain site, plugin munge)",
                 "authentication failed because ldmsd was not started with the configured method, `-a munge`",
+            ),
+            (
+                "cannot be reached: the daemon refused the connection: Auth mismatch (authentication domain DEFAULT, plugin none)",
+                "ldmsd requires authentication, but its endpoint in the YAML file has no `auth`",
             ),
             ("cannot be reached: munged is not running", "munged is not running"),
         ] {
