@@ -5,6 +5,7 @@
 //! which holds their texts. The log, status, web UI, metrics and notifications are views of these two.
 //! [`status`] holds the status of a cluster, and derives conditions and notifications from it.
 
+mod addresses;
 pub mod catalog;
 mod code;
 pub(crate) mod compatibility;

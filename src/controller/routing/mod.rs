@@ -46,14 +46,15 @@ use plan_inputs;
 impl Controller {
     /// Reports events to operators.
     fn emit(&mut self, events: impl IntoIterator<Item = ClusterEvent>) {
-        self.actions.extend(events.into_iter().map(Action::Emit));
+        let cluster = &self.state.site.cluster;
+        self.actions.extend(events.into_iter().map(|event| Action::Emit(event.with_address(cluster))));
     }
 
     /// Reports events about one daemon, and about its group if the daemon is an aggregator.
     fn emit_about(&mut self, daemon: &Name, events: impl IntoIterator<Item = ClusterEvent>) {
         for event in events {
             let group = self.state.site.relations.group_of(daemon).cloned();
-            self.actions.push(Action::Emit(ClusterEvent { group, ..event.of([daemon]) }));
+            self.emit([ClusterEvent { group, ..event.of([daemon]) }]);
         }
     }
 

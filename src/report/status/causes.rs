@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{Group, Status, Uncollected, UncollectedReason};
-use crate::config::model::Cluster;
-use crate::report::StatusReason;
-use crate::report::catalog::collection::CollectionObstacle;
+use crate::config::model::{Cluster, ProducerKind};
+use crate::report::catalog::collection::{CollectionObstacle, ProducersNotCollected};
+use crate::report::{StatusReason, addresses};
 use crate::util::{Name, NameSet};
 
 impl Uncollected {
@@ -29,6 +29,31 @@ impl Status {
                     entry.set_cause(&obstacle);
                     entry.since_ms = entry.since_ms.max(failed_ms);
                 }
+            }
+        }
+    }
+
+    /// Adds an address to each condition about failed connections, after its first sentence, which gives the reason.
+    pub(super) fn add_addresses(&mut self, cluster: &Cluster) {
+        for condition in self.assessment.conditions.iter_mut().filter(|condition| !condition.cases.is_empty()) {
+            let names = condition.daemons();
+            let of_producer = || {
+                let group = self.groups.iter().find(|group| Some(&group.name) == condition.group.as_ref())?;
+                let name = names.first().filter(|_| condition.code == ProducersNotCollected::CODE)?;
+                group.uncollected(name).filter(|entry| entry.why == UncollectedReason::NotConnected)?;
+                let producer = cluster
+                    .groups
+                    .get(&group.name)?
+                    .producers
+                    .get(name)
+                    .filter(|producer| producer.kind == ProducerKind::Active)?;
+                let (daemon, endpoint) = cluster.endpoint(&producer.daemon, &producer.endpoint)?;
+                Some(addresses::describe(daemon, endpoint, names.len() > 1))
+            };
+            if let Some(sentence) =
+                addresses::of_down(cluster, &condition.code, &names, names.len() > 1).or_else(of_producer)
+            {
+                condition.advice = condition.advice.replacen(". ", &format!(". {sentence} "), 1);
             }
         }
     }

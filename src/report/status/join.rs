@@ -65,6 +65,7 @@ impl Status {
         self.attribute_uncollected_to_failed_listeners(cluster);
         self.awaiting_restart = self.daemons_awaiting_restart();
         self.assessment = Assessment::of(&self);
+        self.add_addresses(cluster);
         self.replace_producer_names_with_daemons(cluster);
         self.assessment.by_code = summarize(&self.assessment.conditions);
         self.explain_reasons();

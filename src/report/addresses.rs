@@ -1,0 +1,38 @@
+//! Adds the address to the report of a failed connection. The reasons omit it, so that thousands of daemons share one.
+
+use super::catalog::daemons::{AggregatorDown, SamplerDown};
+use super::{ClusterEvent, Code};
+use crate::config::model::{Cluster, Daemon, Endpoint};
+use crate::util::NameSet;
+
+/// Returns a sentence with the address of an endpoint. It names the daemon if the report has several.
+pub(super) fn describe(daemon: &Daemon, endpoint: &Endpoint, is_example: bool) -> String {
+    let (host, port) = (daemon.host_of(endpoint), endpoint.port);
+    let address = if host.contains(':') && !host.starts_with('[') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
+    };
+    if is_example {
+        format!("The address of {} is {address}.", daemon.name)
+    } else {
+        format!("The address is {address}.")
+    }
+}
+
+/// Returns the sentence for a report that maestro has no connection to `daemons`; `None` for any other report.
+pub(super) fn of_down(cluster: &Cluster, code: &Code, daemons: &NameSet, is_example: bool) -> Option<String> {
+    let daemon =
+        cluster.daemons.get(daemons.first()?).filter(|_| [SamplerDown::CODE, AggregatorDown::CODE].contains(code))?;
+    Some(describe(daemon, daemon.control_endpoint()?, is_example))
+}
+
+impl ClusterEvent {
+    pub(crate) fn with_address(mut self, cluster: &Cluster) -> ClusterEvent {
+        // The record may merge other daemons into the event.
+        if let Some(sentence) = of_down(cluster, &self.code, &self.daemons, true).filter(|_| self.is_warning) {
+            self.advice = format!("{} {sentence}", self.advice);
+        }
+        self
+    }
+}
