@@ -12,8 +12,10 @@ use crate::cli::output::outln;
 use crate::config::model::{Cluster, Daemon, Relations};
 use crate::config::parse::{ExtraWarning, Purpose};
 use crate::config::yaml::diagnostic::DiagnosticLevel;
+use crate::config::yaml::nesting;
 use crate::config::yaml::places::ClusterPart;
-use crate::desired::startup::{StartupError, StartupFiles};
+use crate::config::yaml::record::Record;
+use crate::desired::startup::{OptionError, StartupError, StartupFiles};
 use crate::ldmsd::Verb;
 use crate::util::words::pluralize;
 use crate::util::{Name, NameSet};
@@ -40,7 +42,8 @@ pub fn check(selection: &Selection, arguments: &CheckArguments) -> anyhow::Resul
     if arguments.strict && warnings > 0 {
         bail!("{} has {}, which --strict does not allow", path.display(), pluralize(warnings, "warning"));
     }
-    outln!("{} is valid: {}", path.display(), describe_size(&file.cluster));
+    let count = if warnings > 0 { format!(" ({})", pluralize(warnings, "warning")) } else { String::new() };
+    outln!("{} is valid: {}{count}", path.display(), describe_size(&file.cluster));
     Ok(())
 }
 
@@ -55,6 +58,12 @@ fn startup_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
             _ => ClusterPart::Daemons(first.group.clone()),
         };
         let names: NameSet = daemons.into_iter().cloned().collect();
+        let misplaced = match &error {
+            StartupError::Option { error: OptionError::Unknown { option, .. }, .. } => {
+                nesting::help(Daemon::WHAT, option)
+            }
+            _ => None,
+        };
         Some(ExtraWarning {
             part,
             message: format!(
@@ -62,7 +71,9 @@ fn startup_warnings(cluster: &Cluster) -> Vec<ExtraWarning> {
                 names.excerpt(),
                 error.cause()
             ),
-            help: "correct or remove this setting, unless only a running maestro configures these daemons".to_owned(),
+            help: misplaced.unwrap_or_else(|| {
+                "correct or remove this setting, unless only a running maestro configures these daemons".to_owned()
+            }),
         })
     };
     files.failures().into_iter().filter_map(warning).collect()

@@ -19,6 +19,7 @@ use crate::config::model::{Cluster, find_daemons};
 use crate::config::parse::Purpose;
 use crate::desired::startup::{MARK, Omission, StartupFiles};
 use crate::ldmsd::Numbering;
+use crate::runtime::is_outage;
 use crate::supervisor::{LdmsdProgram, replace_private_file};
 use crate::util::words::pluralize;
 use crate::util::{Name, NameSet, excerpt, hostlist};
@@ -154,7 +155,12 @@ async fn prepare(
             cli::print_warnings(path, &file);
             file.cluster
         }
-        None => read_cluster(selection).await?,
+        None => match read_cluster(selection).await {
+            Err(error) if is_outage(&error) => {
+                bail!("{error:#}\nTo generate the files without etcd, add `--ldms_config FILE`")
+            }
+            cluster => cluster?,
+        },
     };
     let version = match version {
         Some(version) => version,

@@ -73,6 +73,16 @@ fn key_table_is_complete() {
 }
 
 #[test]
+fn sections_have_the_keys_that_are_read() {
+    let read = read_keys();
+    for section in crate::config::yaml::nesting::SECTIONS {
+        let keys: BTreeSet<&str> =
+            read.iter().filter(|(what, _)| what == section.what).map(|(_, key)| &**key).collect();
+        assert_eq!(keys, section.keys.split(' ').collect(), "{}", section.what);
+    }
+}
+
+#[test]
 fn etcd_key_table_is_complete() {
     QUERIED_KEYS.take();
     let (config, diagnostics) = etcd_file::read("etcd.yaml", "members: [{ host: a }]");

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use super::diagnostic::{Position, Report, nearest};
 use super::field::{Field, list_of, text_of};
 use super::names::{Names, names_of, warn_about_invalid_hosts};
+use super::nesting;
 use super::node::{Entry, Node, Value};
 use crate::util::{ParseError, Permission};
 
@@ -201,7 +202,8 @@ impl<'d> Fields<'d> {
                 self.report.warning(
                     entry.key_position,
                     message,
-                    format!("remove the key, or use one of these keys: {known}"),
+                    nesting::help(self.what, &entry.key)
+                        .unwrap_or_else(|| format!("remove the key, or use one of these keys: {known}")),
                 );
             }
         }

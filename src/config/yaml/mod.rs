@@ -8,6 +8,7 @@ mod hostlist_cache;
 pub(crate) mod kinds;
 mod lines;
 pub(crate) mod names;
+pub(crate) mod nesting;
 pub(crate) mod node;
 pub(crate) mod places;
 pub(crate) mod position;
