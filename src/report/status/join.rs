@@ -16,11 +16,7 @@ use crate::report::Condition;
 use crate::report::StatusReason;
 use crate::report::catalog::metric_sets::GroupNotManaged;
 use crate::report::compatibility::without_codes;
-use crate::util::words::truncated_hostlist;
 use crate::util::{Name, NameSet};
-
-/// The longest list of names in a text for the web UI.
-const PAGE_NAMES_WIDTH: usize = 500;
 
 /// The response of another maestro instance to a status query.
 #[derive(Debug, Clone)]
@@ -74,11 +70,7 @@ impl Status {
             sentence: sentence(&self.with_exemptions_applied(), &self.assessment.conditions, "drained"),
             aggregators: self.aggregators().map(|one| (one.name.clone(), text::state(&self, one))).collect(),
             samplers: text::samplers(&self),
-            service: [
-                text::upgrades(&self, |names| truncated_hostlist(names, Some(PAGE_NAMES_WIDTH))),
-                text::service(&self),
-            ]
-            .concat(),
+            service: [text::upgrades(&self), text::service(&self)].concat(),
         };
         self
     }

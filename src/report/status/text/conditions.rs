@@ -1,7 +1,7 @@
 //! The conditions in the text of the status. Each code has one unindented line, with its details indented below.
 
-use super::name_lists::{NameLists, room};
-use crate::report::catalog::daemons::{DaemonPaused, SamplerDrained};
+use super::name_lists::room;
+use crate::report::catalog::daemons::{DaemonPaused, SamplerDown, SamplerDrained};
 use crate::report::status::{CodeSummary, Status, Verdict};
 use crate::report::{Code, Condition, Severity};
 use crate::util::NameSet;
@@ -9,15 +9,12 @@ use crate::util::words::{compact_hostlist, format_elapsed};
 
 /// At most this many conditions with one code are shown individually.
 const MAX_DETAILS: usize = 5;
+/// The longest list of names without a terminal.
+const MAX_LIST_WIDTH: usize = 116;
 const INDENT: usize = 4;
 
-pub(super) fn condition_lines(
-    status: &Status,
-    verdict: Verdict,
-    width: Option<usize>,
-    lists: &mut NameLists,
-) -> Vec<String> {
-    let mut text = ConditionWriter { lines: Vec::new(), now_ms: status.at_ms, verdict, width, lists };
+pub(super) fn condition_lines(status: &Status, verdict: Verdict, width: Option<usize>) -> Vec<String> {
+    let mut text = ConditionWriter { lines: Vec::new(), now_ms: status.at_ms, verdict, width };
     let conditions = &status.assessment.conditions;
     // A maestro of a release without codes sends no summaries.
     if status.assessment.by_code.is_empty() {
@@ -38,15 +35,14 @@ pub(super) fn condition_lines(
     text.lines
 }
 
-struct ConditionWriter<'l> {
+struct ConditionWriter {
     lines: Vec<String>,
     now_ms: u64,
     verdict: Verdict,
     width: Option<usize>,
-    lists: &'l mut NameLists,
 }
 
-impl ConditionWriter<'_> {
+impl ConditionWriter {
     fn push_condition(&mut self, condition: &Condition) {
         let remarks = [self.age(condition), self.effect_on_result(&[condition])];
         self.lines.push(heading(condition.severity, &with_remarks(&condition.what, remarks), &condition.code));
@@ -58,7 +54,7 @@ impl ConditionWriter<'_> {
         self.lines.push(heading(summary.severity, &what, &summary.code));
         let is_planned = summary.code == SamplerDrained::CODE || summary.code == DaemonPaused::CODE;
         if is_planned {
-            self.push_names(&summary.names, INDENT);
+            self.push_names(&summary.code, &summary.names, INDENT);
             let command = if summary.code == SamplerDrained::CODE { "nodes --drained" } else { "nodes NAME" };
             self.push_line(&format!("For the reasons and end times, run `maestro_ctrl {command}`."), INDENT);
             return;
@@ -95,7 +91,7 @@ impl ConditionWriter<'_> {
     fn push_details(&mut self, condition: &Condition, shared: &str, indent: usize) {
         let hostlist = compact_hostlist(&condition.names, None);
         if ![&condition.what, &condition.advice].iter().any(|text| mentions_hostlist(text, &hostlist)) {
-            self.push_names(&condition.names, indent);
+            self.push_names(&condition.code, &condition.names, indent);
         }
         let own = condition.advice.strip_suffix(shared).unwrap_or(&condition.advice).trim_end();
         if !own.is_empty() {
@@ -103,10 +99,16 @@ impl ConditionWriter<'_> {
         }
     }
 
-    fn push_names(&mut self, names: &NameSet, indent: usize) {
-        if !names.is_empty() {
-            let list = self.lists.fit(names, room(self.width, indent));
-            self.push_line(&list, indent);
+    fn push_names(&mut self, code: &Code, names: &NameSet, indent: usize) {
+        if names.is_empty() {
+            return;
+        }
+        let list = compact_hostlist(names, room(self.width, indent).or(Some(MAX_LIST_WIDTH)));
+        self.push_line(&list, indent);
+        if list != compact_hostlist(names, None) {
+            let commands = [(SamplerDown::CODE, "nodes --down"), (SamplerDrained::CODE, "nodes --drained")];
+            let command = commands.iter().find(|(own, _)| own == code).map_or("status --json", |(_, command)| command);
+            self.push_line(&format!("To list all {}, run `maestro_ctrl {command}`.", names.len()), indent);
         }
     }
 

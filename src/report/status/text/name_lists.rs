@@ -14,16 +14,7 @@ pub(super) struct NameLists {
 }
 
 impl NameLists {
-    /// Returns the names as a hostlist, truncated to `width` characters if a width is given.
-    pub(super) fn fit(&mut self, names: &NameSet, width: Option<usize>) -> String {
-        let list = compact_hostlist(names, width);
-        if width.is_some() && list != compact_hostlist(names, None) {
-            self.is_any_truncated = true;
-        }
-        list
-    }
-
-    /// Like [`NameLists::fit`], for a narrow column beside the count. The list is cut only between ranges.
+    /// Returns the names as a hostlist for a narrow column beside the count. The list is cut only between ranges.
     pub(super) fn fit_ranges(&mut self, names: &NameSet, width: Option<usize>) -> String {
         let list = compact_hostlist(names, None);
         let Some(width) = width.filter(|width| list.chars().count() > *width) else { return list };

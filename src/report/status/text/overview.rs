@@ -5,25 +5,25 @@ use super::name_lists::{NameLists, room};
 use super::table::table;
 use crate::report::status::assessment::lost_producers;
 use crate::report::status::{Aggregator, DaemonState, Maestro, Status, Verdict};
-use crate::util::words::{age, format_elapsed, pluralize, rate, truncated_hostlist, wrap};
+use crate::util::words::{age, compact_hostlist, format_elapsed, pluralize, rate, truncated_hostlist, wrap};
 use crate::util::{NameSet, printable};
 
 /// The maximum width of the list of uncollected producers in the first line.
 const HEADLINE_NAMES_WIDTH: usize = 60;
 
-/// The room for the words before the names in a line of [`upgrades`].
-const UPGRADE_LABEL_WIDTH: usize = 30;
+/// A line of [`upgrades`] gives a count instead of a longer list of names.
+const UPGRADE_NAMES_WIDTH: usize = 60;
 
 const TRUNCATION_HINT: &str = "Some lists are truncated. To see all names, run `maestro_ctrl status | less -S`.";
 
-/// Renders the status for a terminal of the given width. With `None`, the text below the first line is neither
-/// truncated nor wrapped. The first line begins with the `verdict`.
+/// Renders the status for a terminal of the given width. With `None`, the text is not wrapped, and the
+/// table has all names. The first line begins with the `verdict`.
 pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> String {
     let mut lists = NameLists::default();
     let mut lines = vec![headline(status, verdict)];
     if !status.assessment.conditions.is_empty() {
         lines.push(String::new());
-        lines.extend(condition_lines(status, verdict, width, &mut lists));
+        lines.extend(condition_lines(status, verdict, width));
     }
     if !status.groups.is_empty() {
         lines.push(String::new());
@@ -31,7 +31,7 @@ pub fn overview(status: &Status, width: Option<usize>, verdict: Verdict) -> Stri
     }
     lines.push(String::new());
     lines.push(format!("samplers: {}", samplers(status)));
-    lines.extend(upgrades(status, |names| lists.fit(names, room(width, UPGRADE_LABEL_WIDTH))));
+    lines.extend(upgrades(status));
     lines.extend(service(status));
     lines.extend(lists.is_any_truncated.then(|| TRUNCATION_HINT.to_owned()));
     wrap_below_first_line(&lines.join("\n"), width)
@@ -169,8 +169,12 @@ pub(crate) fn samplers(status: &Status) -> String {
     format!("{} up, {down} down{unknown}{exempted}", samplers.up.len())
 }
 
-/// Returns a line for each LDMS version, and one for the daemons that wait for a restart. `fit` formats their names.
-pub(crate) fn upgrades(status: &Status, mut fit: impl FnMut(&NameSet) -> String) -> Vec<String> {
+/// Returns a line for each LDMS version, and one for the daemons that wait for a restart.
+pub(crate) fn upgrades(status: &Status) -> Vec<String> {
+    let fit = |names: &NameSet| match compact_hostlist(names, None) {
+        list if list.len() <= UPGRADE_NAMES_WIDTH => list,
+        _ => format!("{} (`maestro_ctrl nodes -o wide` lists the samplers)", pluralize(names.len(), "daemon")),
+    };
     let mut lines: Vec<String> =
         status.versions.iter().map(|one| format!("LDMS {}: {}", printable(&one.version), fit(&one.daemons))).collect();
     if !status.awaiting_restart.is_empty() {
@@ -221,7 +225,7 @@ mod tests {
     use super::*;
     use crate::config::model::{Cluster, Exemption};
     use crate::report::status::{
-        Configuration, Down, Drained, Exempted, Group, Newest, Uncollected, UncollectedReason,
+        Configuration, Down, Drained, Exempted, Group, Newest, RunningVersion, Uncollected, UncollectedReason,
     };
     use crate::util::Name;
 
@@ -286,6 +290,18 @@ mod tests {
             let widest = lines[1..].iter().map(|line| line.chars().count()).max();
             assert!(widest <= Some(width) && lines.len() < 80, "{text}");
         }
+    }
+
+    #[test]
+    fn scattered_nodes_that_are_down_fit_on_a_screen_without_a_terminal() {
+        let mut status = Status { groups: Vec::new(), ..large() };
+        let daemons = names("orion", (30..=3_000).step_by(30));
+        status.samplers.down = vec![Down { reason: "refused".into(), daemons, ..Down::default() }];
+        let daemons = names("orion", (1..=3_000).filter(|number| number % 30 != 0));
+        status.versions = vec![RunningVersion { version: "4.5.3".into(), daemons }];
+        let text = overview(&status.join(Vec::new(), &Cluster::default()), None, Verdict::Warning);
+        assert!(text.lines().all(|line| line.len() <= 120), "{text}");
+        assert!(text.contains("all 100, run `maestro_ctrl nodes --down`") && text.contains("2900 daemons"), "{text}");
     }
 
     #[test]
