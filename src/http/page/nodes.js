@@ -24,7 +24,7 @@ export function detailsOf(node, now_ms) {
     state.reason && (out_of_service ? `down: ${state.reason}` : state.reason),
     why,
     not_stored?.length && `not stored: ${not_stored.join(", ")}`,
-  ].filter(Boolean).join("; ");
+  ].filter(Boolean).join("\n");
 }
 
 function terms(verb, { by, reason, until_ms, until_up }, now_ms) {

@@ -78,7 +78,7 @@ function drawStatus(status) {
   drawSummary(words, assessment, `${cluster}, ${clock(new Date(at_ms))}`, at_ms);
   document.title += ` – ${cluster}`;
   drawFound(status);
-  say(element("maestros"), words.service.join("; "));
+  say(element("maestros"), words.service.join("\n"));
 }
 
 /** A spare that cannot reach the working instance knows nothing about the nodes. */

@@ -39,7 +39,7 @@ function title(name, stories, trouble) {
 function drawStory(item, { daemon, state, about, ways }) {
   const [heading, ...more] = about;
   say(part(item, "h3"), heading);
-  say(part(item, ".about"), more.join("; "));
+  say(part(item, ".about"), more.join("\n"));
   fill(part(item, ".ways"), [...routes(ways).entries()], ([number]) => number, () => make("way"), (list, [, way]) => {
     const steps = [{ text: daemon, broken: state.is === "down" }, ...way.flatMap(inSteps)];
     fill(list, [...steps.entries()], ([number]) => number, () => document.createElement("li"), (element, [, one]) => {
