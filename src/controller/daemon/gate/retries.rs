@@ -10,7 +10,7 @@ use super::wait::{Reason, Span, Wait};
 use crate::agent::Outcome;
 use crate::desired::{Change, LastApplied, Step, Subject, failed_to_listen_entry, no_log_file_entry, undeletable};
 use crate::ldmsd::{Attribute, Command, Verb};
-use crate::report::catalog::events::daemons::{CommandAccepted, LogRotationIneffective};
+use crate::report::catalog::events::daemons::{CommandAbandoned, CommandAccepted, LogRotationIneffective};
 use crate::report::status::Refusal;
 use crate::report::{ClusterEvent, MetricUpdate};
 use crate::util::{MonoTime, Name, Now};
@@ -41,6 +41,8 @@ const STABLE_PERIOD: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(in crate::controller::daemon) struct Retries {
     attempts: LiteMap<Subject, Box<Attempt>>,
+    /// The objects of the reported refusals that have expired, until their end is reported.
+    abandoned: Vec<Subject>,
 }
 
 /// The last attempt to change an object. It keeps a refused or ineffective change from being repeated immediately.
@@ -247,11 +249,22 @@ impl Retries {
     /// Forgets the changes that have not been needed for a while. A change that is needed again sooner
     /// keeps its backoff.
     pub(in crate::controller::daemon) fn expire(&mut self, now: MonoTime) {
-        self.attempts.retain(|_, attempt| attempt.is_needed || now < attempt.retry_at + REFUSAL_RETENTION);
+        self.attempts.retain(|subject, attempt| {
+            let is_kept = attempt.is_needed || now < attempt.retry_at + REFUSAL_RETENTION;
+            self.abandoned.extend((!is_kept && attempt.reported.is_some()).then(|| subject.clone()));
+            is_kept
+        });
         if self.attempts.is_empty() {
             // Frees the capacity.
             self.attempts = LiteMap::new();
         }
+    }
+
+    /// Returns the ends of the refusals whose changes are no longer needed.
+    pub(in crate::controller::daemon) fn take_endings(&mut self, daemon: &Name) -> Vec<ClusterEvent> {
+        let subjects = std::mem::take(&mut self.abandoned).into_iter();
+        let ended = subjects.filter(|subject| self.attempts.get(subject).is_none_or(|again| again.reported.is_none()));
+        ended.map(|subject| CommandAbandoned { daemon: daemon.clone(), subject: subject.to_string() }.into()).collect()
     }
 
     pub(super) fn wait_of(&self, change: &Change, now: MonoTime) -> Option<Wait> {

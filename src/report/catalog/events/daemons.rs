@@ -132,6 +132,12 @@ events! {
         ClusterEvent { object: subject.clone(), ..event }
     }
 
+    /// A rejected change has not been needed for a minute, usually because its object has left the configuration.
+    COMMAND_REJECTED = CommandAbandoned { daemon: Name, subject: String } => {
+        let event = ClusterEvent::resolved(format!("{daemon} no longer needs the rejected change of {subject}"));
+        ClusterEvent { object: subject.clone(), ..event.of([daemon]) }
+    }
+
     /// A daemon's command counter shows commands that maestro did not send. Not reported for a daemon that aggregators
     /// subscribe to, while a daemon is paused, or during a `CONFLICTING_WRITER` condition.
     EXTERNAL_CHANGE = ExternalChangeDetected { daemon: Name } => {

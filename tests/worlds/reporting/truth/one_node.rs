@@ -1,6 +1,6 @@
 //! The views of single nodes in stories that the random worlds do not draw, judged by the same oracles.
 
-use maestro::ldmsd::LdmsVersion;
+use maestro::ldmsd::{LdmsVersion, Verb};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
 
@@ -83,6 +83,18 @@ fn outage_on_the_path_is_listed_with_its_end() {
     let events = site.events_of("node-1", 0..site.world.now_us());
     let outage = events.iter().filter(|event| event.code.as_str() == "AGGREGATOR_DOWN");
     assert_eq!(Vec::from_iter(outage.map(|event| event.is_resolved)), [false, true]);
+    site.assert_no_incident("node-1");
+}
+
+#[test]
+fn rejection_ends_when_its_object_leaves_the_configuration() {
+    let mut site = running(YAML);
+    site.world.refuse(&name("top"), Verb::StrgpAdd);
+    site.configure(format!("{YAML}  copy: {{ schema: memory, daemons: top, plugin: csv, container: copy }}\n"));
+    site.run(20);
+    assert!(site.status_of("node-1").starts_with("CRITICAL"));
+    site.configure(YAML.to_owned());
+    site.assert_truth_after(150);
     site.assert_no_incident("node-1");
 }
 
