@@ -3,16 +3,15 @@
 //! A producer has no problem if it has no sets to collect, or if no updater matches its sets.
 
 mod advertised_hosts;
-mod other_paths;
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use self::advertised_hosts::AdvertisedHosts;
-use self::other_paths::arrives_by_other_path;
 use super::GroupPlanner;
 use super::advertised::absent_daemons;
+use super::unused_producers::{arrives_by_other_path, is_certainly_matched};
 use crate::config::model::{Coverage, Producer, ProducerKind, UpdaterMode};
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::PlanContext;
@@ -187,11 +186,17 @@ impl<'a> Diagnosis<'a> {
             {
                 None
             }
-            CollectionState::NotReady if !self.is_certainly_matched(owner, name) => None,
+            CollectionState::NotReady if !is_certainly_matched(self.context, &self.coverage, owner, name) => None,
             // An aggregator holds each set only once. `DUPLICATE_PRODUCERS` reports an unmanaged producer.
             CollectionState::NotReady
                 if self.has_unmanaged_producer(name)
-                    || arrives_by_other_path(self.context, &self.collected, &self.coverage, owner, name) =>
+                    || arrives_by_other_path(
+                        self.context,
+                        |other| self.collected.contains(other),
+                        &self.coverage,
+                        owner,
+                        name,
+                    ) =>
             {
                 None
             }
@@ -202,11 +207,6 @@ impl<'a> Diagnosis<'a> {
             }
             CollectionState::Stopped | CollectionState::Connecting => Some(down_or(UncollectedReason::NotConnected)),
         }
-    }
-
-    /// An updater that only the daemon can evaluate may select nothing. `NOT_VERIFIED` reports it.
-    fn is_certainly_matched(&self, owner: &Name, name: &Name) -> bool {
-        self.coverage.split(Option::is_none).any(|known| self.context.is_matched_by_updater(known, owner, name))
     }
 
     /// Returns since when a producer has had no ready sets for its current reason.

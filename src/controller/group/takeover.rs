@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::assignments::Assignments;
 use super::readiness::should_deliver;
 use super::state::GroupState;
+use super::unused_producers::{arrives_by_other_path, is_certainly_matched};
 use crate::config::model::Coverage;
 use crate::controller::facts::update_schedule::move_timeout;
 use crate::controller::facts::view::ProducerView;
@@ -320,7 +321,7 @@ impl Takeover {
     }
 }
 
-/// Returns whether a producer is connected to its new owner, and has no metric set that the updaters would pull.
+/// Returns whether a producer is connected to its new owner, and has no metric set that the updaters would pull from it.
 fn has_nothing_to_deliver(
     context: PlanContext<'_>,
     updaters: &[Option<Coverage>],
@@ -329,7 +330,15 @@ fn has_nothing_to_deliver(
 ) -> bool {
     let Some(view) = context.views.running(owner, producer).filter(|view| view.is_connected) else { return false };
     if view.offered > 0 {
-        return !context.is_matched_by_updater(updaters, owner, producer);
+        if is_certainly_matched(context, updaters, owner, producer) {
+            let is_ready =
+                |other: &Name| context.views.running(owner, other).is_some_and(|view| view.state().is_ready());
+            return arrives_by_other_path(context, is_ready, updaters, owner, producer);
+        }
+        // What only the daemon can evaluate shows at the ticks of its updaters.
+        let lookups = context.intervals().all_arrived_after() + SETTLING_TIME + move_work(view.offered);
+        return !context.is_matched_by_updater(updaters, owner, producer)
+            || view.seen_at >= view.connection_since.map(|time| time + lookups);
     }
     let is_configured = context.source(producer).is_some_and(|view| view.source.is_configured);
     let report = context.daemon_of(producer).and_then(|daemon| context.views.report(daemon));

@@ -1,6 +1,7 @@
 //! The views of single nodes in stories that the random worlds do not draw, judged by the same oracles.
 
 use maestro::ldmsd::{LdmsVersion, Verb};
+use maestro::report::catalog::events::failover::{FailoverComplete, FailoverIncomplete};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
 
@@ -37,6 +38,16 @@ impl Site {
     fn fail_plugins(&mut self, node: &str, plugins: &[&str]) {
         let failing_plugins = plugins.iter().map(ToString::to_string).collect();
         self.world.set_conditions(&name(node), Conditions { failing_plugins, ..Conditions::default() });
+    }
+
+    #[track_caller]
+    fn assert_failover_completes(&mut self, aggregator: &'static str) {
+        let earlier = self.world.history.count::<FailoverComplete>();
+        self.apply(Change::Outage(aggregator));
+        self.run(90);
+        let history = &self.world.history;
+        assert_eq!((history.count::<FailoverComplete>() - earlier, history.count::<FailoverIncomplete>()), (1, 0));
+        self.world.skip_convergence_check();
     }
 
     #[track_caller]
@@ -175,6 +186,7 @@ fn second_path_to_a_store_raises_no_alarm() {
     let mut site = running(&YAML.replace("  - daemons: \"agg-[1-3]\"", &two_groups));
     site.apply(Change::Outage("agg-1"));
     site.assert_truth_after(90);
+    site.assert_failover_completes("top");
 }
 
 #[test]
@@ -192,6 +204,7 @@ fn variable_in_sets_that_excludes_an_aggregator_raises_no_alarm() {
     assert_eq!(site.world.sets_on(&name("agg-3")).len(), 2);
     let (verdict, sentence) = site.world.verdict();
     assert_eq!(verdict, Verdict::Ok, "{sentence}");
+    site.assert_failover_completes("top");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Recognizes metric sets that an aggregator is offered on several paths.
+//! Recognizes the producers of which a healthy aggregator looks no metric set up.
 
 use std::collections::HashSet;
 
@@ -6,11 +6,21 @@ use crate::config::model::Coverage;
 use crate::controller::group::plan::PlanContext;
 use crate::util::Name;
 
-/// Returns whether an aggregator has all sets that its `updaters` want of a producer, through `collected` producers of
+/// An updater that only the daemon can evaluate may select nothing. `NOT_VERIFIED` reports it.
+pub(super) fn is_certainly_matched(
+    context: PlanContext<'_>,
+    updaters: &[Option<Coverage>],
+    aggregator: &Name,
+    producer: &Name,
+) -> bool {
+    updaters.split(Option::is_none).any(|known| context.is_matched_by_updater(known, aggregator, producer))
+}
+
+/// Returns whether an aggregator has all sets that its `updaters` want of a producer, through collected producers of
 /// other groups. The same name from two samplers is a conflict, and from two members of one group a stale copy.
 pub(super) fn arrives_by_other_path(
     context: PlanContext<'_>,
-    collected: &HashSet<&Name>,
+    is_collected: impl Fn(&Name) -> bool,
     updaters: &[Option<Coverage>],
     aggregator: &Name,
     producer: &Name,
@@ -22,7 +32,7 @@ pub(super) fn arrives_by_other_path(
     let others = observed
         .producers
         .values()
-        .filter(|other| collected.contains(&other.name) && group_behind(&other.name) != group_behind(producer));
+        .filter(|other| is_collected(&other.name) && group_behind(&other.name) != group_behind(producer));
     let ready: HashSet<&str> = others.flat_map(|other| other.ready_sets()).collect();
     observed.producers.get(producer).is_some_and(|own| {
         let mut wanted = own
