@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::catalog::collection::ProducersNotCollected;
+use super::catalog::collection::{DataPathBlocked, ProducersNotCollected};
 use super::catalog::condition_codes;
 use super::catalog::daemons::{SamplerDown, SamplerDrained};
 use super::catalog::events::service::{MaestroStarting, MaestroStopping};
@@ -57,8 +57,9 @@ pub fn overlapping(
 }
 
 fn starts_condition(event: &LoggedEvent, lasting: &BTreeSet<Code>) -> bool {
-    // A reconnection has this code too, but no end.
-    let is_repair = event.code == SetsStale::CODE && !event.is_critical;
+    // A reconnection and a move have these codes too, but no end.
+    let is_repair = (event.code == SetsStale::CODE && !event.is_critical)
+        || (event.code == DataPathBlocked::CODE && event.object.is_empty());
     let is_problem = event.is_warning && lasting.contains(&event.code) && !is_repair;
     !event.is_resolved && (is_problem || EXPECTED_GAPS.contains(&event.code))
 }

@@ -60,11 +60,17 @@ fn is_configured(state: &ClusterState, daemon: &Name) -> bool {
 pub(in crate::controller) fn events(state: &ClusterState, previous: &Exemptions, now: WallTime) -> Vec<ClusterEvent> {
     let current = state.drains.commanded();
     let is_managed = |daemon: &Name| state.daemons.manages(daemon);
-    let is_managed_sampler = |daemon: &Name| is_managed(daemon) && !state.is_aggregator(daemon);
+    // An unmanaged sampler is reported by the instance that plans its first group.
+    let is_collected_here = |daemon: &Name| {
+        !state.site.cluster.is_managed(daemon)
+            && state.site.relations.groups_above(daemon).next().is_some_and(|group| state.planners.contains_key(group))
+    };
+    let is_own_sampler =
+        |daemon: &Name| (is_managed(daemon) || is_collected_here(daemon)) && !state.is_aggregator(daemon);
     let describe = |verb: &str, terms: &Exemption| terms_as_sentences(verb, terms, now.as_millis());
     let mut events = Vec::new();
 
-    let drains = ExemptionChanges::between(&previous.drained, &current.drained, is_managed_sampler);
+    let drains = ExemptionChanges::between(&previous.drained, &current.drained, is_own_sampler);
     for Exempted { daemons, terms } in drains.started {
         events.push(SamplerDrainStarted { samplers: daemons, terms: describe("Drained", &terms) }.into());
     }

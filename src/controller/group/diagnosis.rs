@@ -413,7 +413,13 @@ impl<'a> Diagnosis<'a> {
     /// Returns whether a producer cannot have metric sets.
     fn has_nothing_to_collect(&self, name: &Name) -> bool {
         let Some(producer) = self.context.group.producers.get(name) else { return false };
-        !self.should_have_sets(&producer.daemon) && !self.context.site.may_sample(&producer.daemon)
+        let (site, daemon) = (self.context.site, &producer.daemon);
+        // No plan shows what the member of an unmanaged group collects.
+        let may_collect = !site.cluster.is_drained(daemon)
+            && site
+                .group_of(daemon)
+                .is_some_and(|group| !group.aggregators.iter().any(|member| site.cluster.is_managed(member)));
+        !self.should_have_sets(daemon) && !site.may_sample(daemon) && !may_collect
     }
 
     /// Returns whether a daemon should have metric sets, because it samples them or collects them.

@@ -73,6 +73,29 @@ pub(super) fn on_the_way<'s>(
     status.assessment.conditions.iter().filter(is_obstacle).collect()
 }
 
+/// Returns the conditions beyond the unmanaged groups that collect a daemon. Any member may have its samples, so only
+/// those count that are on the way of each.
+pub(super) fn beyond_unmanaged<'s>(
+    cluster: &Cluster,
+    relations: &Relations,
+    status: &'s Status,
+    daemon: &Name,
+) -> Vec<&'s Condition> {
+    let common = |group: &Name| {
+        let members = cluster.groups.get(group)?.aggregators.iter();
+        members.map(|member| on_the_way(cluster, relations, status, daemon, member)).reduce(|mut all, own| {
+            all.retain(|condition| own.iter().any(|other| other.id() == condition.id()));
+            all
+        })
+    };
+    relations
+        .groups_above(daemon)
+        .filter(|group| status.unmanaged_note(group).is_some())
+        .filter_map(common)
+        .flatten()
+        .collect()
+}
+
 /// Returns the current way from an aggregator to the stores, and the groups in which it ends early.
 fn way_from(cluster: &Cluster, relations: &Relations, status: &Status, aggregator: &Name) -> (Way, NameSet) {
     let (mut way, mut broken_in) = (Way::default(), NameSet::default());

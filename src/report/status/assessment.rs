@@ -161,6 +161,9 @@ fn describe_collection(first: &[&Group], status: &Status) -> String {
         return "maestro is working out who collects what".to_owned();
     }
     match first.iter().map(|group| group.producers).sum() {
+        0 if status.groups.iter().any(|group| group.producers > 0) => {
+            "All upstream aggregators are collected".to_owned()
+        }
         0_usize => "There is nothing to collect".to_owned(),
         1 => "The only producer is collected".to_owned(),
         all => format!("All {all} producers are collected"),

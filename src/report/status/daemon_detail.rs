@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::affecting::{may_store, on_the_way, only_member};
+use super::affecting::{beyond_unmanaged, may_store, on_the_way, only_member};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
 use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes, rejection};
@@ -200,12 +200,14 @@ impl DetailBuilder<'_> {
             conditions: conditions_of(name, self.status),
             about: Vec::new(),
         };
-        for aggregator in detail.paths.iter().filter_map(|way| way.aggregator.as_ref()) {
-            let all = on_the_way(self.cluster, self.relations, self.status, name, aggregator);
-            for condition in all.into_iter().map(DaemonCondition::from) {
-                if !detail.conditions.contains(&condition) {
-                    detail.conditions.push(condition);
-                }
+        let aggregators = detail.paths.iter().filter_map(|way| way.aggregator.as_ref());
+        let known =
+            aggregators.flat_map(|aggregator| on_the_way(self.cluster, self.relations, self.status, name, aggregator));
+        for condition in
+            known.chain(beyond_unmanaged(self.cluster, self.relations, self.status, name)).map(DaemonCondition::from)
+        {
+            if !detail.conditions.contains(&condition) {
+                detail.conditions.push(condition);
             }
         }
         let notes: Vec<_> =

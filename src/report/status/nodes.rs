@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::affecting::on_the_way;
+use super::affecting::{beyond_unmanaged, on_the_way};
 use super::exempted::terms;
 use super::{DaemonState, Status, Uncollected};
 use crate::config::model::{Cluster, Daemon, Exemption, Relations, UnknownNames, find_daemons, parse_share_name};
@@ -197,11 +197,13 @@ pub fn nodes(
         }
         let own =
             status.assessment.conditions.iter().filter(|condition| condition.stops_data() && condition.concerns(name));
-        let downstream = aggregator.map(|aggregator| {
-            let kind = (aggregator, relations.sampler_groups_of(name), relations.group_of(name));
-            &*obstacles.entry(kind).or_insert_with(|| on_the_way(cluster, relations, status, name, aggregator))
+        let groups: Vec<Name> = relations.groups_above(name).cloned().collect();
+        let kind = (aggregator, groups, relations.sampler_groups_of(name), relations.group_of(name));
+        let downstream = obstacles.entry(kind).or_insert_with(|| match aggregator {
+            Some(aggregator) => on_the_way(cluster, relations, status, name, aggregator),
+            None => beyond_unmanaged(cluster, relations, status, name),
         });
-        let downstream = downstream.into_iter().flatten().copied().filter(|condition| !condition.is_harmless);
+        let downstream = downstream.iter().copied().filter(|condition| !condition.is_harmless);
         let losses: Vec<&Condition> = own.chain(downstream).collect();
         for policy in losses.iter().flat_map(|condition| &condition.policies).map(Name::to_string) {
             if !not_stored.contains(&policy) {

@@ -19,7 +19,8 @@ pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
         let (message, help) = match fault {
             AutoFault::NoHint => (
                 format!(
-                    "the metric sets of `{name}` have no update hint, so this `auto` updater will fetch them only every {}",
+                    "the metric sets of `{name}` have no update hint on LDMS 4.5, so this `auto` updater will fetch them \
+                     only every {}",
                     updater.interval.in_units()
                 ),
                 "give the updater the `interval` of that plugin",

@@ -22,6 +22,8 @@ use crate::util::{MonoTime, Name, NameSet, WallTime};
 
 /// How long a set is remembered without a copy, beyond the two ticks that a move may take.
 const MEMORY: Duration = Duration::from_secs(10);
+/// The least interval of a plugin that has advanced on no node. The nodes may not have the interval of the file yet.
+const UNSEEN_INTERVAL: Duration = Duration::from_secs(150);
 
 #[derive(Debug, Default)]
 pub(super) struct StalledSets {
@@ -32,11 +34,18 @@ pub(super) struct StalledSets {
 
 #[derive(Debug)]
 struct Progress {
+    plugin: Name,
     sampled_at: WallTime,
     /// The last two advances of the timestamp. Each is at least the real interval, which may differ from the file's.
     steps: [Option<Duration>; 2],
     absent_since: Option<MonoTime>,
     stall: Option<Missing>,
+}
+
+impl Progress {
+    fn interval(&self) -> Option<Duration> {
+        self.steps.into_iter().flatten().min()
+    }
 }
 
 impl StalledSets {
@@ -51,6 +60,7 @@ impl StalledSets {
         self.by_group.retain(|group, _| state.planners.contains_key(group));
         let sets = self.by_group.entry(group.clone()).or_default();
         sets.values_mut().for_each(|progress| progress.absent_since = progress.absent_since.or(Some(now)));
+        let usual_intervals = longest_intervals(sets.values());
         let mut undescribed = NameSet::default();
         for (aggregator, set, copy, sampler) in unmanaged_copies(state, group, arrived) {
             let Some(sampled_at) = copy.sampled_at else { continue };
@@ -65,6 +75,7 @@ impl StalledSets {
             }
 
             let progress = sets.entry(Arc::clone(set)).or_insert(Progress {
+                plugin: name.clone(),
                 sampled_at,
                 steps: [None; 2],
                 absent_since: None,
@@ -85,8 +96,9 @@ impl StalledSets {
                     self.stats.expectation(&name, library.expectation()),
                     Expectation::Periodic | Expectation::WhilePresent
                 );
-            let Some(interval) = configured.max(progress.steps.into_iter().flatten().min()).filter(|_| should_advance)
-            else {
+            let seen =
+                progress.interval().or(usual_intervals.get(&name).copied()).or(configured.and(Some(UNSEEN_INTERVAL)));
+            let Some(interval) = configured.max(seen).filter(|_| should_advance) else {
                 continue;
             };
             let due = state.due(group, set, copy);
@@ -117,8 +129,18 @@ impl StalledSets {
                 undescribed,
             )
         });
-        (stalled.filter(|missing| !state.is_drained_sampler(&missing.sampler)).collect(), finding)
+        (stalled.collect(), finding)
     }
+}
+
+/// Returns the longest interval at which each plugin has been seen to sample.
+fn longest_intervals<'a>(sets: impl Iterator<Item = &'a Progress>) -> HashMap<Name, Duration> {
+    let mut intervals: HashMap<Name, Duration> = HashMap::new();
+    for (plugin, interval) in sets.filter_map(|progress| Some((&progress.plugin, progress.interval()?))) {
+        let longest = intervals.entry(plugin.clone()).or_default();
+        *longest = interval.max(*longest);
+    }
+    intervals
 }
 
 /// Returns the copies that their owners fetch directly from unmanaged samplers, as aggregator, set, copy and sampler.

@@ -180,6 +180,41 @@ fn unmanaged_store_is_named_as_unchecked() {
 }
 
 #[test]
+fn failures_at_and_beyond_an_unmanaged_first_level_are_reported() {
+    let mut site =
+        running(&YAML.replace("agg-[1-3]-ep\", ports: 411, maestro_comm: true", "agg-[1-3]-ep\", ports: 411"));
+    assert_eq!(site.world.verdict().0, Verdict::Ok);
+    site.world.kill(&name("agg-1"));
+    site.run(60);
+    assert_eq!(site.world.verdict().0, Verdict::Critical);
+    assert!(site.status_of("node-4").starts_with("OK"), "{}", site.status_of("node-4"));
+    site.world.kill(&name("top"));
+    site.run(30);
+    assert!(site.status_of("node-4").starts_with("CRITICAL"), "{}", site.status_of("node-4"));
+    site.world.skip_convergence_check();
+}
+
+#[test]
+fn unmanaged_plugin_that_is_slower_than_the_file_says_has_not_stopped() {
+    let mut site = running(&with_unmanaged_nodes().replace("vmstat: { interval: 2s", "vmstat: { interval: 60s"));
+    site.configure(with_unmanaged_nodes());
+    site.world.restart_maestro();
+    site.run(130);
+    assert!(site.world.history.events.iter().all(|(_, event)| event.code.as_str() != "PLUGIN_STOPPED"));
+    site.world.skip_convergence_check();
+}
+
+#[test]
+fn drain_of_an_unmanaged_node_explains_its_outage() {
+    let mut site = running(&with_unmanaged_nodes());
+    site.world.drain(&name("node-1"));
+    site.world.kill(&name("node-1"));
+    site.run(60);
+    assert_ne!(site.events_of("node-1", site.world.now_us() - SECOND_US..site.world.now_us()), []);
+    site.world.skip_convergence_check();
+}
+
+#[test]
 fn second_path_to_a_store_raises_no_alarm() {
     let first_level = YAML.lines().find(|line| line.contains("200ms")).unwrap();
     let two_groups = format!("  - daemons: agg-1\n{first_level}\n  - daemons: \"agg-[2-3]\"");
