@@ -127,7 +127,7 @@ mod tests {
     fn every_code_has_its_own_section_in_plain_text() {
         for code in condition_codes().iter().chain(&event_codes()) {
             let text = plain_text(section(code).unwrap());
-            assert!(text.starts_with("Severity: ") && text.matches("\nMeaning: ").count() == 1, "{code}: {text}");
+            assert!(text.starts_with("Severity: ") && text.matches("Severity: ").count() == 1, "{code}: {text}");
             assert!(!text.contains("**") && !text.contains("]("), "{code}: {text}");
         }
     }

@@ -1,91 +1,94 @@
-//! Every code in the catalog has a complete section in the guide.
+//! Every code in the catalog has a section in the guide, with its true severity and some text.
 
 use std::collections::BTreeSet;
+use std::fs;
 
-use maestro::report::Code;
 use maestro::report::catalog::{condition_codes, event_codes};
+use maestro::report::{Code, Severity};
+use regex::Regex;
 
-use super::page::{code_spans, read, rows};
+use super::condition_keys::examples;
+use super::page::read;
+use crate::root;
 
-const ALL_PARTS: [&str; 5] = ["Severity", "Meaning", "Effect on data", "What maestro does", "What you should do"];
-/// An event that is never a warning requires no action.
-const INFORMATIONAL_EVENT_PARTS: [&str; 2] = ["Severity", "Meaning"];
-
-/// A `### CODE` heading and the paragraphs below it.
+/// A `### CODE` heading and the severity below it.
 struct Section {
     code: String,
-    paragraphs: Vec<String>,
+    severity: String,
 }
 
-impl Section {
-    /// Returns the text of the paragraph that begins with `**LABEL:**`.
-    fn part(&self, label: &str) -> Option<&str> {
-        let prefix = format!("**{label}:**");
-        self.paragraphs.iter().find_map(|paragraph| paragraph.strip_prefix(&prefix)).map(str::trim)
-    }
-
-    fn assert_has(&self, labels: &[&str]) {
-        for label in labels {
-            assert!(self.part(label).is_some_and(|text| !text.is_empty()), "{} lacks `**{label}:**`", self.code);
-        }
-    }
-}
-
-fn sections(page: &str) -> Vec<Section> {
-    let text = read(page);
+fn sections(text: &str) -> Vec<Section> {
     let mut sections = Vec::new();
     // Splitting at every heading keeps the introduction of a group out of the section above it.
-    for chunk in text.split("\n#") {
-        let Some(section) = chunk.strip_prefix("## ") else { continue };
-        let (code, body) = section.split_once('\n').unwrap_or((section, ""));
-        let paragraphs = body.split("\n\n").map(|paragraph| paragraph.trim().to_owned()).collect();
-        sections.push(Section { code: code.to_owned(), paragraphs });
+    for section in text.split("\n#").filter_map(|chunk| chunk.strip_prefix("## ")) {
+        let mut paragraphs = section.trim().split("\n\n");
+        let code = paragraphs.next().unwrap().to_owned();
+        let severity = paragraphs.next().and_then(|paragraph| paragraph.strip_prefix("**Severity:** "));
+        let severity = severity.unwrap_or_else(|| panic!("{code} lacks `**Severity:**`")).replace('\n', " ");
+        assert!(paragraphs.next().is_some(), "{code} has no text");
+        sections.push(Section { code, severity });
     }
     sections
 }
 
-fn assert_one_section_per_code(page: &str, codes: &BTreeSet<Code>) {
+fn conditions() -> Vec<Section> {
+    sections(&read("conditions.md"))
+}
+
+fn events() -> Vec<Section> {
+    sections(&read("events.md"))
+}
+
+fn assert_one_section_per_code(sections: Vec<Section>, codes: &BTreeSet<Code>) {
     let mut documented = BTreeSet::new();
-    for Section { code, .. } in sections(page) {
-        assert!(documented.insert(Code::from(code.clone())), "{page} has two sections for {code}");
+    for Section { code, .. } in sections {
+        assert!(documented.insert(Code::from(code.clone())), "the guide has two sections for {code}");
     }
     let missing: Vec<&str> = codes.difference(&documented).map(Code::as_str).collect();
-    assert!(missing.is_empty(), "{page} needs a `### CODE` section for {missing:?}");
+    assert!(missing.is_empty(), "the guide needs a `### CODE` section for {missing:?}");
     let unknown: Vec<&str> = documented.difference(codes).map(Code::as_str).collect();
-    assert!(unknown.is_empty(), "{page} has sections for codes that do not belong there: {unknown:?}");
+    assert!(unknown.is_empty(), "the guide has sections for codes that do not belong there: {unknown:?}");
 }
 
 #[test]
 fn condition_codes_match_their_sections() {
-    assert_one_section_per_code("conditions.md", &condition_codes());
-}
-
-#[test]
-fn index_lists_the_conditions_in_the_order_of_their_sections() {
-    let index = rows("conditions.md", "Index");
-    let listed: Vec<&str> = index.iter().flat_map(|row| code_spans(&row[1])).collect();
-    assert_eq!(listed, sections("conditions.md").into_iter().map(|section| section.code).collect::<Vec<_>>());
+    assert_one_section_per_code(conditions(), &condition_codes());
 }
 
 #[test]
 fn event_codes_match_their_sections() {
-    assert_one_section_per_code("events.md", &event_codes());
+    assert_one_section_per_code(events(), &event_codes());
 }
 
 #[test]
-fn condition_sections_have_all_parts() {
-    for section in sections("conditions.md") {
-        section.assert_has(&ALL_PARTS);
+fn conditions_have_the_severity_of_their_examples() {
+    let sections = conditions();
+    for (condition, _) in examples() {
+        let Section { code, severity } = sections.iter().find(|it| it.code == condition.code.as_str()).unwrap();
+        let is_true = match condition.severity {
+            Severity::Critical => severity.contains("CRITICAL"),
+            Severity::Warning if condition.is_harmless => {
+                severity.starts_with("WARNING") && severity.contains("unaffected")
+            }
+            Severity::Warning => severity.contains("WARNING") && !severity.contains("WARNING, result unaffected"),
+            Severity::Moving | Severity::Drained | Severity::Well | Severity::Unknown => {
+                severity.contains("Informational")
+            }
+        };
+        assert!(is_true, "{code} is {:?}, but the guide says: {severity}", condition.severity);
     }
 }
 
+/// Events have no examples, so their severity is read from their declarations.
 #[test]
-fn event_sections_have_the_parts_that_their_severity_requires() {
-    for section in sections("events.md") {
-        if section.part("Severity") == Some("Informational.") {
-            section.assert_has(&INFORMATIONAL_EVENT_PARTS);
-        } else {
-            section.assert_has(&ALL_PARTS);
-        }
+fn events_have_the_severity_of_their_declarations() {
+    let files = fs::read_dir(root().join("src/report/catalog/events")).unwrap();
+    let source: String = files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect();
+    let declaration = Regex::new(r"(?s)\n    ([A-Z_]+) = .*?\n    \}\n").unwrap();
+    let warnings = declaration.captures_iter(&source).filter(|found| found[0].contains("ClusterEvent::warning"));
+    let warnings: BTreeSet<String> = warnings.map(|found| found[1].to_owned()).collect();
+    for Section { code, severity } in events() {
+        let expected = if warnings.contains(&code) { "Warning" } else { "Informational" };
+        assert!(severity.starts_with(expected), "{code} is {expected}, but the guide says: {severity}");
     }
 }

@@ -593,7 +593,7 @@ impl Examples {
     }
 }
 
-fn examples() -> Vec<(Condition, String)> {
+pub(super) fn examples() -> Vec<(Condition, String)> {
     let mut examples = Examples::default();
     examples.daemons();
     examples.collection();
