@@ -86,7 +86,7 @@ pub async fn pause(selection: &Selection, arguments: &PauseArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-/// Ends pauses. maestro then reverts any manual changes.
+/// Ends pauses. maestro then restores the configured objects.
 ///
 /// # Errors
 /// A name matches no daemon, or the change cannot be stored.

@@ -155,7 +155,7 @@ pub(super) enum Command {
     ///
     /// A pause lasts one hour unless you give --for.
     Pause(commands::PauseArguments),
-    /// End a pause. maestro then reverts any manual changes
+    /// End a pause. maestro then restores the configured objects
     Resume(commands::ResumeArguments),
     /// Generate ldmsd v4 configuration files
     ///
