@@ -13,10 +13,8 @@ pub mod ways_through_the_code;
 
 /// The YAML key reference, as Markdown.
 pub const YAML_KEYS: &str = include_str!("yaml_keys.md");
-/// The reference of the conditions, as Markdown.
-pub(crate) const CONDITIONS: &str = include_str!("conditions.md");
-/// The reference of the events, as Markdown.
-pub(crate) const EVENTS: &str = include_str!("events.md");
+/// The reference of the conditions and events, as Markdown.
+pub(crate) const CODES: &str = include_str!("conditions.md");
 
 #[cfg(test)]
 mod tests {

@@ -44,12 +44,11 @@ pub(crate) fn explain(arguments: &ExplainArguments) -> anyhow::Result<()> {
 /// Lists the codes under the headings that they have in the manual.
 fn list_of_codes() -> String {
     let mut text = String::new();
-    for (kind, page) in [("Conditions", guide::CONDITIONS), ("Events", guide::EVENTS)] {
-        for (heading, body) in page.split("\n## ").filter_map(|area| area.split_once('\n')) {
-            let codes: Vec<&str> = body.lines().filter_map(|line| line.strip_prefix("### ")).collect();
-            if !codes.is_empty() {
-                text += &format!("{kind}: {heading}\n  {}\n\n", codes.join(" "));
-            }
+    for (heading, body) in guide::CODES.split("\n## ").filter_map(|area| area.split_once('\n')) {
+        let codes: Vec<&str> = body.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+        if !codes.is_empty() {
+            let kind = if heading.starts_with("Events: ") { "" } else { "Conditions: " };
+            text += &format!("{kind}{heading}\n  {}\n\n", codes.join(" "));
         }
     }
     text + "For details, run `maestro_ctrl explain CODE`."
@@ -58,7 +57,7 @@ fn list_of_codes() -> String {
 /// Returns the Markdown between the heading of a code and the next heading.
 fn section(code: &Code) -> Option<&'static str> {
     let heading = format!("\n### {code}\n");
-    let (_, rest) = [guide::CONDITIONS, guide::EVENTS].into_iter().find_map(|page| page.split_once(&heading))?;
+    let (_, rest) = guide::CODES.split_once(&heading)?;
     rest.split("\n##").next()
 }
 
@@ -113,7 +112,7 @@ fn column_titles<'m>(events: impl Iterator<Item = Event<'m>>) -> Vec<String> {
 /// Names the page and the section of a link. Returns `None` for a link to another code, which its text names.
 fn describe_link(target: &str) -> Option<String> {
     let (page, anchor) = target.split_once('#').unwrap_or((target, ""));
-    let page = page.strip_suffix(".md").filter(|page| !["conditions", "events"].contains(page))?;
+    let page = page.strip_suffix(".md")?;
     let section = if anchor.is_empty() { String::new() } else { format!(", section \"{}\"", anchor.replace('-', " ")) };
     Some(format!("{page}.html{section}"))
 }

@@ -32,11 +32,11 @@ fn sections(text: &str) -> Vec<Section> {
 }
 
 fn conditions() -> Vec<Section> {
-    sections(&read("conditions.md"))
+    sections(read("conditions.md").split_once("\n## Events\n").unwrap().0)
 }
 
 fn events() -> Vec<Section> {
-    sections(&read("events.md"))
+    sections(read("conditions.md").split_once("\n## Events\n").unwrap().1)
 }
 
 fn assert_one_section_per_code(sections: Vec<Section>, codes: &BTreeSet<Code>) {
