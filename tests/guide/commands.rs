@@ -49,8 +49,12 @@ fn run_page(page: &str, before: &str, after: &str) {
 }
 
 /// Runs the `sh` blocks of a guide page between `before` and `after`, which can call the functions of `machine.sh`.
+/// The details of a chapter need another machine than its first part, so they run separately, as `PAGE#details`.
 fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
-    let blocks = blocks(&fs::read_to_string(root().join(format!("src/guide/{page}.md"))).unwrap());
+    let name = page.trim_end_matches("#details");
+    let text = fs::read_to_string(root().join(format!("src/guide/{name}.md"))).unwrap();
+    let (first_part, details) = text.split_once("\n## Details\n").unwrap_or((&text, ""));
+    let blocks = blocks(if name == page { first_part } else { details });
     assert!(!blocks.is_empty(), "{page} has no commands");
     let mut script = format!("{before}\nset -v\n");
     let has_data = ldmsd == Ldmsd::Real;
@@ -102,13 +106,13 @@ fn quick_start_with_real_daemons() {
 #[test]
 fn configuration() {
     let page = root().join("src/guide/configuration.md");
-    let example = format!("sed -n '/^```yaml/,/^```$/{{/^```/!p}}' {} >site.yaml", page.display());
+    let example = format!("sed -n '/^## Details/q; /^```yaml/,/^```$/{{/^```/!p}}' {} >site.yaml", page.display());
     run_page("configuration", &example, "maestro_ctrl check --strict site.yaml | grep '131 daemons'");
 }
 
 #[test]
 fn configuration_rules() {
-    run_page("configuration_rules", "nothing", "test -s out/orion-agg-1.conf");
+    run_page("configuration#details", "nothing", "test -s out/orion-agg-1.conf");
 }
 
 fn run_import(ldmsd: Ldmsd) {
