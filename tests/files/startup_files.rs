@@ -239,7 +239,7 @@ fn files_match_current_python_maestro_except_listed_differences() {
 
 #[test]
 fn guide_lists_every_difference_in_meaning() {
-    let guide = text_of("src/guide/coming_from_ldmsd_y.md");
+    let guide = text_of("src/guide/takeover.md");
     for (description, _) in DIFFERENCES {
         let (topic, _) = description.split_once(": ").unwrap();
         assert!(topic == "Spelling" || guide.contains(&format!("\n| {topic} | ")), "the guide has no row `{topic}`");

@@ -122,7 +122,7 @@ fn run_import(ldmsd: Ldmsd) {
     let live = r#"ldmsd -x sock:411:127.0.0.1 -m 16M &
         until (: </dev/tcp/127.0.0.1/411) 2>/dev/null; do sleep 0.1; done
         maestro_ctrl() { command maestro_ctrl "${@/#agg-*:411/127.0.0.1:411}"; }"#;
-    run_page_with(ldmsd, "import", &format!("{files}\n{hosts}\n{live}"), "");
+    run_page_with(ldmsd, "takeover#details", &format!("{files}\n{hosts}\n{live}"), "");
 }
 
 #[test]
