@@ -154,7 +154,7 @@ fn routine_operations() {
 #[test]
 fn site_procedures() {
     run_page(
-        "site_procedures",
+        "routine_operations#details",
         "at_work; until maestro_ctrl status 'orion-[1-2]'; do sleep 0.5; done",
         "until_collected",
     );
