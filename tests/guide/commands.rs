@@ -143,7 +143,7 @@ fn takeover() {
 
 #[test]
 fn balancing() {
-    run_page("balancing", "loaded", "until_collected");
+    run_page("failover#details", "loaded", "until_collected");
 }
 
 #[test]

@@ -155,7 +155,7 @@ fn shares_of_an_earlier_release_are_kept() {
     assert_exact_rows(&mut world, 200);
 }
 
-/// The procedure in balancing.md.
+/// The procedure in failover.md.
 #[test]
 fn restart_with_balance_by_producers_undoes_a_split() {
     for (version, phase_s) in VERSIONS.into_iter().zip([3, 8, 1]) {

@@ -10,7 +10,7 @@ use super::judgement::Rule;
 use super::routes::Route;
 use super::world::{SECOND_US, World};
 
-/// "Blocked paths" in failover_rules.md.
+/// "Blocked paths" in failover.md.
 pub(crate) fn resumption_us(interval_us: u64) -> u64 {
     (60 * SECOND_US).max(5 * interval_us)
 }

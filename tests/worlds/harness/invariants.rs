@@ -198,7 +198,7 @@ impl World {
         }
     }
 
-    /// Returns for how long failover_rules.md lets an aggregator that hangs now count as busy. The loss table limits
+    /// Returns for how long failover.md lets an aggregator that hangs now count as busy. The loss table limits
     /// what that may cost.
     fn longest_patience_us(&self, hung: &Name) -> u64 {
         let interval_us = self.slowest_us();

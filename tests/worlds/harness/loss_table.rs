@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::world::SECOND_US;
 
 const PAGE: &str = include_str!("../../../src/guide/failover.md");
-const RULES_PAGE: &str = include_str!("../../../src/guide/failover_rules.md");
 
 /// The rows of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +86,7 @@ impl RareLoss {
             RareLoss::ReturnAfterPartition => ("| An aggregator that was only cut off", "| "),
             RareLoss::AdvertisersTakenOver => ("| maestro takes over advertising samplers", "–"),
         };
-        let rest = RULES_PAGE.lines().find_map(|line| line.strip_prefix(row)?.split_once(before_figure));
+        let rest = PAGE.lines().find_map(|line| line.strip_prefix(row)?.split_once(before_figure));
         let figure = rest.and_then(|(_, rest)| rest.split([' ', ',']).next()?.parse::<u64>().ok());
         figure.unwrap_or_else(|| panic!("no figure for {self:?}")) * SECOND_US
     }

@@ -1,5 +1,5 @@
 //! Holds the lost and doubled samples of each episode against the manual: the table in failover.md for one event on
-//! prompt daemons, and "Rarer losses" in failover_rules.md for the cases that it lists. Other episodes have no limit here.
+//! prompt daemons, and its "Rarer losses" for the cases that they list. Other episodes have no limit here.
 
 use super::bystanders::is_bystander;
 use super::episodes::Cause;
@@ -10,7 +10,7 @@ use super::loss_table::{Cost, Event, RareLoss};
 use super::routes::Route;
 use super::world::{MS_US, SECOND_US, World};
 
-/// failover_rules.md permits a duplicate after a failure within this time of the storing tick.
+/// failover.md permits a duplicate after a failure within this time of the storing tick.
 const STORING_US: u64 = 250 * MS_US;
 
 /// How many aggregator failures have happened, and how many of them had a loss limit for most of their sets.
@@ -132,7 +132,7 @@ impl World {
             sum = Cost { lost: sum.lost + cell.lost, doubled: sum.doubled + cell.doubled };
         }
 
-        // "When a sample is stored twice" in failover_rules.md.
+        // "When a sample is stored twice" in failover.md.
         let fault = faults[0];
         let is_last = level_of(route, fault) == Some(route.levels.len() - 1);
         let may_store_again =
