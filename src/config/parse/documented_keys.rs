@@ -54,7 +54,7 @@ fn assert_lists(page: &str, read: &BTreeSet<(String, String)>) {
     let mut mapping = "";
     let mut listed = BTreeSet::new();
     for line in page.lines() {
-        if let Some((_, what)) = line.strip_prefix("## ").and_then(|heading| heading.split_once(": ")) {
+        if let Some((_, what)) = line.strip_prefix("##").and_then(|heading| heading.split_once(": ")) {
             mapping = what;
         } else if let Some((key, _)) = line.strip_prefix("| `").and_then(|row| row.split_once("` |")) {
             listed.insert((mapping.to_owned(), key.to_owned()));
@@ -88,7 +88,7 @@ fn etcd_key_table_is_complete() {
     let (config, diagnostics) = etcd_file::read("etcd.yaml", "members: [{ host: a }]");
     assert!(config.is_some(), "{diagnostics:?}");
     let read = QUERIED_KEYS.take().into_iter().map(|(mapping, key)| (mapping.to_owned(), key.to_owned())).collect();
-    assert_lists(include_str!("../../guide/etcd_yaml.md"), &read);
+    assert_lists(include_str!("../../guide/high_availability.md"), &read);
 }
 
 /// Returns the table row for one spelling of a declared key. [`crate::config::yaml::record`] gives the format of the

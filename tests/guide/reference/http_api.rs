@@ -184,5 +184,9 @@ async fn page_lists_exactly_the_json_fields_and_values() {
     types.check("array of Identity", &json!([with_etcd, with_file]), "/identity");
     check_commands(&mut types).await;
     assert!(types.unseen.is_empty(), "{PAGE} lists what the programs never write: {:?}", types.unseen);
-    types.check("Notification", &serde_json::from_str(&code_block(PAGE, "json")).unwrap(), "the example");
+    types.check(
+        "Notification",
+        &serde_json::from_str(&code_block(PAGE, "Notification", "json")).unwrap(),
+        "the example",
+    );
 }

@@ -53,9 +53,11 @@ pub(crate) fn rows(page: &str, heading: &str) -> Vec<Vec<String>> {
     table.unwrap_or_else(|| panic!("{page} has no table below `{heading}`")).rows
 }
 
-/// The first fenced code block of a language.
-pub(crate) fn code_block(page: &str, language: &str) -> String {
-    read(page).split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0.to_owned()
+/// The first fenced code block of a language below a heading.
+pub(crate) fn code_block(page: &str, heading: &str, language: &str) -> String {
+    let text = read(page);
+    let (_, section) = text.split_once(&format!("# {heading}\n")).unwrap();
+    section.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0.to_owned()
 }
 
 /// The contents of the code spans in a text.
