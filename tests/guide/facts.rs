@@ -34,8 +34,9 @@ fn source_paths_in_the_contributor_pages_exist() {
 
 /// The messages in the first column of the table under "Messages without a code".
 fn messages() -> Vec<String> {
-    let text = page("command_conventions");
-    let (_, table) = text.split_once("\n## Messages without a code\n").unwrap();
+    let text = page("troubleshooting");
+    let (_, rest) = text.split_once("\n### Messages without a code\n").unwrap();
+    let table = rest.split("\n#").next().unwrap();
     let mut messages = Vec::new();
     let mut is_first_cell = false;
     for event in Parser::new_ext(table, Options::ENABLE_TABLES) {
