@@ -22,7 +22,8 @@ pub(crate) struct Types {
 impl Types {
     pub(crate) fn of_page() -> Types {
         let mut types = Types { objects: BTreeMap::new(), enums: BTreeMap::new(), unseen: BTreeSet::new() };
-        for table in tables("http_api.md") {
+        // The unit tests of `diff` check the JSON of a preview, which comes last.
+        for table in tables("http_api.md").into_iter().take_while(|table| table.heading != "JSON output of a preview") {
             let names: Vec<String> = table.rows.iter().map(|row| row[0].trim_matches('`').to_owned()).collect();
             match table.columns[0].as_str() {
                 "Field" => {
