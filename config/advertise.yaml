@@ -50,6 +50,7 @@ stores:
     daemons: *aggregators
     container: nodes
     schema: meminfo
+    flush: 10s
     # Give each aggregator its own path. A CSV file is corrupted if two aggregators write to it.
     plugin: &csv { name: store_csv, config: { path: "/tmp/${STORE}" } }
-  - { name: vmstat, daemons: *aggregators, container: nodes, schema: vmstat, plugin: *csv }
+  - { name: vmstat, daemons: *aggregators, container: nodes, schema: vmstat, flush: 10s, plugin: *csv }

@@ -33,3 +33,4 @@ stores:
     plugin: csv
     container: small
     schema: meminfo
+    flush: 1s

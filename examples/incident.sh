@@ -44,7 +44,7 @@ plugins:
   meminfo: { name: meminfo, interval: 5s, offset: 0s, config: [ { schema: meminfo } ] }
   csv: { name: store_csv, config: [ { path: /tmp/orion/csv } ] }
 stores:
-  meminfo: { daemons: *store, plugin: csv, container: orion, schema: meminfo }
+  meminfo: { daemons: *store, plugin: csv, container: orion, schema: meminfo, flush: 10s }
 YAML
 
 # The address of maestro follows from etcd, so every command names only the cluster.
