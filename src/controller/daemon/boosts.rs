@@ -341,6 +341,11 @@ impl Boosts {
         self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.overdue_at <= now)
     }
 
+    /// Returns whether the daemon is fetching the first samples of a group that starts.
+    pub(in crate::controller) fn is_starting(&self) -> bool {
+        self.active.iter().any(|boost| boost.kind == BoostKind::Start)
+    }
+
     /// Returns whether a boost for new copies runs, or is about to.
     pub(in crate::controller) fn is_fetching_new_copies(&self, now: MonoTime) -> bool {
         self.active.iter().any(|boost| boost.kind != BoostKind::Probe && boost.is_due(now))

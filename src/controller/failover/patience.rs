@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use crate::agent::{LATE_REPLY_AGE, MAX_PATIENCE};
 use crate::controller::cluster::views::DaemonViews;
+use crate::controller::daemon::Boosts;
 use crate::controller::facts::contact::{SilenceLimits, Suspect};
 use crate::controller::facts::update_schedule::{TICK_MARGIN, until_next_tick};
 use crate::controller::facts::view::DaemonView;
@@ -27,6 +28,8 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 const WORK_AFTER_TICK: Duration = Duration::from_secs(3);
 /// On a busy host, the lookups of 50,000 sets have kept a store silent for 12 s, where the estimate is 10 s.
 const MOVE_MARGIN: u32 = 2;
+/// The margin if a failover would save no sample. With a tenth of a core, a store was silent for four times the estimate.
+const FREE_MOVE_MARGIN: u32 = 8;
 /// The allowance for a recent silence is at least this much longer than that silence.
 const SILENCE_MARGIN: Duration = Duration::from_secs(1);
 
@@ -76,7 +79,8 @@ impl<'a> SilentAggregator<'a> {
     }
 
     fn excused_until(&self) -> MonoTime {
-        let for_work = if self.has_recent_work() { MOVE_MARGIN * move_work(self.sets) } else { tick_work(self.sets) };
+        let for_work =
+            if self.has_recent_work() { self.move_margin() * move_work(self.sets) } else { tick_work(self.sets) };
         let for_silences = match self.longest_recent_silence() {
             Duration::ZERO => Duration::ZERO,
             longest => (2 * longest + SILENCE_MARGIN).min(self.limits().limit),
@@ -113,6 +117,11 @@ impl<'a> SilentAggregator<'a> {
         };
         let fetched_at = downstream.iter().filter_map(|connection| fetch_by(&connection.aggregator)).min()?;
         (tick >= self.served_until(TICK_MARGIN)).then(|| end.min(fetched_at))
+    }
+
+    fn move_margin(&self) -> u32 {
+        let is_starting = self.state.daemons.boosts(self.name).is_some_and(Boosts::is_starting);
+        if is_starting || self.state.site.is_sole_aggregator(self.name) { FREE_MOVE_MARGIN } else { MOVE_MARGIN }
     }
 
     fn has_recent_work(&self) -> bool {

@@ -111,3 +111,16 @@ pub(crate) fn random_slow_aggregators_are_started_and_replaced_without_overload(
     use_variants(&[Variant::Peers, Variant::Advertise]);
     run_random_worlds(8, draw, judge_slow_site);
 }
+
+#[test]
+fn first_lookups_of_a_slow_store_are_no_failure() {
+    let shape = Shape { nodes: 2, aggregators: 2, ..SHAPE };
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, with_many_sets(shape, 5_000));
+    world.set_costs(&[(name("top-1"), SetCosts { lookup_us: 800, ..SetCosts::MEASURED })].into());
+    // No wait is free this late in the interval.
+    world.run_to_phase(shape.interval_us, 13 * SECOND_US);
+    world.start_maestro();
+    assert_eq!(world.watch_for_alarms(30 * SECOND_US), [""; 0]);
+    assert_eq!(world.reported_down(0), [""; 0]);
+    world.skip_convergence_check();
+}
