@@ -529,7 +529,7 @@ fn set_memory_is_queried_once_a_minute_unless_a_set_is_not_ready() {
             fixture.receive([request], &LeaseCheck::unlimited());
             let report = fixture.until_report();
             assert!(matches!(&report, Report::Sets { collected, .. } if collected.memory.is_some()), "{report:?}");
-            fixture.now = fixture.now + 5 * SECOND;
+            fixture.now += 5 * SECOND;
         }
         assert_eq!(fixture.memory_queries, queries, "{state}");
     }

@@ -200,7 +200,7 @@ impl Boosts {
 
         match self.exit {
             Some(ExitStage::Finishing) => {
-                self.active.retain(|boost| !matches!(boost.kind, BoostKind::Start | BoostKind::Overlap { .. }))
+                self.active.retain(|boost| !matches!(boost.kind, BoostKind::Start | BoostKind::Overlap { .. }));
             }
             Some(ExitStage::Leaving) => self.active.retain(Boost::owes_first_fetch),
             None => {}
