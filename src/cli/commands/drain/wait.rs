@@ -82,6 +82,10 @@ pub(super) async fn status_with_leader(maestro: &Finder) -> Result<Status, Await
     let status: Status = query(maestro, "/status").await?;
     match status.why_no_leader() {
         Some(reason) => Err(Awaited::Maestro(reason)),
+        // The aggregators would look as if they had left the configuration, which ends the wait.
+        None if status.groups.is_empty() => {
+            Err(Awaited::Maestro("it has not applied its configuration yet".to_owned()))
+        }
         None => Ok(status),
     }
 }
