@@ -7,7 +7,7 @@ use super::balancer;
 use super::eligibility::Eligibility;
 use super::handover_progress::first_update_delay;
 use super::state::GroupState;
-use crate::controller::facts::view::{CollectionState, ProducerView};
+use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::ldmsd::timing::SETTLING_TIME;
 use crate::report::ClusterEvent;
@@ -43,6 +43,7 @@ impl Readiness {
     /// Records that the group has changed, so that it is reported again when it is next balanced.
     pub(super) fn invalidate(&mut self) {
         self.is_reported = false;
+        self.progress = None;
     }
 
     /// Reports the group as balanced if it has settled and its metric sets arrive. That also completes the return of
@@ -56,6 +57,10 @@ impl Readiness {
     ) {
         if self.is_reported || !outcome.assignments.is_empty() || !is_settled(state, eligibility, context) {
             self.progress = None;
+            return;
+        }
+        // A repair delays the report, but does not restart the wait. Those for a node that is off recur for minutes.
+        if !changeable(context).all(|(_, view)| view.in_sync) {
             return;
         }
         let delivery = Delivery::of(state, context);
@@ -100,8 +105,12 @@ fn slow_boost_delay(context: PlanContext<'_>) -> Duration {
     longest.unwrap_or_default().saturating_sub(SETTLING_TIME)
 }
 
-/// Returns whether no producer is moving or about to move, and the aggregators that maestro can change match their
-/// desired state.
+/// Returns the aggregators that maestro can change.
+fn changeable(context: PlanContext<'_>) -> impl Iterator<Item = (&Name, &DaemonView)> {
+    context.up().filter(move |(aggregator, view)| view.contact.answers() && !context.drains.is_paused(aggregator))
+}
+
+/// Returns whether no producer is moving or about to move.
 fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContext<'_>) -> bool {
     let awaits_connection = |aggregator: &Name| {
         context.views.is_up(aggregator)
@@ -120,10 +129,7 @@ fn is_settled(state: &GroupState, eligibility: &Eligibility, context: PlanContex
         && balancer::are_weights_known(context)
         && context.up().next().is_some()
         && !state.returned.iter().any(awaits_connection)
-        && context
-            .up()
-            .filter(|(aggregator, view)| view.contact.answers() && !context.drains.is_paused(aggregator))
-            .all(|(aggregator, view)| view.in_sync && eligibility.is_schedulable(aggregator, context.now.mono))
+        && changeable(context).all(|(aggregator, _)| eligibility.is_schedulable(aggregator, context.now.mono))
 }
 
 /// A summary of which producers deliver metric sets to their owners.
