@@ -4,11 +4,14 @@
 //! A test first asserts its own claim, with its own deadline. It then ends its world with [`World::assert_converges`],
 //! [`World::end`] or [`World::skip_convergence_check`].
 
+use std::collections::BTreeSet;
+
 use maestro::ha::Role;
 use maestro::ldmsd::{Attribute, Numbering, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
-use maestro::report::{Condition, Severity};
+use maestro::report::{Condition, MetricUpdate, Severity};
 use maestro::util::Name;
 
 use super::bystanders::{SLOW_PLUGIN, is_broken, is_bystander, is_own_condition, is_slow_updater};
@@ -134,7 +137,8 @@ impl World {
             // The last command of a move may wait for a tick.
             let is_calm = self.all_connected()
                 && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US)
-                && !self.has_returning_aggregator()
+                && !self.has_pending_moves()
+                && !self.awaits_report_of_balance()
                 && !self.awaits_slow_tick();
             // A single duplicate stays in the flow for a whole period.
             let is_late = now_us - begin_us >= rest_us.max(2 * self.flow_period_us());
@@ -172,12 +176,27 @@ impl World {
         })
     }
 
-    /// Returns whether an aggregator is waiting out its return delay. The end of that delay can move producers, even if
-    /// all of them are on their preferred aggregators.
-    fn has_returning_aggregator(&self) -> bool {
+    /// Returns whether a handover is under way, or an aggregator is waiting out its return delay. The end of that delay
+    /// can move producers, even if all of them are on their preferred aggregators.
+    fn has_pending_moves(&self) -> bool {
         let controllers = self.topology.groups.keys().filter_map(|group| self.controller_of(group));
-        let groups = controllers.flat_map(|controller| controller.status(self.now()).groups);
-        groups.flat_map(|group| group.aggregators).any(|each| matches!(each.state, DaemonState::Returning { .. }))
+        controllers.flat_map(|controller| controller.status(self.now()).groups).any(|group| {
+            (!group.moving.is_empty() && !is_broken(&group.name))
+                || group.aggregators.iter().any(|each| matches!(each.state, DaemonState::Returning { .. }))
+        })
+    }
+
+    /// Returns whether the report that ends a recent move is still to come. It waits 15 s for unmanaged nodes that are off.
+    fn awaits_report_of_balance(&self) -> bool {
+        let mut groups = BTreeSet::new();
+        for (_, event) in self.history.events.iter().filter(|(at_us, _)| at_us + 2 * CALM_US > self.now_us()) {
+            if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
+                groups.insert(&event.group);
+            } else if event.details.get::<GroupBalanced>().is_some() {
+                groups.remove(&event.group);
+            }
+        }
+        !groups.is_empty()
     }
 
     /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%.
