@@ -98,6 +98,10 @@ impl Reconciler {
         let (gate, gate_context) = self.gate(site, schedule, now);
         let changes = gate.review(needs, &config, context.other_levels, gate_context);
         outcome.writes_ahead = self.gate.intents.take_request(now.mono);
+        if !is_paused {
+            outcome.events.extend(self.gate.retries.take_endings(&self.target.daemon, now.mono));
+            outcome.requeue_by(self.gate.retries.next_ending());
+        }
         if self.gate.hung_plugins.awaits_observation() {
             self.refresh.request_set_poll(now.mono);
         }

@@ -34,15 +34,13 @@ const REFUSAL_RETENTION: Duration = Duration::from_secs(60);
 /// After this number of changes to an object, any further change waits. That allows three rounds of two changes each,
 /// such as a deletion and an addition.
 const FREE_ATTEMPTS: u32 = 6;
-/// An object that has stayed in its desired state for this long starts with a new count of attempts.
+/// An object that has stayed in its desired state for this long starts with a new count of attempts, and its refusal ends.
 const STABLE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The last attempt to change each object of a daemon.
 #[derive(Debug, Default)]
 pub(in crate::controller::daemon) struct Retries {
     attempts: LiteMap<Subject, Box<Attempt>>,
-    /// The objects of the reported refusals that have expired, until their end is reported.
-    abandoned: Vec<Subject>,
 }
 
 /// The last attempt to change an object. It keeps a refused or ineffective change from being repeated immediately.
@@ -130,6 +128,11 @@ impl Attempt {
             self.retry_at = MonoTime::ORIGIN;
             self.delay = Duration::ZERO;
         }
+    }
+
+    /// Returns `None` unless a refusal has been reported, and its change is no longer needed.
+    fn refusal_ends_at(&self) -> Option<MonoTime> {
+        (self.reported.is_some() && !self.is_needed).then(|| self.in_sync_since + STABLE_PERIOD)
     }
 
     fn is_exhausted(&self) -> bool {
@@ -249,10 +252,8 @@ impl Retries {
     /// Forgets the changes that have not been needed for a while. A change that is needed again sooner
     /// keeps its backoff.
     pub(in crate::controller::daemon) fn expire(&mut self, now: MonoTime) {
-        self.attempts.retain(|subject, attempt| {
-            let is_kept = attempt.is_needed || now < attempt.retry_at + REFUSAL_RETENTION;
-            self.abandoned.extend((!is_kept && attempt.reported.is_some()).then(|| subject.clone()));
-            is_kept
+        self.attempts.retain(|_, attempt| {
+            attempt.is_needed || attempt.reported.is_some() || now < attempt.retry_at + REFUSAL_RETENTION
         });
         if self.attempts.is_empty() {
             // Frees the capacity.
@@ -261,10 +262,19 @@ impl Retries {
     }
 
     /// Returns the ends of the refusals whose changes are no longer needed.
-    pub(in crate::controller::daemon) fn take_endings(&mut self, daemon: &Name) -> Vec<ClusterEvent> {
-        let subjects = std::mem::take(&mut self.abandoned).into_iter();
-        let ended = subjects.filter(|subject| self.attempts.get(subject).is_none_or(|again| again.reported.is_none()));
-        ended.map(|subject| CommandAbandoned { daemon: daemon.clone(), subject: subject.to_string() }.into()).collect()
+    pub(in crate::controller::daemon) fn take_endings(&mut self, daemon: &Name, now: MonoTime) -> Vec<ClusterEvent> {
+        let mut endings = Vec::new();
+        for (subject, attempt) in self.attempts.iter_mut() {
+            if attempt.refusal_ends_at().is_some_and(|end| end <= now) {
+                attempt.reported = None;
+                endings.push(CommandAbandoned { daemon: daemon.clone(), subject: subject.to_string() }.into());
+            }
+        }
+        endings
+    }
+
+    pub(in crate::controller::daemon) fn next_ending(&self) -> Option<MonoTime> {
+        self.attempts.values().filter_map(|attempt| attempt.refusal_ends_at()).min()
     }
 
     pub(super) fn wait_of(&self, change: &Change, now: MonoTime) -> Option<Wait> {

@@ -132,7 +132,7 @@ events! {
         ClusterEvent { object: subject.clone(), ..event }
     }
 
-    /// A rejected change has not been needed for a minute, usually because its object has left the configuration.
+    /// A rejected change is no longer needed, usually because its object has left the configuration.
     COMMAND_REJECTED = CommandAbandoned { daemon: Name, subject: String } => {
         let event = ClusterEvent::resolved(format!("{daemon} no longer needs the rejected change of {subject}"));
         ClusterEvent { object: subject.clone(), ..event.of([daemon]) }
