@@ -18,7 +18,8 @@ fn producers_go_to_aggregators_with_enough_memory() {
             let conditions = Conditions { set_memory_bytes: Some(bytes), ..Conditions::default() };
             world.set_conditions(&name(aggregator), conditions);
         }
-        world.run_for(30 * SECOND_US);
+        // maestro reads the set memory once a minute.
+        world.run_for(90 * SECOND_US);
         world.assert_spread("agg-[1-3]", &before);
         let begin_us = world.now_us();
         world.kill(&name("agg-1"));

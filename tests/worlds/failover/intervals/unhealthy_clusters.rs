@@ -114,7 +114,7 @@ fn undrains_in_quick_succession_disconnect_nothing() {
 fn handover_outlasts_the_silence_of_the_downstream_group() {
     use_variants(&[Variant::Advertise]);
     let mut world = EVERY_5_S.world(1);
-    EVERY_5_S.settle(&mut world, SECOND_US);
+    EVERY_5_S.settle(&mut world, 2 * SECOND_US);
     world.hang(&name("agg-1"));
     world.run_for(40 * SECOND_US);
     world.cut(&name("top-1"), false);
