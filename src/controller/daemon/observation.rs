@@ -187,6 +187,10 @@ impl Reconciler {
             _ => now,
         };
         let flow = match before {
+            // A hung fetch ends with its set, and no probe shows that until another set is ready.
+            Some(before) if before.is_connected && ready == 0 => {
+                Flow { pending_since: None, stuck_polls: 0, ..before.flow }
+            }
             Some(before) if before.is_connected => before.flow,
             _ => Flow::default(),
         };
