@@ -235,6 +235,7 @@ pub(super) fn reconcile_context<'a>(
         incompatible_aggregators: Default::default(),
         moved_and_down: BTreeSet::new(),
         disconnected_and_up: Vec::new(),
+        empty_aggregators: BTreeSet::new(),
         boost_sources: Default::default(),
         other_levels: Default::default(),
         now,

@@ -108,6 +108,18 @@ impl Daemons {
         reconciler.disconnected_producers().filter(is_up).cloned().collect()
     }
 
+    /// Returns the producers of an aggregator that list no metric sets, and are aggregators that have none either. A new
+    /// connection also lists none until its directory has arrived.
+    pub(in crate::controller) fn empty_aggregators(&self, site: &IndexedCluster, aggregator: &Name) -> BTreeSet<Name> {
+        let is_empty = |producer: &&Name| {
+            let source = || self.up(&site.group_of(aggregator)?.producers.get(*producer)?.daemon);
+            self.running(aggregator, producer).is_some_and(|view| view.is_connected && view.offered == 0)
+                && source().is_none_or(|source| source.producers.values().all(|view| view.ready == 0))
+        };
+        let upstream = site.relations.group_of(aggregator).and_then(|group| site.aggregators_below(group));
+        upstream.into_iter().flatten().filter(is_empty).cloned().collect()
+    }
+
     /// Returns what another maestro instance has last published about a daemon.
     pub(in crate::controller) fn remote(&self, name: &Name) -> Option<&SourceView> {
         self.remote.get(name).map(|view| &view.source)

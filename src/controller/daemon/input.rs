@@ -45,6 +45,8 @@ pub(in crate::controller) struct ReconcileContext<'a> {
     pub(in crate::controller) moved_and_down: BTreeSet<Name>,
     /// The daemon's producers that are waiting for their next attempt to connect, although their daemons are up.
     pub(in crate::controller) disconnected_and_up: Vec<Name>,
+    /// The daemon's producers that are aggregators without metric sets.
+    pub(in crate::controller) empty_aggregators: BTreeSet<Name>,
     pub(in crate::controller) boost_sources: BoostSources,
     /// How far the other levels are with a change of offsets. Only needed if the daemon has an old offset itself.
     pub(in crate::controller) other_levels: Rescheduled,

@@ -72,7 +72,7 @@ impl Reconciler {
         self.restart_disconnected(site, to_restart, now.mono);
         self.advance_reconnections(&assignment);
         self.recover_abandoned_sets(site, schedule, &assignment);
-        self.boost_returned_sets(site, schedule, &assignment, outcome, now);
+        self.boost_returned_sets(site, schedule, &assignment, &context.empty_aggregators, outcome, now);
         let timing =
             site.relations.group_of(self.name()).map_or(const { &ExactTiming::NONE }, |group| schedule.exact(group));
         self.boosts.poll_bridges(&self.observed, site.is_upstream_of_auto(self.name()), timing, now);

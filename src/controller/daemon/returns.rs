@@ -98,6 +98,7 @@ impl Reconciler {
         site: &IndexedCluster,
         schedule: &UpdateSchedule,
         assignment: &Assignment,
+        empty_aggregators: &BTreeSet<Name>,
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) {
@@ -106,7 +107,7 @@ impl Reconciler {
             // The regular updaters are fast enough, except to shorten the gap of a daemon that has restarted.
             self.returns.expected.retain(|_, expected| expected.returned_at.is_some());
         }
-        let returned = self.returned_producers(site, assignment);
+        let returned = self.returned_producers(site, assignment, empty_aggregators);
         if returned.is_empty() && self.returns.extended.is_empty() {
             return;
         }
@@ -157,8 +158,12 @@ impl Reconciler {
     }
 
     /// Returns the expected producers that have sets now. Forgets those that need no boost.
-    fn returned_producers(&mut self, site: &IndexedCluster, assignment: &Assignment) -> Vec<Name> {
-        let aggregators = site.relations.group_of(self.name()).and_then(|group| site.aggregators_below(group));
+    fn returned_producers(
+        &mut self,
+        site: &IndexedCluster,
+        assignment: &Assignment,
+        empty_aggregators: &BTreeSet<Name>,
+    ) -> Vec<Name> {
         let mut returned = Vec::new();
         self.returns.expected.retain(|producer, expected| {
             if !collects(assignment, producer) || assignment.awaiting_tick.contains(producer) {
@@ -168,7 +173,7 @@ impl Reconciler {
             let Some(state) = view.map(|view| view.state()) else { return true };
             if !state.has_sets() {
                 // The sets that an upstream aggregator gets later arrive through `on_upstream_sets_returned`.
-                return state != CollectionState::NoSets || aggregators.is_none_or(|all| !all.contains(producer));
+                return state != CollectionState::NoSets || !empty_aggregators.contains(producer);
             }
             // A share is offered all sets of its sampler, even if its own are gone.
             let share =

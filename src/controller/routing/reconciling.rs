@@ -45,6 +45,7 @@ impl Controller {
             leaving_endpoints: advertisements::endpoints_of_leaving_aggregators(&self.state, daemon),
             incompatible_aggregators: advertisements::incompatible_aggregators(&self.state, daemon),
             moved_and_down: self.state.daemons.moved_and_down(&self.state.site, daemon),
+            empty_aggregators: self.state.daemons.empty_aggregators(&self.state.site, daemon),
             disconnected_and_up: self.state.daemons.disconnected_and_up(&self.state.site, daemon),
             now,
         };
