@@ -4,14 +4,11 @@
 //! A test first asserts its own claim, with its own deadline. It then ends its world with [`World::assert_converges`],
 //! [`World::end`] or [`World::skip_convergence_check`].
 
-use std::collections::BTreeSet;
-
 use maestro::ha::Role;
 use maestro::ldmsd::{Attribute, Numbering, Verb};
 use maestro::report::catalog::daemon_settings::CommandRejected;
-use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::report::status::{DaemonState, Maestro, PeerStatus, Status, Verdict};
-use maestro::report::{Condition, MetricUpdate, Severity};
+use maestro::report::{Condition, Severity};
 use maestro::util::Name;
 
 use super::bystanders::{SLOW_PLUGIN, is_broken, is_bystander, is_own_condition, is_slow_updater};
@@ -134,11 +131,9 @@ impl World {
             // An instance that could reach no daemon takes its daemons back a few seconds after the fault ends.
             let healed_us = self.history.disturbed_us.values().copied().max().unwrap_or(0);
             let moved_us = self.history.last_act_us().max(if self.etcd.is_some() { begin_us } else { healed_us });
-            // The last command of a move may wait for a tick.
             let is_calm = self.all_connected()
-                && now_us - moved_us >= CALM_US.max(self.slowest_us() + 2 * SECOND_US)
+                && now_us - moved_us >= self.calm_us()
                 && !self.has_pending_moves()
-                && !self.awaits_report_of_balance()
                 && !self.awaits_slow_tick();
             // A single duplicate stays in the flow for a whole period.
             let is_late = now_us - begin_us >= rest_us.max(2 * self.flow_period_us());
@@ -186,17 +181,16 @@ impl World {
         })
     }
 
-    /// Returns whether the report that ends a recent move is still to come. It waits 15 s for unmanaged nodes that are off.
-    fn awaits_report_of_balance(&self) -> bool {
-        let mut groups = BTreeSet::new();
-        for (_, event) in self.history.events.iter().filter(|(at_us, _)| at_us + 2 * CALM_US > self.now_us()) {
-            if matches!(event.measured, Some(MetricUpdate::Moves(_))) {
-                groups.insert(&event.group);
-            } else if event.details.get::<GroupBalanced>().is_some() {
-                groups.remove(&event.group);
-            }
-        }
-        !groups.is_empty()
+    /// Returns how long a world must be silent to count as idle.
+    fn calm_us(&self) -> u64 {
+        let is_unseen = |daemon: &Name| {
+            daemon.ends_with("-off")
+                && self.topology.daemons.get(daemon).is_some_and(|found| found.control_endpoint().is_none())
+        };
+        // GROUP_BALANCED waits 15 s for a node that is off, unless maestro can see that it is.
+        let report_us = if self.hosts.keys().any(is_unseen) { 20 * SECOND_US } else { 0 };
+        // The last command of a move may wait for a tick.
+        CALM_US.max(report_us).max(self.slowest_us() + 2 * SECOND_US)
     }
 
     /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%.
