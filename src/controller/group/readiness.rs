@@ -9,7 +9,7 @@ use super::handover_progress::first_update_delay;
 use super::state::GroupState;
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
-use crate::ldmsd::timing::SETTLING_TIME;
+use crate::ldmsd::timing::{CONNECT_TIME, SETTLING_TIME};
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::balancing::{AggregatorLoad, GroupBalanced};
 use crate::util::{MonoTime, Name, NameSet};
@@ -68,7 +68,7 @@ impl Readiness {
         let timeout = PROGRESS_TIMEOUT + context.exact_timing().levels * slow_tick;
         let timeout_at = self.record_progress(delivery.pending, context.now.mono) + timeout;
         let report_at = if delivery.pending > 0 {
-            timeout_at
+            timeout_at.max(delivery.last_started_at + 2 * CONNECT_TIME)
         } else {
             timeout_at.min(delivery.last_ready_at + first_update_delay(context) + slow_tick)
         };
@@ -139,6 +139,8 @@ struct Delivery {
     pending: usize,
     /// When the last producer became ready; the origin of the clock if none is ready.
     last_ready_at: MonoTime,
+    /// When the last of the producers that have never connected was started.
+    last_started_at: MonoTime,
     not_connected: NameSet,
     without_sets: NameSet,
 }
@@ -156,6 +158,9 @@ impl Delivery {
                 delivery.last_ready_at = delivery.last_ready_at.max(view.ready_since);
             } else if collection != CollectionState::StandsBy && should_deliver(context, producer) {
                 delivery.record_missing(context, producer, collection);
+                if let Some(view) = view.filter(|view| view.connection_since.is_none()) {
+                    delivery.last_started_at = delivery.last_started_at.max(view.readiness_since);
+                }
             }
         }
         delivery

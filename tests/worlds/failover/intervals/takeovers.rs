@@ -1,10 +1,13 @@
 //! A takeover is complete when samples arrive. A new owner that cannot collect is replaced by another aggregator.
 
-use maestro::ldmsd::Verb;
+use maestro::ldmsd::{Attribute, Command, LdmsVersion, Verb};
+use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::report::catalog::events::failover::{FailoverComplete, FailoverRetried, FailoverUndelivered, Stall};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
 
+use crate::harness::bystanders::{Bystander, with_bystanders};
+use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::{Variant, as_written, not_in, use_variants};
@@ -100,4 +103,26 @@ fn fault_downstream_moves_no_producer_and_delays_the_end_of_the_failover() {
     let reported: u64 = world.history.events.iter().filter_map(|(_, event)| Some(event.gap.as_ref()?.samples)).sum();
     assert!(lost.abs_diff(reported as usize) <= 2, "{lost} samples were lost, and {reported} reported");
     world.skip_convergence_check();
+}
+
+#[test]
+fn report_of_balance_lets_a_repaired_producer_connect() {
+    as_written("it stops one whole, configured producer");
+    let bystanders = [Bystander::NodesAreOff { are_managed: false }];
+    let shape = Shape { aggregators: 2, ..FAST };
+    let mut world = World::new(1, LdmsVersion::V45, with_bystanders(read(&shape.yaml()), &bystanders));
+    world.begin_bystanders(&bystanders);
+    world.start_maestro();
+    world.run_for(30 * SECOND_US);
+    world.kill(&name("agg-2"));
+    world.run_for(6 * SECOND_US);
+    world.refuse(&name("agg-1"), Verb::PrdcrStartRegex);
+    world.meddle(&name("agg-1"), &Command::new(Verb::PrdcrStop).with(Attribute::Name, "node-1-411"));
+    world.run_for(20 * SECOND_US);
+    world.accept(&name("agg-1"));
+    world.run_for(30 * SECOND_US);
+    let mut reports = world.history.reported::<GroupBalanced>().into_iter();
+    let report = reports.find(|report| report.group == "agg-[1-2]" && report.loads.len() == 1).unwrap();
+    assert_eq!(report.not_connected.folded(), "node-1-off,node-3-off,node-5-off");
+    world.assert_converges();
 }
