@@ -189,8 +189,12 @@ impl World {
         };
         // GROUP_BALANCED waits 15 s for a node that is off, unless maestro can see that it is.
         let report_us = if self.hosts.keys().any(is_unseen) { 20 * SECOND_US } else { 0 };
+        // An aggregator with only such nodes looks cut off, so maestro tries another one once.
+        let (unseen, seen): (Vec<_>, Vec<_>) = self.owners().into_iter().partition(|((_, name), _)| is_unseen(name));
+        let looks_cut_off = unseen.iter().any(|(_, owner)| seen.iter().all(|(_, other)| other != owner));
+        let trial_us = if looks_cut_off { 60 * SECOND_US } else { 0 };
         // The last command of a move may wait for a tick.
-        CALM_US.max(report_us).max(self.slowest_us() + 2 * SECOND_US)
+        CALM_US.max(report_us).max(trial_us).max(self.slowest_us() + 2 * SECOND_US)
     }
 
     /// Checks that for `us` microseconds maestro sends only queries, reports nothing, and grows by at most 10%.
