@@ -42,10 +42,8 @@ fn object_with_a_variable_is_added_once_and_follows_changes() {
                 world.status().findings.into_iter().partition(|found| found.code == NotVerified::CODE);
             assert_eq!((additions(&world, begin_us), others), (0, vec![]), "{new}");
             assert!(!new.starts_with("schema: '$") || unverified.len() == 1, "{new}");
-            // See troubleshooting.md: one aggregator has only a share whose sets the variable excludes.
-            let is_false_alarm = world.variant == Variant::Sets && new.contains("sets:");
             assert_eq!(world.sets_on(&name("top")).iter().filter(|set| set.ends_with("meminfo")).count(), 6, "{new}");
-            assert_eq!(world.verdict().0, if is_false_alarm { Verdict::Critical } else { Verdict::Ok }, "{new}");
+            assert_eq!(world.verdict().0, Verdict::Ok, "{new}");
 
             world.configure(read(&yaml.replace("${A}", "${B}")));
             world.run_for(10 * SECOND_US);

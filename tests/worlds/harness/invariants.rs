@@ -6,7 +6,7 @@ use std::sync::Arc;
 use maestro::config::model::{AggregatorGroup, ProducerKind, parse_share_name};
 use maestro::ldmsd::Numbering;
 use maestro::report::catalog::events::balancing::HandoverStarted;
-use maestro::report::catalog::events::daemons::CommandAccepted;
+use maestro::report::catalog::events::daemons::{CommandAbandoned, CommandAccepted};
 use maestro::report::catalog::{daemon_settings, daemons, events, metric_sets, plugins, storage};
 use maestro::report::{ClusterEvent, Code, Condition};
 use maestro::util::Name;
@@ -317,6 +317,8 @@ impl World {
             }
         } else if let Some(accepted) = event.details.get::<CommandAccepted>() {
             self.history.refused.remove(&(daemon, accepted.subject.clone()));
+        } else if let Some(abandoned) = event.details.get::<CommandAbandoned>() {
+            self.history.refused.remove(&(daemon, abandoned.subject.clone()));
         } else if let Some(handover) = event.details.get::<HandoverStarted>() {
             // A new handover sends a new stop command, whose rejection may be reported again.
             let from = &handover.moving.from;
