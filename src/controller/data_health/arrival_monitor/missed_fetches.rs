@@ -65,6 +65,8 @@ struct Account {
     /// Only the producers that have recently missed a fetch.
     producers: BTreeMap<Name, Trend>,
     loss: Option<Loss>,
+    /// The sampler of each set that has been judged during a loss of the whole aggregator.
+    exposed: HashMap<Arc<str>, Name>,
 }
 
 /// A reported loss.
@@ -151,6 +153,11 @@ impl MissedFetches {
                 let is_slow = silence > account.harmless_silence.map(|harmless| harmless + TICK_MARGIN);
                 let is_blocked = |producer: &Name| is_slow && !has_been_silent(state, group, producer, since);
                 account.record(&sets, upstream, read_at, is_blocked, now);
+                if account.all.is_lasting() {
+                    account.exposed.extend(sets.iter().map(|set| (Arc::clone(set.name), set.sampler.clone())));
+                } else {
+                    account.exposed = HashMap::new();
+                }
                 if account.all.was_clean_at(now.mono) {
                     account.harmless_silence = silence;
                 }
@@ -270,6 +277,15 @@ impl Account {
         self.producers.retain(|_, trend| is_judged(trend) && (trend.is_lasting() || is_recent(trend)));
     }
 
+    /// Returns the samplers of the exposed sets whose counters show nothing any more, as during a repair. The aggregator's
+    /// overload still reaches them.
+    fn unproven_samplers(&self, state: &ClusterState, aggregator: &Name) -> Vec<Name> {
+        let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
+        let is_unproven =
+            |set: &str| daemon.copies().newest(set).is_some() && !self.sets.get(set).is_some_and(Ledger::has_advanced);
+        self.exposed.iter().filter(|(set, _)| is_unproven(set)).map(|(_, sampler)| sampler.clone()).collect()
+    }
+
     /// Starts or updates the alert. Returns the loss if it has ended.
     fn review(
         &mut self,
@@ -293,7 +309,7 @@ impl Account {
         };
         let mut lost = Misses::default();
         occasions().for_each(|occasion| lost += occasion.lost);
-        let samplers: NameSet = occasions().flat_map(|occasion| occasion.samplers.iter().cloned()).collect();
+        let mut samplers: NameSet = occasions().flat_map(|occasion| occasion.samplers.iter().cloned()).collect();
         let (gap, began_unseen) = match self.loss.take() {
             Some(Loss { gap, began_unseen, .. }) => (gap, began_unseen),
             None => {
@@ -305,6 +321,9 @@ impl Account {
             }
         };
         let cause = main_cause(state, group, aggregator, &producers, lost);
+        if producers.is_empty() && cause == MissedFetch::Skipped {
+            samplers.extend(self.unproven_samplers(state, aggregator));
+        }
         let missed = SamplesMissed {
             group: group.clone(),
             aggregator: aggregator.clone(),

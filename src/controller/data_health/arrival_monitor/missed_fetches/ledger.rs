@@ -142,6 +142,11 @@ impl Ledger {
         Some(entry)
     }
 
+    /// Returns whether the last two readings show a new sample.
+    pub(super) fn has_advanced(&self) -> bool {
+        self.read_at > self.since && self.stalled == 0
+    }
+
     /// Confirms the latest gap without another reading, if the set has both skipped fetches and had a new sample.
     pub(super) fn take_skips(&mut self) -> Option<Gap> {
         self.unconfirmed.take_if(|gap| gap.misses.skipped > 0 && self.stalled == 0)
