@@ -162,6 +162,10 @@ impl MissedFetches {
                     account.harmless_silence = silence;
                 }
             }
+            account.exposed.retain(|set, sampler| {
+                state.daemons.get(&name).is_some_and(|daemon| daemon.copies().newest(set).is_some())
+                    && !state.is_drained_sampler(sampler)
+            });
             account.forget_idle(now.mono);
             let is_prompt = |member: &Name| {
                 *member != name
@@ -279,11 +283,9 @@ impl Account {
 
     /// Returns the samplers of the exposed sets whose counters show nothing any more, as during a repair. The aggregator's
     /// overload still reaches them.
-    fn unproven_samplers(&self, state: &ClusterState, aggregator: &Name) -> Vec<Name> {
-        let Some(daemon) = state.daemons.get(aggregator) else { return Vec::new() };
-        let is_unproven =
-            |set: &str| daemon.copies().newest(set).is_some() && !self.sets.get(set).is_some_and(Ledger::has_advanced);
-        self.exposed.iter().filter(|(set, _)| is_unproven(set)).map(|(_, sampler)| sampler.clone()).collect()
+    fn unproven_samplers(&self) -> impl Iterator<Item = &Name> {
+        let unproven = self.exposed.iter().filter(|(set, _)| !self.sets.get(*set).is_some_and(Ledger::has_advanced));
+        unproven.map(|(_, sampler)| sampler)
     }
 
     /// Starts or updates the alert. Returns the loss if it has ended.
@@ -322,7 +324,7 @@ impl Account {
         };
         let cause = main_cause(state, group, aggregator, &producers, lost);
         if producers.is_empty() && cause == MissedFetch::Skipped {
-            samplers.extend(self.unproven_samplers(state, aggregator));
+            samplers.extend(self.unproven_samplers().cloned());
         }
         let missed = SamplesMissed {
             group: group.clone(),
