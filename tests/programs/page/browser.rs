@@ -23,7 +23,7 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Opens a page of this size.
+    /// Opens a page of this size, and waits until it is loaded.
     pub(crate) async fn open(url: &str, width: u32, height: u32) -> Browser {
         let directory = tempfile::tempdir().unwrap();
         let made = Command::new("mkfifo").args(["orders", "answers"]).current_dir(directory.path()).status();
@@ -41,11 +41,29 @@ impl Browser {
         let attached = json!({ "targetId": page["targetId"], "flatten": true });
         let session = browser.request("Target.attachToTarget", attached).await;
         browser.session = session["sessionId"].as_str().map(str::to_owned);
+        browser.until_loaded(url).await;
         browser
+    }
+
+    /// A new page is blank at first, and Chromium refuses to evaluate anything while it replaces that document.
+    async fn until_loaded(&mut self, url: &str) {
+        let is_loaded = format!("location.href.startsWith({url:?}) && document.readyState === 'complete'");
+        eventually(&format!("{url} is loaded"), TIMEOUT, async || {
+            let response = self.exchange("Runtime.evaluate", json!({ "expression": is_loaded })).await;
+            (response["result"]["result"]["value"] == true).then_some(())
+        })
+        .await;
     }
 
     /// Sends a DevTools protocol request, and returns its result.
     pub(crate) async fn request(&mut self, method: &str, parameters: Value) -> Value {
+        let response = self.exchange(method, parameters).await;
+        assert!(response["error"].is_null(), "{method}: {response}");
+        response["result"].clone()
+    }
+
+    /// Returns the whole response to a request, which may be an error.
+    async fn exchange(&mut self, method: &str, parameters: Value) -> Value {
         self.last_id += 1;
         let mut request = json!({ "id": self.last_id, "method": method, "params": parameters });
         if let Some(session) = &self.session {
@@ -58,8 +76,7 @@ impl Browser {
                 self.responses.read_until(0, &mut response).await.unwrap();
                 let response: Value = serde_json::from_slice(response.strip_suffix(&[0]).unwrap()).unwrap();
                 if response["id"] == self.last_id {
-                    assert!(response["error"].is_null(), "{method}: {response}");
-                    return response["result"].clone();
+                    return response;
                 }
             }
         };
