@@ -80,8 +80,8 @@ impl Execution {
         }
     }
 
-    /// Returns the next batch of at most `limit` commands. The batch is empty if all changes have been sent or this
-    /// maestro instance's lease has expired; the read-back then begins.
+    /// Returns the next batch of at most `limit` commands. The batch is empty if all changes have been sent or the
+    /// [`LeaseCheck`] fails; the read-back then begins.
     pub(super) fn next_commands(&mut self, limit: usize) -> Vec<Command> {
         self.in_flight.clear();
         if self.phase == Phase::ReadingBack {

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// Checks whether this maestro instance still holds its lease, and so may send the changes that it has decided on.
+/// Checks whether this maestro instance still has its lease and a quorum, and so may send the changes that it has
+/// decided on.
 ///
 /// The check runs right before the changes are sent, because the process may have been suspended since the decision.
 #[derive(Clone)]

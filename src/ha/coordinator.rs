@@ -157,6 +157,11 @@ impl Coordinator {
         Event::Sharded(Shard { daemons: Some(self.daemons.clone()), is_suspended: self.role == Role::Suspended })
     }
 
+    /// Returns the [`Liveness::since_revision`] under which this instance may send changes; `None` while it is suspended.
+    pub fn active_revision(&self) -> Option<i64> {
+        (self.role != Role::Suspended).then_some(self.since_revision)
+    }
+
     /// Sets a new configuration, which the controller must already have.
     pub fn configure(&mut self, cluster: &Arc<Cluster>) {
         self.cluster = Arc::clone(cluster);

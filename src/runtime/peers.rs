@@ -30,6 +30,8 @@ pub(super) struct Peers {
     pub(super) coordinator: Coordinator,
     membership: Membership,
     presence: watch::Receiver<Presence>,
+    /// Shares [`Coordinator::active_revision`] with the orders that wait in the agents.
+    active_revision: watch::Sender<Option<i64>>,
     /// Reads the checkpoint of daemons that this instance takes over.
     checkpoint: CheckpointReader,
     checkpoint_read: Task<CheckpointEntries>,
@@ -53,6 +55,7 @@ impl Peers {
             coordinator,
             presence: membership.live.presence(),
             membership,
+            active_revision: watch::Sender::new(None),
             checkpoint: CheckpointReader::new(store, prefix),
             checkpoint_read: Task::default(),
             probe: Task::default(),
@@ -70,13 +73,16 @@ impl Peers {
         matches!(*self.presence.borrow(), Presence::Absent(Absence::Starting))
     }
 
-    /// Returns a check that passes while the current lease is valid, for the commands that the controller issues now.
+    /// Returns a check that passes while the current lease is valid and this instance has a quorum, for the commands that
+    /// the controller issues now.
     pub(super) fn lease_check(&self) -> LeaseCheck {
         let presence = self.presence.clone();
+        let active_revision = self.active_revision.subscribe();
         let decided_in = self.coordinator.since_revision();
         LeaseCheck::new(Arc::new(move || {
             let presence = presence.borrow();
             presence.is_valid()
+                && *active_revision.borrow() == Some(decided_in)
                 && matches!(&*presence, Presence::Present { since_revision, .. } if *since_revision == decided_in)
         }))
     }
@@ -112,6 +118,7 @@ impl Peers {
     /// lease may have expired in the meantime.
     pub(super) fn poll(&mut self) -> Vec<Event> {
         let CoordinatorActions { events, statement, arrivals } = self.coordinator.review(&self.liveness());
+        self.active_revision.send_replace(self.coordinator.active_revision());
         if let Some(statement) = statement {
             self.membership.publish(self.coordinator.since_revision(), Topic::Itself, encode(&statement));
         }

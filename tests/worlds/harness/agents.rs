@@ -114,7 +114,7 @@ impl World {
 
     /// Lets the agent read its inbox and send its next batch, if any. Schedules its timer.
     pub(crate) fn poll_agent(&mut self, name: &Name) {
-        let (now_us, may_send) = (self.now_us(), self.holds_lease());
+        let (now_us, may_send) = (self.now_us(), self.may_send());
         let Some(agent) = self.agents.get_mut(name) else { return };
         agent.may_send.store(may_send, Ordering::Relaxed);
         let lookups = agent.inner.read_inbox(now_us);

@@ -310,11 +310,11 @@ impl World {
     }
 
     /// Returns whether the current instance believes that it may send changes.
-    pub(crate) fn holds_lease(&mut self) -> bool {
+    pub(crate) fn may_send(&mut self) -> bool {
         let now_us = self.now_us();
         let is_alone = self.etcd.is_none();
         self.member().map_or(is_alone, |member| {
-            now_us < member.valid_until_us && member.since_revision == member.coordinator.since_revision()
+            now_us < member.valid_until_us && member.coordinator.active_revision() == Some(member.since_revision)
         })
     }
 

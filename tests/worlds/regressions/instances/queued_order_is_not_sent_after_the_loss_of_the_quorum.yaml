@@ -1,5 +1,4 @@
-# An order waits behind a request to an unreachable daemon while its instance loses the quorum. The agent checks
-# only the lease, which is still valid, and sends the order 10 s after the suspension.
+# An order waits behind a request to an unreachable daemon while its instance loses the quorum, but keeps its lease.
 judge: timeline
 cluster: { Fixture: two-groups-current }
 stretch: 20
