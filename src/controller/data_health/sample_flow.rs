@@ -194,7 +194,9 @@ fn next_flow(
     };
 
     let interval = timing.map(|timing| timing.interval).max(fetch_interval);
-    let overdue_at = interval.map(|interval| since + interval + FETCH_MARGIN);
+    // One look at a set does not show that it stands still, and the watched ones may belong to an idle plugin.
+    let changed_at = progress.changed_at.max(previous.changed_at);
+    let overdue_at = interval.map(|interval| changed_at + interval + FETCH_MARGIN);
     let stands_still = overdue_at.is_some() && last_survey >= overdue_at;
     // The age compares the clocks of two hosts, so it is bounded by what maestro has observed on its own clock.
     let age = watched.iter().filter_map(|set| set.copy.sampled_at).max().map(|sampled_at| {
@@ -212,6 +214,7 @@ fn next_flow(
         age,
         timing,
         is_late,
+        changed_at,
         overdue_at,
         stands_still,
         is_suspect: is_late || pending_polls > 0,

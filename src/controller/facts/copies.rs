@@ -126,6 +126,8 @@ pub(crate) struct ProducerProgress {
     pub since: MonoTime,
     /// The aggregator has fetched a new sample after this time; `None` if no fetch has been observed.
     pub fetched_after: Option<MonoTime>,
+    /// When a set last changed or was first seen. Unlike for `since`, a new copy counts as one that may be advancing.
+    pub changed_at: MonoTime,
     /// Some set has received two samples since this time.
     two_samples_since: MonoTime,
     /// The first and the last of the producer's sets that have been unchanged exactly since `since`.
@@ -146,6 +148,7 @@ impl ProducerProgress {
             Ordering::Less => {}
         }
         self.fetched_after = self.fetched_after.max(copy.fetched_after);
+        self.changed_at = self.changed_at.max(copy.since);
         self.two_samples_since = self.two_samples_since.max(copy.previous_since);
     }
 

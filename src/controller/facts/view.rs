@@ -234,7 +234,9 @@ pub(in crate::controller) struct Flow {
     pub(in crate::controller) timing: Option<SetTiming>,
     /// A newer sample should have arrived.
     pub(in crate::controller) is_late: bool,
-    /// When the next sample should have arrived.
+    /// When any of the producer's sets last changed, or was first seen.
+    pub(in crate::controller) changed_at: MonoTime,
+    /// When the next sample after `changed_at` should have arrived.
     pub(in crate::controller) overdue_at: Option<MonoTime>,
     /// A survey has shown that none of the producer's sets got the sample that was due.
     pub(in crate::controller) stands_still: bool,

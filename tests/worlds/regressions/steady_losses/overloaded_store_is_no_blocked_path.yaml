@@ -1,5 +1,5 @@
-# The only store is overloaded, and its fetches from agg-1 stall. `blockages` takes that for a blocked path: it moves the
-# node, blames the data network, and counts the loss beside that of SAMPLES_MISSED. The warning outlasts the overload.
+# Every poll of the overloaded store finds a fetch of an idle set in progress, and the first survey after a reconnection
+# has no history of the other sets. They are being stored, so no node moves.
 judge: steady_loss
 version: V45
 variant: Sets
