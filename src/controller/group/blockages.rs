@@ -85,7 +85,7 @@ impl Blockages {
         let held = previous.values().filter(|blockage| blockage.holds_producer()).count();
         let outlets: Outlets<'_> =
             context.up().filter_map(|(name, _)| Some((name, paths::outlet(context, name)?))).collect();
-        let covered = covered_producers(state, context, &outlets);
+        let covered = covered_producers(state, context, &outlets, &previous);
         let connected: HashSet<&Name> =
             context.up().map(|(name, _)| name).filter(|name| paths::reaches_any(context, name)).collect();
         let mut cured = Vec::new();
@@ -306,10 +306,20 @@ impl<'a> Path<'a> {
 }
 
 /// Returns the producers that lose nothing, because their previous owner still delivers them.
-fn covered_producers<'s>(state: &'s GroupState, context: PlanContext<'s>, outlets: &Outlets<'s>) -> HashSet<&'s Name> {
+fn covered_producers<'s>(
+    state: &'s GroupState,
+    context: PlanContext<'s>,
+    outlets: &Outlets<'s>,
+    blockages: &BTreeMap<Name, Blockage>,
+) -> HashSet<&'s Name> {
     let delivering = state.handovers().keys().filter(|key| {
+        // A collector that is reconnecting or down shows no outlet, which does not mean that its path works again.
+        let unreached = blockages.get(&key.producer).and_then(|blockage| blockage.failed.get(&key.from));
+        let is_unproven = unreached.is_some_and(|peer| context.daemon_of(&key.producer) != Some(peer))
+            && !outlets.contains_key(&key.from);
         let path = Path::of(context, outlets, &key.producer, &key.from);
-        path.is_some_and(|path| path.passage == Passage::Open && path.view.is_some_and(|view| view.ready > 0))
+        !is_unproven
+            && path.is_some_and(|path| path.passage == Passage::Open && path.view.is_some_and(|view| view.ready > 0))
     });
     delivering.flat_map(|key| state.successors(context.group, &key.producer)).map(|(producer, _)| producer).collect()
 }

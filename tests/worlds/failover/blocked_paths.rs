@@ -4,7 +4,7 @@ use maestro::report::catalog::collection::DataPathBlocked;
 use maestro::report::catalog::events::aggregator_drains::DrainComplete;
 use maestro::report::catalog::events::failover::{BlockedProducersMoved, StuckSetsReconnect};
 use maestro::report::status::Verdict;
-use maestro::simulation::daemon::{Conditions, LdmsVersion};
+use maestro::simulation::daemon::{Conditions, LdmsVersion, SetCosts};
 
 use crate::harness::clusters::{Layout, edited, read};
 use crate::harness::cuts::Direction;
@@ -102,6 +102,31 @@ fn blocked_aggregator_is_named_until_it_delivers_and_its_trials_lose_nothing() {
             world.assert_converges();
         }
     }
+}
+
+#[test]
+fn path_stays_named_if_its_collector_is_away_during_the_move() {
+    let (shape, top) = (Shape { tops: 1, ..SITE }, name("top-1"));
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));
+    shape.settle(&mut world, 13 * SECOND_US);
+    let slow_lookups = SetCosts { lookup_us: 300 * MS_US, ..SetCosts::default() };
+    world.set_costs(&[(name("agg-2"), slow_lookups), (name("agg-3"), slow_lookups)].into());
+    world.inject(CUT, &[name("agg-1"), top.clone()]);
+    let deadline_us = world.now_us() + 60 * SECOND_US;
+    while world.history.count::<BlockedProducersMoved>() == 0 {
+        assert!(world.now_us() < deadline_us, "nothing moves");
+        world.run_for(10 * MS_US);
+    }
+    world.kill(&top);
+    world.run_for(3 * SECOND_US);
+    world.restart(&top);
+    for _ in 0..20 {
+        world.run_for(5 * SECOND_US);
+        assert_eq!(warnings(&mut world), ["agg-1 top-1"]);
+    }
+    world.revert(CUT, &[name("agg-1"), top]);
+    world.run_for(100 * SECOND_US);
+    world.assert_converges();
 }
 
 #[test]
