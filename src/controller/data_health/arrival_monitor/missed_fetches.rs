@@ -163,8 +163,11 @@ impl MissedFetches {
                 }
             }
             account.exposed.retain(|set, sampler| {
-                state.daemons.get(&name).is_some_and(|daemon| daemon.copies().newest(set).is_some())
-                    && !state.is_drained_sampler(sampler)
+                let is_held = state.daemons.get(&name).is_some_and(|daemon| daemon.copies().newest(set).is_some());
+                // A reconnection drops the copies, and an overloaded aggregator takes long to get them back.
+                let is_awaited = !arrived[group].contains_key(set)
+                    && state.daemons.report(sampler).is_some_and(|report| report.is_up() && report.set(set).is_some());
+                (is_held || is_awaited) && !state.is_drained_sampler(sampler)
             });
             account.forget_idle(now.mono);
             let is_prompt = |member: &Name| {

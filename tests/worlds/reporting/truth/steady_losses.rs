@@ -231,6 +231,17 @@ fn loss_on_the_first_level_is_not_blamed_on_the_second() {
 }
 
 #[test]
+fn drained_node_is_not_affected_by_an_overloaded_store() {
+    use_variants(&[Variant::Peers]);
+    let (mut site, node) = (running(YAML), name("node-2"));
+    site.run_under(Strain::SlowStore(167), 20);
+    assert!(site.missed()[0].samplers.contains(&node));
+    site.world.drain(&node);
+    site.run(90);
+    assert!(!site.missed()[0].samplers.contains(&node));
+}
+
+#[test]
 fn updaters_that_are_faster_or_slower_than_their_samplers_raise_nothing() {
     use_variants(&[Variant::Aliased]);
     let overlapping = "{ interval: 2s, offset: 200ms }, { interval: 2s, offset: 200ms }";
