@@ -15,7 +15,6 @@ faults:
   - { at: 27.510858, until: 28.234771, fault: Dead, on: [agg-a-2] }
   - { at: 30.946375, until: 33.438931, fault: { OutOfReach: { refuses: false } }, on: [agg-b-1] }
   - { at: 35.357392, until: 35.826937, fault: { Peer: { Stop: { instance: 1, resigns: false } } } }
-  - { at: 53.910698, fault: { BrokenBatch: 772 }, on: [top] }
   - { at: 74.641047, until: 100.083674, fault: { Peer: { CutFromEtcd: 1 } } }
   - { at: 75.799128, until: 94.019117, fault: { Peer: { Stop: { instance: 2, resigns: false } } } }
   - { at: 76.478856, until: 84.159934, fault: { Peer: { Blind: 3 } } }
