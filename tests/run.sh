@@ -42,9 +42,9 @@ start_in_background() {
     set +m
 }
 
-# Shows the result of those tests, and their output if they fail. An argument only names the step.
+# Shows the result of those tests, or their output and then their panics if they fail. An argument only names the step.
 wait_for_background() {
-    wait "$background" || { cat "$log" && false; }
+    wait "$background" || { cat "$log"; grep -A2 ' panicked at ' "$log"; false; }
     background=""
     grep '^test result' "$log"
 }

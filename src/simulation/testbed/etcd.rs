@@ -237,6 +237,9 @@ impl Etcd {
             .args(["--listen-client-urls", &client_url, "--advertise-client-urls", &client_url])
             .args(["--listen-peer-urls", &peer_url, "--initial-advertise-peer-urls", &peer_url])
             .args(&self.arguments)
+            // On a busy disk, a sync stalls etcd for seconds. Only a crash of the host loses data that is not synced.
+            // Optimized builds keep the syncs, because the benchmarks measure them.
+            .env("ETCD_UNSAFE_NO_FSYNC", cfg!(debug_assertions).to_string())
             .stdout(log.try_clone().expect("a second handle of the log"))
             .stderr(log);
         self.process = Some(Process::start(&mut command, "install etcd (on Debian: apt-get install etcd-server)"));
