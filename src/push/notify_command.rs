@@ -20,6 +20,7 @@ use crate::config::model::Cluster;
 use crate::http::ControlLoop;
 use crate::http::Freshness;
 use crate::http::merged_status;
+use crate::report::catalog::etcd::EtcdUnreachable;
 use crate::report::catalog::events::notifier::NotificationsEnabled;
 use crate::report::catalog::notifier::{NotificationFailed, NotifierError};
 use crate::report::status::Status;
@@ -33,6 +34,9 @@ const PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long notifications wait for another maestro instance to take over a group of aggregators.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long a new leader tries to read what has been notified. After that, it risks a repeated notification.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The longest interval between two checks of the status.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -61,6 +65,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         options,
         recorder,
         state: None,
+        loading_since: None,
         is_program_missing: false,
         ready_since: None,
         unsettled_since: None,
@@ -73,7 +78,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         // A maestro instance that is waiting to take over knows nothing about the cluster.
         if overview.status.is_spare || (notifier.state.is_none() && overview.unready.is_some()) {
             notifier.ready_since = None;
-            notifier.state = None;
+            notifier.forget_state();
             continue;
         }
         let Ok(status) = merged_status(overview, Freshness::Cached).await else { continue };
@@ -88,6 +93,8 @@ struct Notifier {
     recorder: EventRecorder,
     /// The notifications sent so far. `None` unless this maestro instance sends the notifications.
     state: Option<NotificationState>,
+    /// When this instance first tried to load `state`.
+    loading_since: Option<Instant>,
     is_program_missing: bool,
     ready_since: Option<Instant>,
     unsettled_since: Option<Instant>,
@@ -122,7 +129,7 @@ impl Notifier {
         }
         if leader.name != *me {
             // The leader changes the stored state, so the copy in memory becomes outdated.
-            self.state = None;
+            self.forget_state();
             if !self.is_program_missing {
                 self.recorder.withdraw(NotificationFailed::CODE);
             }
@@ -132,10 +139,10 @@ impl Notifier {
 
     async fn notify(&mut self, status: &Status, cluster: &Cluster, me: &Name) {
         let snapshot = Snapshot::of(status);
-        let mut state = match self.state.take() {
-            Some(state) => state,
-            None => self.load_state().await,
-        };
+        if self.state.is_none() {
+            self.state = self.load_state().await;
+        }
+        let Some(mut state) = self.state.take() else { return };
         let mut due = state.poll(&snapshot, self.options.after);
         if self.is_program_missing {
             due.clear();
@@ -159,11 +166,22 @@ impl Notifier {
         self.state = Some(state);
     }
 
-    async fn load_state(&self) -> NotificationState {
+    /// Returns `None` while a slow etcd may hold notifications of the previous leader that this instance has not read.
+    async fn load_state(&mut self) -> Option<NotificationState> {
+        let since = *self.loading_since.get_or_insert_with(Instant::now);
         self.recorder.refresh_peer_events().await;
+        let may_wait = since.elapsed() < LOAD_TIMEOUT && self.recorder.condition(EtcdUnreachable::CODE).is_none();
+        if may_wait && self.recorder.is_notification_state_older_than(since) {
+            return None;
+        }
         let stored = self.recorder.notification_state().and_then(|json| serde_json::from_str(&json).ok());
         self.recorder.emit(NotificationsEnabled { program: self.options.command.clone() });
-        stored.unwrap_or_default()
+        Some(stored.unwrap_or_default())
+    }
+
+    fn forget_state(&mut self) {
+        self.state = None;
+        self.loading_since = None;
     }
 
     fn save(&self, state: &NotificationState) {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
 use super::catalog::events::service::FirstInstanceStarted;
@@ -36,8 +36,7 @@ struct Shared {
     /// When the process started, until it knows whether another instance was running then.
     started_ms: Mutex<Option<u64>>,
     deferred: Mutex<DeferredLines>,
-    /// The serialized notification state, and whether it has unwritten changes.
-    notification_state: Mutex<(Option<String>, bool)>,
+    notification_state: Mutex<StoredNotifications>,
     /// Locked from the start of a notification until its delivery is recorded in `notification_state`.
     notifications: tokio::sync::Mutex<()>,
     /// Signals that events or the notification state have changed and have yet to be saved.
@@ -46,6 +45,14 @@ struct Shared {
     refresh_requested: Notify,
     /// Signals that the attempt to read the events of other instances has finished.
     refreshed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct StoredNotifications {
+    json: Option<String>,
+    is_unwritten: bool,
+    /// When the last successful read from etcd began. `None` if the checkpoint is not in etcd.
+    read_at: Option<Instant>,
 }
 
 /// Reporting.
@@ -232,7 +239,7 @@ impl EventRecorder {
 
     /// Returns the serialized notification state.
     pub(crate) fn notification_state(&self) -> Option<String> {
-        lock(&self.0.notification_state).0.clone()
+        lock(&self.0.notification_state).json.clone()
     }
 
     /// Waits for the notification in progress, if any. No other notification starts while the guard exists.
@@ -240,16 +247,29 @@ impl EventRecorder {
         self.0.notifications.lock().await
     }
 
-    /// Sets the notification state that was read from the checkpoint.
+    /// Sets the notification state that was read from the checkpoint, unless a newer one has yet to be written.
     pub(crate) fn load_notification_state(&self, notification_state: String) {
-        *lock(&self.0.notification_state) = (Some(notification_state), false);
+        let mut known = lock(&self.0.notification_state);
+        if !known.is_unwritten {
+            known.json = Some(notification_state);
+        }
+    }
+
+    pub(crate) fn mark_notification_state_read(&self, began_at: Instant) {
+        lock(&self.0.notification_state).read_at = Some(began_at);
+    }
+
+    /// Returns whether the notification state is in etcd, and has not been read from there since `instant`.
+    pub(crate) fn is_notification_state_older_than(&self, instant: Instant) -> bool {
+        lock(&self.0.notification_state).read_at.is_some_and(|read_at| read_at < instant)
     }
 
     /// Sets the notification state, and schedules a write if it has changed.
     pub(crate) fn set_notification_state(&self, notification_state: String) {
         let mut known = lock(&self.0.notification_state);
-        if known.0.as_ref() != Some(&notification_state) {
-            *known = (Some(notification_state), true);
+        if known.json.as_ref() != Some(&notification_state) {
+            known.json = Some(notification_state);
+            known.is_unwritten = true;
             self.0.changed.notify_one();
         }
     }
@@ -257,7 +277,7 @@ impl EventRecorder {
     /// Returns the notification state if it has unwritten changes, and marks it as written.
     pub(crate) fn take_unwritten_notification_state(&self) -> Option<String> {
         let mut known = lock(&self.0.notification_state);
-        std::mem::take(&mut known.1).then(|| known.0.clone()).flatten()
+        if std::mem::take(&mut known.is_unwritten) { known.json.clone() } else { None }
     }
 
     /// Replaces the saved events in memory with those read back, given by etcd key number. Unsaved events are kept.
@@ -313,6 +333,14 @@ mod tests {
                 assert_eq!(lock(&recorder.0.deferred).take(1).is_none(), recovers);
             }
         }
+    }
+
+    #[test]
+    fn read_of_the_checkpoint_keeps_an_unwritten_notification_state() {
+        let recorder = EventRecorder::default();
+        recorder.set_notification_state("new".to_owned());
+        recorder.load_notification_state("old".to_owned());
+        assert_eq!(recorder.take_unwritten_notification_state().as_deref(), Some("new"));
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tracing::debug;
 
 use super::source::cluster_name;
@@ -40,11 +40,13 @@ impl EventLogWriter {
             (key.name != self.instance).then(|| (key.name.as_str().into(), event))
         };
         let read = timeout(READ_TIMEOUT, state.read(StateKind::EventLog)).await.ok().and_then(Result::ok);
-        let notifications = timeout(READ_TIMEOUT, state.read(StateKind::Told)).await.ok().and_then(Result::ok);
-        notifications
-            .into_iter()
-            .flat_map(|state| state.entries.into_values())
-            .for_each(|text| self.recorder.load_notification_state(text));
+        let began_at = Instant::now();
+        if let Ok(Ok(notifications)) = timeout(READ_TIMEOUT, state.read(StateKind::Told)).await {
+            for text in notifications.entries.into_values() {
+                self.recorder.load_notification_state(text);
+            }
+            self.recorder.mark_notification_state_read(began_at);
+        }
         self.recorder.set_peer_events(read.map(|read| parse_events(read).filter_map(of_peer).collect()));
     }
 

@@ -10,6 +10,11 @@ use crate::http::get;
 use crate::notifying::RECORDING_SCRIPT;
 use crate::site::{Counters, DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITHOUT_SECOND, list, numbers_in};
 
+/// The lease is longer than any timeout in a test. On a busy machine, the default deadline would take a slow aggregator
+/// for a hung one.
+const NOTIFYING: &[&str] =
+    &["--member-lease", "5m", "--probe-deadline", "15s", "--notify", "./notify.sh", "--notify-after", "1s"];
+
 /// Three maestro instances and three etcd members. The first instance, the initial leader, reaches etcd through
 /// proxies.
 struct Members {
@@ -59,6 +64,17 @@ impl Members {
         let (file, member) = (["by-proxies.yaml", "etcd.yaml", "etcd.yaml"][index], self.ports[index].endpoint());
         let arguments = [&["--cluster", file, "--member", &member], self.arguments].concat();
         self.maestros.insert(index, self.site.maestro(&arguments));
+    }
+
+    async fn stop(&mut self, index: usize) {
+        assert_eq!(self.maestros.remove(&index).unwrap().end("TERM").await, Some(0));
+    }
+
+    /// Sets the latency between the first instance and etcd, in each direction.
+    fn delay_etcd(&self, delay: Duration) {
+        for proxy in &self.proxies {
+            proxy.delay_each_way(delay);
+        }
     }
 
     /// Waits until all running instances report this instance as the only leader.
@@ -168,9 +184,7 @@ async fn nothing_changes_without_etcd_quorum() {
 
 #[tokio::test]
 async fn members_report_shared_status_and_release_lease_on_exit() {
-    // The lease is longer than any timeout in this test.
-    let notify = &["--member-lease", "5m", "--notify", "./notify.sh", "--notify-after", "1s"];
-    let mut members = Members::start_all(&[], notify).await;
+    let mut members = Members::start_all(&[], NOTIFYING).await;
     for maestro in members.maestros.values_mut() {
         // The last instance may still be connecting to its samplers when all data arrives.
         let is_complete = |status: &Status| status.groups.len() == 2 && status.samplers.up.len() == 8;
@@ -186,14 +200,53 @@ async fn members_report_shared_status_and_release_lease_on_exit() {
     members.maestros[&0].until_event("NOTIFICATIONS_ENABLED").await;
     members.site.sim_command("kill", &["agg-2"]);
     members.site.until_loss_notified(&["begins"]).await;
-    assert_eq!(members.maestros.remove(&0).unwrap().end("TERM").await, Some(0));
+    members.stop(0).await;
     members.until_leader(1).await;
     members.maestros[&1].until_event("NOTIFICATIONS_ENABLED").await;
     members.site.sim_command("start", &["agg-2"]);
     members.site.until_loss_notified(&["begins", "ends"]).await;
-    assert_eq!(members.maestros.remove(&2).unwrap().end("TERM").await, Some(0));
+    members.stop(2).await;
     let reason = members.until_suspended(1).await;
     assert_eq!(numbers_in(&reason), [1, 3, 2], "instances that are up, configured and required: {reason}");
+}
+
+#[tokio::test]
+async fn stopping_leader_records_its_notifications_in_a_slow_etcd() {
+    let mut members = Members::start_all(&[], NOTIFYING).await;
+    members.maestros[&0].until_event("NOTIFICATIONS_ENABLED").await;
+    // The write of the failure's event is still under way at the stop.
+    members.delay_etcd(Duration::from_secs(3));
+    members.site.sim_command("kill", &["agg-2"]);
+    members.site.until_loss_notified(&["begins"]).await;
+    members.delay_etcd(Duration::ZERO);
+    members.stop(0).await;
+
+    members.maestros[&1].until_event("NOTIFICATIONS_ENABLED").await;
+    members.site.sim_command("start", &["agg-2"]);
+    members.site.until_loss_notified(&["begins", "ends"]).await;
+}
+
+#[tokio::test]
+async fn new_leader_reads_the_sent_notifications_from_a_slow_etcd() {
+    let mut members = Members::start_all(&[], NOTIFYING).await;
+    // These restarts make the instance behind the proxies the next leader.
+    for index in [0, 2] {
+        members.stop(index).await;
+        members.start(index);
+        members.until_leader(1).await;
+    }
+    members.maestros[&1].until_event("NOTIFICATIONS_ENABLED").await;
+    members.site.sim_command("kill", &["agg-2"]);
+    members.site.until_loss_notified(&["begins"]).await;
+    members.delay_etcd(Duration::from_millis(600));
+    members.stop(1).await;
+    members.until_leader(0).await;
+    // Long enough for the takeover, and for a read that times out.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    members.delay_etcd(Duration::ZERO);
+
+    members.site.sim_command("start", &["agg-2"]);
+    members.site.until_loss_notified(&["begins", "ends"]).await;
 }
 
 #[tokio::test]
