@@ -66,6 +66,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         recorder,
         state: None,
         loading_since: None,
+        may_have_predecessor: false,
         is_program_missing: false,
         ready_since: None,
         unsettled_since: None,
@@ -75,6 +76,7 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         let Ok(overview) = control_loop.overview().await else { continue };
         let (me, cluster) = (overview.me.clone(), Arc::clone(&overview.cluster));
         notifier.check_program(&me);
+        notifier.may_have_predecessor |= overview.status.is_spare || !overview.others.is_empty();
         // A maestro instance that is waiting to take over knows nothing about the cluster.
         if overview.status.is_spare || (notifier.state.is_none() && overview.unready.is_some()) {
             notifier.ready_since = None;
@@ -95,6 +97,8 @@ struct Notifier {
     state: Option<NotificationState>,
     /// When this instance first tried to load `state`.
     loading_since: Option<Instant>,
+    /// Whether another instance may have sent notifications since this one read the checkpoint at its start.
+    may_have_predecessor: bool,
     is_program_missing: bool,
     ready_since: Option<Instant>,
     unsettled_since: Option<Instant>,
@@ -171,7 +175,7 @@ impl Notifier {
         let since = *self.loading_since.get_or_insert_with(Instant::now);
         self.recorder.refresh_peer_events().await;
         let may_wait = since.elapsed() < LOAD_TIMEOUT && self.recorder.condition(EtcdUnreachable::CODE).is_none();
-        if may_wait && self.recorder.is_notification_state_older_than(since) {
+        if may_wait && self.may_have_predecessor && self.recorder.is_notification_state_older_than(since) {
             return None;
         }
         let stored = self.recorder.notification_state().and_then(|json| serde_json::from_str(&json).ok());
@@ -182,6 +186,7 @@ impl Notifier {
     fn forget_state(&mut self) {
         self.state = None;
         self.loading_since = None;
+        self.recorder.abandon_notification_state();
     }
 
     fn save(&self, state: &NotificationState) {

@@ -50,9 +50,18 @@ struct Shared {
 #[derive(Debug, Default)]
 struct StoredNotifications {
     json: Option<String>,
-    is_unwritten: bool,
+    write: WriteProgress,
     /// When the last successful read from etcd began. `None` if the checkpoint is not in etcd.
     read_at: Option<Instant>,
+}
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum WriteProgress {
+    Due,
+    /// The checkpoint writer has taken the state, and retries until it is stored.
+    Begun,
+    #[default]
+    Done,
 }
 
 /// Reporting.
@@ -250,7 +259,7 @@ impl EventRecorder {
     /// Sets the notification state that was read from the checkpoint, unless a newer one has yet to be written.
     pub(crate) fn load_notification_state(&self, notification_state: String) {
         let mut known = lock(&self.0.notification_state);
-        if !known.is_unwritten {
+        if known.write == WriteProgress::Done {
             known.json = Some(notification_state);
         }
     }
@@ -269,15 +278,36 @@ impl EventRecorder {
         let mut known = lock(&self.0.notification_state);
         if known.json.as_ref() != Some(&notification_state) {
             known.json = Some(notification_state);
-            known.is_unwritten = true;
+            known.write = WriteProgress::Due;
             self.0.changed.notify_one();
         }
     }
 
-    /// Returns the notification state if it has unwritten changes, and marks it as written.
+    /// Returns the notification state if it has changed since the last call.
     pub(crate) fn take_unwritten_notification_state(&self) -> Option<String> {
         let mut known = lock(&self.0.notification_state);
-        if std::mem::take(&mut known.is_unwritten) { known.json.clone() } else { None }
+        if known.write != WriteProgress::Due {
+            return None;
+        }
+        known.write = WriteProgress::Begun;
+        known.json.clone()
+    }
+
+    /// Confirms that the notification state that was last taken is stored.
+    pub(crate) fn mark_notification_state_written(&self) {
+        let mut known = lock(&self.0.notification_state);
+        if known.write == WriteProgress::Begun {
+            known.write = WriteProgress::Done;
+        }
+    }
+
+    pub(crate) fn has_unwritten_notification_state(&self) -> bool {
+        lock(&self.0.notification_state).write != WriteProgress::Done
+    }
+
+    /// Lets the next read replace the notification state, because another instance now maintains it.
+    pub(crate) fn abandon_notification_state(&self) {
+        lock(&self.0.notification_state).write = WriteProgress::Done;
     }
 
     /// Replaces the saved events in memory with those read back, given by etcd key number. Unsaved events are kept.
@@ -341,6 +371,19 @@ mod tests {
         recorder.set_notification_state("new".to_owned());
         recorder.load_notification_state("old".to_owned());
         assert_eq!(recorder.take_unwritten_notification_state().as_deref(), Some("new"));
+    }
+
+    #[test]
+    fn notification_state_that_changes_during_its_write_stays_unwritten() {
+        let recorder = EventRecorder::default();
+        recorder.set_notification_state("first".to_owned());
+        recorder.take_unwritten_notification_state();
+        recorder.set_notification_state("second".to_owned());
+        recorder.mark_notification_state_written();
+        assert_eq!(recorder.take_unwritten_notification_state().as_deref(), Some("second"));
+        assert!(recorder.has_unwritten_notification_state());
+        recorder.mark_notification_state_written();
+        assert!(!recorder.has_unwritten_notification_state());
     }
 
     #[test]

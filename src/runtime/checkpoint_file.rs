@@ -102,6 +102,7 @@ async fn write_behind(
         is_written = outcome.is_ok();
         if is_written {
             receipts.for_each(Receipt::send);
+            recorder.mark_notification_state_written();
         } else {
             // Retry even if no further entry is added.
             queue.added.notify_one();

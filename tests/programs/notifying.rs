@@ -7,10 +7,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use maestro::simulation::testbed::eventually;
+use maestro::simulation::testbed::{Proxy, eventually};
 use serde_json::Value;
 
-use crate::site::{DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_FILE, numbers_in};
+use crate::site::{DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, numbers_in};
 
 /// A notification script that appends its input to the file `told`.
 pub(crate) const RECORDING_SCRIPT: &str = "cat >> told";
@@ -52,7 +52,11 @@ impl Site {
 
     /// Starts maestro with `--notify`, and waits until notifications are enabled.
     async fn notifying_maestro(&self) -> Maestro {
-        let maestro = self.maestro(&[&WITH_FILE[..], &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
+        self.notifying_maestro_with(&WITH_FILE).await
+    }
+
+    async fn notifying_maestro_with(&self, arguments: &[&str]) -> Maestro {
+        let maestro = self.maestro(&[arguments, &["--notify", "./notify.sh", "--notify-after", "1s"]].concat());
         maestro.until_event("NOTIFICATIONS_ENABLED").await;
         maestro
     }
@@ -80,6 +84,35 @@ async fn problem_start_and_end_are_notified_once_across_restarts() {
     }
     assert_eq!(received[0]["since"], received[1]["since"]);
     check_example_scripts(&site, &received[1]);
+}
+
+#[tokio::test]
+async fn spare_that_ran_from_its_copy_continues_the_notifications_of_its_predecessor() {
+    let site = Site::start().await;
+    let etcd = site.start_etcd().await;
+    site.load();
+    site.write_command(RECORDING_SCRIPT);
+    let mut proxy = Proxy::to(etcd.endpoint()).await;
+    site.write_etcd_yaml("by-proxy.yaml", &[proxy.endpoint()], "");
+    let by_proxy = ["--cluster", "by-proxy.yaml", "--prefix", "cluster", "--state-dir", "copies"];
+    let spare = site.maestro(&by_proxy);
+    let copy = site.path("copies/cluster.json");
+    eventually("the spare has a copy", TIMEOUT, async || copy.exists().then_some(())).await;
+    assert_eq!(spare.end("TERM").await, Some(0));
+
+    let first = site.notifying_maestro_with(&WITH_ETCD).await;
+    proxy.cut().await;
+    let spare = site.notifying_maestro_with(&by_proxy).await;
+    proxy.restore().await;
+    spare.until_waiting().await;
+
+    site.sim_command("kill", &["agg-2"]);
+    site.until_loss_notified(&["begins"]).await;
+    assert_eq!(first.end("TERM").await, Some(0));
+    let has_taken_over = async || (spare.count_in_log("NOTIFICATIONS_ENABLED") == 2).then_some(());
+    eventually("the spare sends the notifications", TIMEOUT, has_taken_over).await;
+    site.sim_command("start", &["agg-2"]);
+    site.until_loss_notified(&["begins", "ends"]).await;
 }
 
 /// Checks that the example scripts turn a recovery notification into an email and a chat message.
