@@ -18,11 +18,18 @@ pub(super) struct SlowStores(BTreeMap<Name, Rest>);
 
 #[derive(Debug, Default)]
 struct Rest {
+    /// Zero for a store whose first trial is running.
     count: u32,
     until: MonoTime,
 }
 
 impl SlowStores {
+    /// Lets a store keep its producers unless it skips fetches.
+    pub(super) fn begin_trial(&mut self, store: &Name, now: MonoTime) {
+        let rest = self.0.entry(store.clone()).or_default();
+        rest.until = rest.until.max(now);
+    }
+
     pub(super) fn begin_rest(&mut self, store: &Name, now: MonoTime) {
         let rest = self.0.entry(store.clone()).or_default();
         if now >= rest.until {
@@ -40,7 +47,10 @@ impl SlowStores {
         now: MonoTime,
     ) -> Vec<&'n Name> {
         self.0.retain(|_, rest| now < rest.until + TRIAL);
-        if able.iter().any(|store| skipping.contains(store) && !self.0.contains_key(*store)) {
+        let has_rested = |store: &Name| self.0.get(store).is_some_and(|rest| rest.count > 0);
+        let is_any_replaced = members.iter().any(has_rested);
+        let is_suspect = |store: &Name| if is_any_replaced { has_rested(store) } else { self.0.contains_key(store) };
+        if able.iter().any(|store| skipping.contains(store) && !is_suspect(store)) {
             // A substitute falls behind too, so sharing the work loses less.
             self.0.retain(|store, _| !members.contains(store));
         }
@@ -71,5 +81,19 @@ mod tests {
             stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono) == [slow]
         });
         assert_eq!(rests, [true, false, true, true, false]);
+    }
+
+    #[test]
+    fn stores_that_are_both_on_trial_do_not_take_turns() {
+        let members = ["top-1", "top-2"].map(name);
+        let [slow, substitute] = members.each_ref();
+        let mut stores = SlowStores::default();
+        stores.begin_trial(slow, at(0).mono);
+        stores.begin_trial(substitute, at(0).mono);
+        let steps = [(10, None), (20, Some(slow)), (100, Some(substitute)), (650, None)];
+        let resting = steps.map(|(second, skipping)| {
+            stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono).len()
+        });
+        assert_eq!(resting, [0, 1, 0, 0]);
     }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::slow_stores::SlowStores;
 use crate::config::model::AggregatorGroup;
+use crate::controller::cluster::downstream::feeds_fragile_store;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::drains::{DrainCause, StoreFailure};
 use crate::controller::facts::refusing_policies::REFUSAL_GRACE;
@@ -30,6 +31,15 @@ impl StoreFailover {
     /// Replaces the set of aggregators whose disks are full.
     pub(in crate::controller) fn on_full_disks(&mut self, aggregators: NameSet) {
         self.full_disks = aggregators;
+    }
+
+    /// Records that a daemon has failed by its silence. A slow store does that, and its stop can still be in time by
+    /// chance. The development branch gets no trial, because the stop that completes a drain could crash it.
+    pub(in crate::controller) fn on_silent_failure(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) {
+        let is_store = state.site.group_of(daemon).is_some_and(|group| !group.stores.is_empty());
+        if is_store && state.daemons.up(daemon).is_some() && !feeds_fragile_store(&state.site, &state.daemons, daemon) {
+            self.slow_stores.begin_trial(daemon, now);
+        }
     }
 
     /// Records that a store is too slow to be stopped between two ticks. An operator's drain keeps its own end.

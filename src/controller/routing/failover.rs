@@ -171,6 +171,9 @@ impl Controller {
         let daemon = &failure.daemon;
         let AgentError { reason, kind, is_connected } = failure.error;
         self.crash_loops.on_down(&self.state, daemon, failure.since, now);
+        if reason.may_be_alive() {
+            self.store_failover.on_silent_failure(&self.state, daemon, now.mono);
+        }
         let served_until = served_ticks::at_failure(&self.state, daemon, failure.since, now);
         let Some(reconciler) = self.state.daemons.get_mut(daemon) else { return };
         if reconciler.is_up() {

@@ -215,3 +215,24 @@ fn slow_store_rests_beside_a_prompt_one_until_it_has_recovered() {
     world.run_for(240 * SECOND_US);
     assert_eq!((world.sets_on(&store).len(), world.verdict().0), (4, Verdict::Ok));
 }
+
+#[test]
+fn store_that_skips_fetches_after_a_timely_stop_rests_too() {
+    let mut world = settled(TWO_STORES, LdmsVersion::V45);
+    let store = name("top-1");
+    world.hang(&store);
+    world.run_for(10 * SECOND_US);
+    world.resume(&store);
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.sets_on(&store).len(), 4, "a hang alone is no reason for a rest");
+
+    let begin_us = world.now_us();
+    // A simulated store responds only once it has caught up.
+    for row_ms in [1_100, 0].repeat(30) {
+        set_row_time(&mut world, row_ms);
+        world.run_for(4 * SECOND_US);
+    }
+    assert!(!world.inexact_samples(begin_us).is_empty());
+    assert_eq!(world.inexact_samples(world.now_us() - 60 * SECOND_US), [""; 0], "{}", conditions(&mut world));
+    assert_eq!(world.sets_on(&store).len(), 0);
+}
