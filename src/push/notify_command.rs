@@ -35,9 +35,6 @@ const PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long notifications wait for another maestro instance to take over a group of aggregators.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a new leader tries to read what has been notified. After that, it risks a repeated notification.
-const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// The longest interval between two checks of the status.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -65,8 +62,6 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         options,
         recorder,
         state: None,
-        loading_since: None,
-        may_have_predecessor: false,
         is_program_missing: false,
         ready_since: None,
         unsettled_since: None,
@@ -76,7 +71,6 @@ pub(super) async fn run(options: Notify, control_loop: ControlLoop, recorder: Ev
         let Ok(overview) = control_loop.overview().await else { continue };
         let (me, cluster) = (overview.me.clone(), Arc::clone(&overview.cluster));
         notifier.check_program(&me);
-        notifier.may_have_predecessor |= overview.status.is_spare || !overview.others.is_empty();
         // A maestro instance that is waiting to take over knows nothing about the cluster.
         if overview.status.is_spare || (notifier.state.is_none() && overview.unready.is_some()) {
             notifier.ready_since = None;
@@ -95,10 +89,6 @@ struct Notifier {
     recorder: EventRecorder,
     /// The notifications sent so far. `None` unless this maestro instance sends the notifications.
     state: Option<NotificationState>,
-    /// When this instance first tried to load `state`.
-    loading_since: Option<Instant>,
-    /// Whether another instance may have sent notifications since this one read the checkpoint at its start.
-    may_have_predecessor: bool,
     is_program_missing: bool,
     ready_since: Option<Instant>,
     unsettled_since: Option<Instant>,
@@ -143,10 +133,10 @@ impl Notifier {
 
     async fn notify(&mut self, status: &Status, cluster: &Cluster, me: &Name) {
         let snapshot = Snapshot::of(status);
-        if self.state.is_none() {
-            self.state = self.load_state().await;
-        }
-        let Some(mut state) = self.state.take() else { return };
+        let mut state = match self.state.take() {
+            Some(state) => state,
+            None => self.load_state().await,
+        };
         let mut due = state.poll(&snapshot, self.options.after);
         if self.is_program_missing {
             due.clear();
@@ -165,27 +155,23 @@ impl Notifier {
             state.record_delivery(pending, status.at_ms);
             self.recorder.clear(NotificationFailed::CODE);
             self.save(&state);
+            self.recorder.mark_delivery();
         }
         self.save(&state);
         self.state = Some(state);
     }
 
-    /// Returns `None` while a slow etcd may hold notifications of the previous leader that this instance has not read.
-    async fn load_state(&mut self) -> Option<NotificationState> {
-        let since = *self.loading_since.get_or_insert_with(Instant::now);
-        self.recorder.refresh_peer_events().await;
-        let may_wait = since.elapsed() < LOAD_TIMEOUT && self.recorder.condition(EtcdUnreachable::CODE).is_none();
-        if may_wait && self.may_have_predecessor && self.recorder.is_notification_state_older_than(since) {
-            return None;
+    async fn load_state(&self) -> NotificationState {
+        if self.recorder.condition(EtcdUnreachable::CODE).is_none() {
+            self.recorder.reload_notification_state().await;
         }
         let stored = self.recorder.notification_state().and_then(|json| serde_json::from_str(&json).ok());
         self.recorder.emit(NotificationsEnabled { program: self.options.command.clone() });
-        Some(stored.unwrap_or_default())
+        stored.unwrap_or_default()
     }
 
     fn forget_state(&mut self) {
         self.state = None;
-        self.loading_since = None;
         self.recorder.abandon_notification_state();
     }
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use super::catalog::events::service::FirstInstanceStarted;
@@ -51,8 +51,10 @@ struct Shared {
 struct StoredNotifications {
     json: Option<String>,
     write: WriteProgress,
-    /// When the last successful read from etcd began. `None` if the checkpoint is not in etcd.
-    read_at: Option<Instant>,
+    /// Whether the changes that are not stored yet include a delivery, which a successor would repeat.
+    has_unwritten_delivery: bool,
+    /// Takes requests to read the state again. Absent or closed unless the checkpoint is in etcd.
+    reader: Option<mpsc::UnboundedSender<oneshot::Sender<String>>>,
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -264,13 +266,22 @@ impl EventRecorder {
         }
     }
 
-    pub(crate) fn mark_notification_state_read(&self, began_at: Instant) {
-        lock(&self.0.notification_state).read_at = Some(began_at);
+    /// Makes the caller the reader for [`Self::reload_notification_state`]. It drops a request that it cannot answer.
+    pub(crate) fn notification_state_requests(&self) -> mpsc::UnboundedReceiver<oneshot::Sender<String>> {
+        let (reader, requests) = mpsc::unbounded_channel();
+        lock(&self.0.notification_state).reader = Some(reader);
+        requests
     }
 
-    /// Returns whether the notification state is in etcd, and has not been read from there since `instant`.
-    pub(crate) fn is_notification_state_older_than(&self, instant: Instant) -> bool {
-        lock(&self.0.notification_state).read_at.is_some_and(|read_at| read_at < instant)
+    /// Reads the notification state from etcd, where another instance may have changed it.
+    pub(crate) async fn reload_notification_state(&self) {
+        let Some(reader) = lock(&self.0.notification_state).reader.clone() else { return };
+        let (request, response) = oneshot::channel();
+        if reader.send(request).is_ok()
+            && let Ok(json) = response.await
+        {
+            self.load_notification_state(json);
+        }
     }
 
     /// Sets the notification state, and schedules a write if it has changed.
@@ -298,16 +309,25 @@ impl EventRecorder {
         let mut known = lock(&self.0.notification_state);
         if known.write == WriteProgress::Begun {
             known.write = WriteProgress::Done;
+            known.has_unwritten_delivery = false;
         }
     }
 
-    pub(crate) fn has_unwritten_notification_state(&self) -> bool {
-        lock(&self.0.notification_state).write != WriteProgress::Done
+    /// Records that the notification state that was last set includes a new delivery.
+    pub(crate) fn mark_delivery(&self) {
+        let mut known = lock(&self.0.notification_state);
+        known.has_unwritten_delivery = known.write != WriteProgress::Done;
+    }
+
+    pub(crate) fn has_unwritten_delivery(&self) -> bool {
+        lock(&self.0.notification_state).has_unwritten_delivery
     }
 
     /// Lets the next read replace the notification state, because another instance now maintains it.
     pub(crate) fn abandon_notification_state(&self) {
-        lock(&self.0.notification_state).write = WriteProgress::Done;
+        let mut known = lock(&self.0.notification_state);
+        known.write = WriteProgress::Done;
+        known.has_unwritten_delivery = false;
     }
 
     /// Replaces the saved events in memory with those read back, given by etcd key number. Unsaved events are kept.
@@ -374,16 +394,18 @@ mod tests {
     }
 
     #[test]
-    fn notification_state_that_changes_during_its_write_stays_unwritten() {
+    fn delivery_during_a_write_stays_unwritten() {
         let recorder = EventRecorder::default();
         recorder.set_notification_state("first".to_owned());
+        assert!(!recorder.has_unwritten_delivery());
         recorder.take_unwritten_notification_state();
         recorder.set_notification_state("second".to_owned());
+        recorder.mark_delivery();
         recorder.mark_notification_state_written();
         assert_eq!(recorder.take_unwritten_notification_state().as_deref(), Some("second"));
-        assert!(recorder.has_unwritten_notification_state());
+        assert!(recorder.has_unwritten_delivery());
         recorder.mark_notification_state_written();
-        assert!(!recorder.has_unwritten_notification_state());
+        assert!(!recorder.has_unwritten_delivery());
     }
 
     #[test]

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tracing::debug;
 
 use super::source::cluster_name;
@@ -34,19 +34,12 @@ impl EventLogWriter {
         EventLogWriter { recorder, instance: me.unwrap_or("alone").to_owned() }
     }
 
-    /// Reads the events of the other instances, and the notification state.
+    /// Reads the events of the other instances.
     pub(super) async fn refresh_peer_events(&self, state: &mut StateStore) {
         let of_peer = |(key, event): (StateKey, LoggedEvent)| {
             (key.name != self.instance).then(|| (key.name.as_str().into(), event))
         };
         let read = timeout(READ_TIMEOUT, state.read(StateKind::EventLog)).await.ok().and_then(Result::ok);
-        let began_at = Instant::now();
-        if let Ok(Ok(notifications)) = timeout(READ_TIMEOUT, state.read(StateKind::Told)).await {
-            for text in notifications.entries.into_values() {
-                self.recorder.load_notification_state(text);
-            }
-            self.recorder.mark_notification_state_read(began_at);
-        }
         self.recorder.set_peer_events(read.map(|read| parse_events(read).filter_map(of_peer).collect()));
     }
 

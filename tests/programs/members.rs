@@ -241,8 +241,7 @@ async fn new_leader_reads_the_sent_notifications_from_a_slow_etcd() {
     members.delay_etcd(Duration::from_millis(600));
     members.stop(1).await;
     members.until_leader(0).await;
-    // Long enough for the takeover, and for a read that times out.
-    tokio::time::sleep(Duration::from_secs(10)).await;
+    members.maestros[&0].until_event("NOTIFICATIONS_ENABLED").await;
     members.delay_etcd(Duration::ZERO);
 
     members.site.sim_command("start", &["agg-2"]);
