@@ -49,7 +49,9 @@ impl SlowStores {
         self.0.retain(|_, rest| now < rest.until + TRIAL);
         let has_rested = |store: &Name| self.0.get(store).is_some_and(|rest| rest.count > 0);
         let is_any_replaced = members.iter().any(has_rested);
-        let is_suspect = |store: &Name| if is_any_replaced { has_rested(store) } else { self.0.contains_key(store) };
+        let has_prompt_member = able.iter().any(|store| !skipping.contains(store));
+        let is_suspect =
+            |store: &Name| has_rested(store) || (self.0.contains_key(store) && has_prompt_member && !is_any_replaced);
         if able.iter().any(|store| skipping.contains(store) && !is_suspect(store)) {
             // A substitute falls behind too, so sharing the work loses less.
             self.0.retain(|store, _| !members.contains(store));
@@ -95,5 +97,16 @@ mod tests {
             stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono).len()
         });
         assert_eq!(resting, [0, 1, 0, 0]);
+    }
+
+    #[test]
+    fn store_that_skips_with_the_work_of_its_whole_group_does_not_fail_its_first_trial() {
+        let members = ["top-1", "top-2"].map(name);
+        let [store, partner] = members.each_ref();
+        let mut stores = SlowStores::default();
+        stores.begin_trial(store, at(0).mono);
+        let skipping = BTreeSet::from([store]);
+        assert!(stores.resting(&members, &[store], &skipping, at(10).mono).is_empty());
+        assert!(stores.resting(&members, &[store, partner], &skipping, at(20).mono).is_empty());
     }
 }

@@ -36,8 +36,10 @@ impl StoreFailover {
     /// Records that a daemon has failed by its silence. A slow store does that, and its stop can still be in time by
     /// chance. The development branch gets no trial, because the stop that completes a drain could crash it.
     pub(in crate::controller) fn on_silent_failure(&mut self, state: &ClusterState, daemon: &Name, now: MonoTime) {
-        let is_store = state.site.group_of(daemon).is_some_and(|group| !group.stores.is_empty());
-        if is_store && state.daemons.up(daemon).is_some() && !feeds_fragile_store(&state.site, &state.daemons, daemon) {
+        let Some(group) = state.site.group_of(daemon).filter(|group| !group.stores.is_empty()) else { return };
+        let is_up = |member: &Name| state.daemons.up(member).is_some();
+        let has_partner = group.aggregators.iter().any(|member| member != daemon && is_up(member));
+        if is_up(daemon) && has_partner && !feeds_fragile_store(&state.site, &state.daemons, daemon) {
             self.slow_stores.begin_trial(daemon, now);
         }
     }
