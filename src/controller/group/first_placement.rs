@@ -24,7 +24,7 @@ const CONFIGURE_TIMEOUT_PER_DAEMON: Duration = Duration::from_millis(1);
 impl GroupPlanner {
     /// Returns whether the group has a plan, or enough is known to make one.
     pub(in crate::controller) fn is_ready(&self, context: PlanContext<'_>) -> bool {
-        self.is_placed() || self.settle_deadline(context).is_none()
+        self.is_placed() || (self.settle_deadline(context).is_none() && context.up().next().is_some())
     }
 
     /// Returns the aggregators that were in service before, and that the first plan is about to do without because they
