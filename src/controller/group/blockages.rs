@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::paths::{self, MAX_RETRY_PAUSE, Outlet, Passage};
 use super::state::GroupState;
 use crate::config::model::Producer;
-use crate::controller::facts::view::ProducerView;
+use crate::controller::facts::view::{DaemonView, ProducerView};
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::util::{MonoTime, Name};
 
@@ -210,12 +210,25 @@ impl Blockage {
         let ready_at = self.open_since.filter(|_| self.last_blocked_at >= self.since + MIN_REPORTED_TIME)?;
         let is_counted_upstream =
             context.daemon_of(producer) == Some(&self.peer) && context.site.group_of(&self.peer).is_some();
-        let was_running = context.views.is_up(&self.peer) || state.detours.has_producer(producer);
+        let was_running = match context.views.up(&self.peer) {
+            Some(peer) => !self.is_part_of_outage(peer),
+            None => state.detours.has_producer(producer),
+        };
         (self.is_serious() && was_running && !is_counted_upstream).then(|| Interruption {
             producer: producer.clone(),
             owner: self.owner,
             delivered_until: self.delivered_until,
             ready_at,
+        })
+    }
+
+    /// Returns whether the blockage has only lasted while TCP recovered from an outage of the neighbor, which has its own
+    /// report.
+    fn is_part_of_outage(&self, peer: &DaemonView) -> bool {
+        peer.since.is_some_and(|back_at| {
+            self.failed.is_empty()
+                && self.since < back_at + MIN_REPORTED_TIME
+                && self.last_blocked_at < self.since + MAX_RETRY_PAUSE
         })
     }
 

@@ -2,7 +2,9 @@
 
 use maestro::report::catalog::collection::DataPathBlocked;
 use maestro::report::catalog::events::aggregator_drains::DrainComplete;
-use maestro::report::catalog::events::failover::{BlockedProducersMoved, StuckSetsReconnect};
+use maestro::report::catalog::events::failover::{
+    BlockedProducersDelivered, BlockedProducersMoved, StuckSetsReconnect,
+};
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::{Conditions, LdmsVersion, SetCosts};
 
@@ -259,6 +261,44 @@ fn rebooted_node_stays_with_an_aggregator_whose_attempt_to_connect_is_pending() 
         world.run_for(150 * SECOND_US);
         assert_eq!(world.history.count::<BlockedProducersMoved>(), 0, "off for {off_s} s");
     }
+    world.assert_converges();
+}
+
+#[test]
+fn outage_of_a_node_is_reported_as_a_blocked_path_only_after_a_move() {
+    for variant in [Variant::Peers, Variant::Advertise] {
+        let (mut world, node) = (settled(variant), [name("node-1")]);
+        for fault in [FaultKind::Hanging, FaultKind::WithoutNetwork] {
+            for off_s in (12..250).step_by(19) {
+                world.inject(fault.into(), &node);
+                world.run_for(off_s * SECOND_US);
+                world.revert(fault.into(), &node);
+                world.run_for(200 * SECOND_US);
+                let reports = world.history.count::<BlockedProducersDelivered>();
+                assert!(
+                    reports <= world.history.count::<BlockedProducersMoved>(),
+                    "{variant:?}: {fault:?} for {off_s} s"
+                );
+            }
+        }
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn loss_of_a_node_that_returns_without_its_data_network_is_counted() {
+    let site = Shape { aggregators: 1, ..SITE };
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&site.yaml()));
+    site.settle(&mut world, 13 * SECOND_US);
+    let node = [name("node-1")];
+    world.inject(UNPLUGGED, &node);
+    world.inject(FaultKind::Hanging.into(), &node);
+    world.run_for(20 * SECOND_US);
+    world.revert(FaultKind::Hanging.into(), &node);
+    world.run_for(120 * SECOND_US);
+    world.revert(UNPLUGGED, &node);
+    world.run_for(200 * SECOND_US);
+    assert_eq!(world.history.count::<BlockedProducersDelivered>(), 1);
     world.assert_converges();
 }
 

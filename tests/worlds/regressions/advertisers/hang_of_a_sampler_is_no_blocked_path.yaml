@@ -1,4 +1,3 @@
-# The count of lost samples is logged after the probation of the path, when maestro is otherwise at rest.
 judge: standbys
 cluster: { Fixture: basic-current }
 stretch: 10
