@@ -208,10 +208,10 @@ impl Blockage {
     /// Returns `None` unless samples are known to have been lost, and pass again.
     fn into_interruption(self, state: &GroupState, context: PlanContext<'_>, producer: &Name) -> Option<Interruption> {
         let ready_at = self.open_since.filter(|_| self.last_blocked_at >= self.since + MIN_REPORTED_TIME)?;
-        let is_counted_upstream =
-            context.daemon_of(producer) == Some(&self.peer) && context.site.group_of(&self.peer).is_some();
+        let is_aggregator = context.site.group_of(&self.peer).is_some();
+        let is_counted_upstream = is_aggregator && context.daemon_of(producer) == Some(&self.peer);
         let was_running = match context.views.up(&self.peer) {
-            Some(peer) => !self.is_part_of_outage(peer),
+            Some(peer) => is_aggregator || !self.is_part_of_outage(peer),
             None => state.detours.has_producer(producer),
         };
         (self.is_serious() && was_running && !is_counted_upstream).then(|| Interruption {
@@ -222,11 +222,12 @@ impl Blockage {
         })
     }
 
-    /// Returns whether the blockage has only lasted while TCP recovered from an outage of the neighbor, which has its own
+    /// Returns whether the blockage has only lasted while TCP recovered from an outage of the sampler, which has its own
     /// report.
     fn is_part_of_outage(&self, peer: &DaemonView) -> bool {
         peer.since.is_some_and(|back_at| {
             self.failed.is_empty()
+                && self.delivered_until.is_none_or(|time| time <= back_at)
                 && self.since < back_at + MIN_REPORTED_TIME
                 && self.last_blocked_at < self.since + MAX_RETRY_PAUSE
         })

@@ -303,6 +303,31 @@ fn loss_of_a_node_that_returns_without_its_data_network_is_counted() {
 }
 
 #[test]
+fn loss_from_a_cut_is_counted_beside_a_restart() {
+    let site = Shape { aggregators: 1, tops: 1, interval_us: SECOND_US, ..SITE };
+    let is_uncounted = |&(daemon, restart_s): &(&str, u64)| {
+        let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&site.yaml()));
+        site.settle(&mut world, 13 * SECOND_US);
+        let daemon = [name(daemon)];
+        for second in 0..150 {
+            match second {
+                7 => world.inject(UNPLUGGED, &daemon),
+                45 => world.revert(UNPLUGGED, &daemon),
+                _ if second == restart_s => world.inject(FaultKind::Dead.into(), &daemon),
+                _ if second == restart_s + 2 => world.revert(FaultKind::Dead.into(), &daemon),
+                _ => {}
+            }
+            world.run_for(SECOND_US);
+        }
+        let reports = world.history.count::<BlockedProducersDelivered>();
+        world.assert_converges();
+        reports == 0
+    };
+    let uncounted: Vec<_> = [("node-1", 0), ("top-1", 0), ("top-1", 44)].into_iter().filter(is_uncounted).collect();
+    assert_eq!(uncounted, []);
+}
+
+#[test]
 fn drain_completes_beside_a_node_that_no_member_reaches() {
     let mut world = settled(Variant::Peers);
     world.inject(UNPLUGGED, &[name("node-1")]);
