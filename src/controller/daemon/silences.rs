@@ -44,6 +44,11 @@ impl Reconciler {
         self.view.responsiveness.heard_at = now;
     }
 
+    /// See [`Responsiveness::on_late_tick`].
+    pub(in crate::controller) fn on_late_tick(&mut self, now: MonoTime) -> bool {
+        self.view.responsiveness.on_late_tick(now)
+    }
+
     /// Records a response of the same process.
     pub(in crate::controller) fn on_responding(&mut self, now: MonoTime) {
         if let Some(silence) = self.view.contact.take_silence() {

@@ -58,6 +58,8 @@ pub(in crate::controller) enum BoostKind {
     Start,
     /// Sets arrive by a new path, but their names are unknown.
     UnknownSets,
+    /// The sets are not new, and the sample that they have missed is on offer. One tick fetches it.
+    Refetch,
     /// The sets are not new. Their fetch tests a connection.
     Probe,
 }
@@ -65,7 +67,7 @@ pub(in crate::controller) enum BoostKind {
 impl BoostKind {
     /// Returns whether the boost is complete once the sets that it can see have a sample.
     pub(in crate::controller) fn knows_its_sets(self) -> bool {
-        matches!(self, BoostKind::Move | BoostKind::Overlap { .. } | BoostKind::Return)
+        matches!(self, BoostKind::Move | BoostKind::Overlap { .. } | BoostKind::Return | BoostKind::Refetch)
     }
 }
 

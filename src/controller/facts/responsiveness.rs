@@ -31,6 +31,8 @@ pub(in crate::controller) struct Responsiveness {
     pub(in crate::controller) given_work_at: MonoTime,
     /// How often the process has ended a silence, or has kept a deletion waiting beyond its moment.
     pub(in crate::controller) delays: u64,
+    /// When its samples last showed that a tick had come too late for the next level.
+    late_tick_at: Option<MonoTime>,
     /// Each entry is newer and shorter than the one before it.
     silences: Vec<PastSilence>,
 }
@@ -57,6 +59,12 @@ impl Responsiveness {
             self.silences.retain(|past| past.duration > duration && now < past.expires_at);
             self.silences.push(PastSilence { duration, expires_at });
         }
+    }
+
+    /// Records a tick that has come too late for the next level. Returns whether it is the first in [`MEMORY`]. Repeated
+    /// ones need wider offsets: boosts would add to the load, and hide the fault from `SAMPLES_MISSED`.
+    pub(in crate::controller) fn on_late_tick(&mut self, now: MonoTime) -> bool {
+        self.late_tick_at.replace(now).is_none_or(|previous| now >= previous + MEMORY)
     }
 
     /// Returns whether the latest silence has outlasted `interval`, and another lies within that time before or after it.

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::agent::LATE_REPLY_AGE;
 use crate::config::model::{AggregatorGroup, SetIdentity};
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, Owners, collectors};
@@ -14,12 +13,12 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::{BoostSources, Boosts};
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest, SchemasBySet};
 use crate::controller::facts::contact::Health;
-use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN};
+use crate::controller::facts::update_schedule::MAX_FAST_INTERVAL;
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::MovePhase;
 use crate::controller::state::{ClusterState, Connection};
 use crate::report::Moving;
-use crate::util::{MonoTime, Name, Now, WallTime};
+use crate::util::{MonoTime, Name, WallTime};
 
 /// Returns the boosts for one move of producers, ordered from upstream to downstream.
 pub(in crate::controller) fn for_move(
@@ -81,29 +80,27 @@ pub(in crate::controller) fn for_first_plan(state: &ClusterState, placed: &Name)
     paths.flat_map(|path| path.into_iter().skip_while(|request| !is_in_placed(request))).collect()
 }
 
-/// Returns the boosts for an aggregator that responds again, if it has been silent from one of its ticks until the next
-/// level has fetched. That level has then missed the sample, which is on offer until the next tick.
-pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Name, now: Now) -> Vec<BoostRequest> {
-    let is_late = || {
-        let view = state.daemons.of(aggregator)?;
-        let silent_since = match view.contact.health() {
-            Health::Up => view.contact.silence()?.since,
-            Health::Unknown => state.planner_of(aggregator)?.known_since(),
-            // Its return has boosts of its own.
-            Health::Down => return None,
-        };
-        let tick = state.schedule.last_tick(state.site.relations.group_of(aggregator)?, now.wall)?;
-        let downstream = state.site.relations.groups_above(aggregator);
-        let fetched_at = downstream.filter_map(|group| state.schedule.next_slow_tick(group, tick)).min()?;
-        let was_silent = now.mono >= silent_since + LATE_REPLY_AGE
-            && now.wall_at(silent_since) <= tick + state.settings.agents.probe_interval + TICK_MARGIN;
-        Some(was_silent && fetched_at <= now.wall + TICK_MARGIN && !is_always_slow(state, aggregator, now.mono))
-    };
-    if is_late() == Some(true) { for_downstream(state, aggregator, &Arc::default(), None) } else { Vec::new() }
+/// Returns the boosts for an aggregator whose tick has come too late for the next level ([`super::late_ticks`]).
+pub(in crate::controller) fn for_late_tick(state: &ClusterState, aggregator: &Name) -> Vec<BoostRequest> {
+    for_downstream(state, aggregator, &Arc::default(), None)
+}
+
+/// Like [`for_late_tick`], once the aggregator is known to have the samples. The next level then need not wait for them.
+/// A short boost matters, because a crash under it stores a sample twice, and a handover waits for its end.
+pub(in crate::controller) fn for_finished_late_tick(state: &ClusterState, aggregator: &Name) -> Vec<BoostRequest> {
+    let mut requests = for_late_tick(state, aggregator);
+    for (collector, producer) in collectors(&state.site, aggregator) {
+        for request in &mut requests {
+            if request.aggregator == *collector && request.producers.contains(producer) {
+                request.kind = BoostKind::Refetch;
+            }
+        }
+    }
+    requests
 }
 
 /// Each response of such an aggregator ends a silence, so the boosts for its silences would never cease.
-fn is_always_slow(state: &ClusterState, aggregator: &Name, now: MonoTime) -> bool {
+pub(super) fn is_always_slow(state: &ClusterState, aggregator: &Name, now: MonoTime) -> bool {
     let Some(view) = state.daemons.up(aggregator) else { return false };
     let probe_interval = state.settings.agents.probe_interval;
     view.contact.silence().is_some_and(|silence| view.responsiveness.is_usual(silence, probe_interval, now))

@@ -18,7 +18,7 @@
 //! | A deliberate disconnection has ended | [`boosting::for_reconnect`] |
 //! | A group gets its first plan while a level before it fails over | [`boosting::for_first_plan`] |
 //! | The producer for a hung aggregator is stopped, which frees the names of its sets | [`boosting::for_released_sets`] |
-//! | An aggregator responds again, and its tick was too late for the next level | [`boosting::for_late_tick`] |
+//! | An aggregator's tick was too late for the next level ([`late_ticks`]) | [`boosting::for_late_tick`] |
 //! | A dead connection is restarted | [`Repair::Reconnect`] |
 //! | A producer has its sets again, or they have come back upstream | `daemon::returns` |
 //! | The previous maestro instance has left sets without a sample | `daemon::abandoned_sets` |
@@ -51,5 +51,6 @@
 
 pub(super) mod boosting;
 pub(super) mod exit;
+pub(super) mod late_ticks;
 pub(super) mod served_ticks;
 pub(super) mod tick_probes;

@@ -1,11 +1,13 @@
 //! Routes the checks of whether data arrives, and publishes the resulting conditions.
 
+use super::effects::Urgency;
 use crate::agent::{Collected, Message};
 use crate::controller::daemon::Activity;
 use crate::controller::data_health::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
 use crate::controller::data_health::sample_flow;
 use crate::controller::facts::update_schedule::{tick_duration, until_next_tick};
 use crate::controller::failover::last_delivery;
+use crate::controller::first_fetch::{boosting, late_ticks};
 use crate::controller::planning::plan_context;
 use crate::controller::repairs::connection_repair;
 use crate::controller::reporting::conditions::Location;
@@ -38,11 +40,24 @@ impl Controller {
             self.scheduler.plan_group_now(&self.state, aggregator, "has a stuck fetch, or no longer has", now.mono);
         }
         self.repair_dead_connections(aggregator, now);
+        self.fetch_again_after_stall(aggregator, now);
         self.poll_failovers(now);
         self.failovers.on_sets_listed(&self.state, aggregator, queried.as_deref(), now.mono);
         self.schedule_routine_probe(aggregator);
         if ends_survey && let Some(evaluation) = self.arrival_monitor.on_response(&self.state, aggregator, now) {
             self.apply_evaluation(evaluation, now);
+        }
+    }
+
+    /// Checks the connections on both sides of an aggregator for a late tick.
+    fn fetch_again_after_stall(&mut self, aggregator: &Name, now: Now) {
+        for (upstream, sets) in late_ticks::queries(&self.state, aggregator, now.mono) {
+            self.query_sets(&upstream, sets, Urgency::Immediately);
+        }
+        if late_ticks::is_shown_by_samples(&self.state, aggregator, now.mono)
+            && self.state.daemons.get_mut(aggregator).is_some_and(|daemon| daemon.on_late_tick(now.mono))
+        {
+            self.apply_boosts(boosting::for_finished_late_tick(&self.state, aggregator), now);
         }
     }
 

@@ -63,6 +63,11 @@ impl Controller {
                 sets.push(tracer);
             }
         }
+        self.query_sets(aggregator, sets, urgency);
+    }
+
+    pub(super) fn query_sets(&mut self, aggregator: &Name, sets: Vec<String>, urgency: Urgency) {
+        let Some(reconciler) = self.state.daemons.get(aggregator) else { return };
         if !sets.is_empty() {
             let message =
                 Message::QuerySets { session: reconciler.session(), sets, is_urgent: urgency == Urgency::Immediately };
@@ -106,7 +111,7 @@ impl Controller {
             if let Some(reconciler) = self.state.daemons.get_mut(&request.aggregator) {
                 reconciler.boost(&self.state.site, &self.state.schedule, &request, now);
             }
-            self.scheduler.reconcile_first(&request.aggregator, "metric sets reach it by a new path");
+            self.scheduler.reconcile_first(&request.aggregator, "it needs a temporary updater");
         }
     }
 

@@ -21,7 +21,9 @@
 //!
 //! [`FailureDetector::poll`]: crate::controller::failure_detector::FailureDetector::poll
 
-use crate::agent::{FailureKind, LATE_REPLY_AGE, Message, Silence};
+use super::effects::Urgency;
+use crate::agent::{FailureKind, LATE_REPLY_AGE, Silence};
+use crate::controller::Controller;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::daemon::HealthChange;
 use crate::controller::data_health::sample_flow;
@@ -29,11 +31,10 @@ use crate::controller::facts::contact::{AgentError, Health};
 use crate::controller::failover::last_delivery::LastDelivery;
 use crate::controller::failover::patience::SilentAggregator;
 use crate::controller::failure_detector::{self, Failure};
-use crate::controller::first_fetch::{boosting, served_ticks};
+use crate::controller::first_fetch::{boosting, late_ticks, served_ticks};
 use crate::controller::planning::plan_context;
 use crate::controller::reporting::conditions::Location;
 use crate::controller::state::Connection;
-use crate::controller::{Action, Controller};
 use crate::report::catalog::events::failover::AggregatorResponding;
 use crate::report::{ClusterEvent, DownReason};
 use crate::util::{MonoTime, Name, Now};
@@ -53,7 +54,7 @@ impl Controller {
                     self.plan_group_soon(daemon, "is responding again", now);
                 }
                 let event = self.end_of_silence(daemon, now);
-                self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
+                self.fetch_again_after_silence(daemon, now);
                 if let Some(reconciler) = self.state.daemons.get_mut(daemon).filter(|daemon| daemon.is_up()) {
                     reconciler.on_responding(now.mono);
                     if reconciler.is_boosted() {
@@ -74,9 +75,15 @@ impl Controller {
 
     /// Handles the first response of an aggregator on a new connection.
     pub(super) fn on_first_response(&mut self, daemon: &Name, now: Now) {
-        self.apply_boosts(boosting::for_late_tick(&self.state, daemon, now), now);
+        self.fetch_again_after_silence(daemon, now);
         if let Some(reconciler) = self.state.daemons.get_mut(daemon) {
             reconciler.on_first_response(now.mono);
+        }
+    }
+
+    fn fetch_again_after_silence(&mut self, daemon: &Name, now: Now) {
+        if late_ticks::is_shown_by_silence(&self.state, daemon, now) {
+            self.apply_boosts(boosting::for_late_tick(&self.state, daemon), now);
         }
     }
 
@@ -158,12 +165,8 @@ impl Controller {
 
     /// Queries a downstream aggregator about a producer that has been unresponsive since `since`.
     fn probe_downstream_aggregator(&mut self, connection: Connection, since: MonoTime) {
-        let Some(reconciler) = self.state.daemons.get(&connection.aggregator) else { return };
         let sets = sample_flow::evidence_sets(&self.state, &connection, since);
-        if !sets.is_empty() {
-            let message = Message::QuerySets { session: reconciler.session(), sets, is_urgent: true };
-            self.actions.push(Action::Send { daemon: connection.aggregator, message });
-        }
+        self.query_sets(&connection.aggregator, sets, Urgency::Immediately);
     }
 
     /// Marks a daemon as down. The group of an aggregator is planned without delay.

@@ -6,6 +6,7 @@ pub(crate) mod moves;
 mod offsets;
 mod silences;
 pub(crate) mod slow_daemons;
+mod stalls;
 pub(crate) mod starts;
 mod temporary_updaters;
 mod troubled_stores;

@@ -165,7 +165,11 @@ impl Boost {
         let is_bulk = match self.kind {
             BoostKind::Start => self.config.producers.len() >= MIN_BULK_PRODUCERS,
             BoostKind::Return => (if self.sets.is_empty() { self.offered } else { self.sets.len() }) > MAX_NAMED_SETS,
-            BoostKind::Move | BoostKind::Overlap { .. } | BoostKind::UnknownSets | BoostKind::Probe => false,
+            BoostKind::Move
+            | BoostKind::Overlap { .. }
+            | BoostKind::UnknownSets
+            | BoostKind::Refetch
+            | BoostKind::Probe => false,
         };
         let shortest = if is_bulk { JUST_MORE_THAN_A_SECOND / BULK_TICK_RATE } else { Duration::ZERO };
         interval_for(self.work_per_tick()).max(shortest)

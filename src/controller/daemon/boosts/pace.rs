@@ -85,7 +85,7 @@ impl Pace {
             BoostKind::Start | BoostKind::Overlap { doubles_messages: false } => Urgency::None,
             BoostKind::Return if request.served_until.is_none() => Urgency::None,
             BoostKind::Probe | BoostKind::Overlap { doubles_messages: true } => Urgency::Prompt,
-            BoostKind::Move | BoostKind::UnknownSets | BoostKind::Return => {
+            BoostKind::Move | BoostKind::UnknownSets | BoostKind::Return | BoostKind::Refetch => {
                 Urgency::Sample(next_fetch.unwrap_or(WallTime::ORIGIN))
             }
         };

@@ -1,5 +1,5 @@
 # The aggregator misses its own tick and that of the next level, which fetches the previous sample. It is back before
-# any failover, and nothing fetches again.
+# any of its responses is late.
 judge: timeline
 cluster: Uneven
 stretch: 10
