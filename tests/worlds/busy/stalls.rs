@@ -86,3 +86,34 @@ fn hung_sampler_is_not_taken_for_a_stall_of_its_aggregator() {
     world.resume(&name("node-1"));
     world.assert_converges();
 }
+
+#[test]
+fn collector_that_has_been_slow_gets_no_temporary_updater() {
+    let mut world = at_rest(1, LdmsVersion::V45, AT_5_S);
+    world.run_to_phase(AT_5_S.interval_us, 2 * SECOND_US);
+    world.hang(&name("top-1"));
+    world.run_for(3 * SECOND_US);
+    world.resume(&name("top-1"));
+    world.run_for(4 * AT_5_S.interval_us);
+
+    let begin_us = world.now_us();
+    stall(&mut world, AT_5_S, "agg-1", 1);
+    world.run_for(2 * AT_5_S.interval_us);
+    assert_eq!(sent(&world, begin_us, Verb::UpdtrAdd), [].into());
+    world.skip_convergence_check();
+}
+
+#[test]
+fn collector_that_has_just_been_changed_gets_no_temporary_updater() {
+    let mut world = at_rest(1, LdmsVersion::V45, AT_5_S);
+    world.run_to_phase(AT_5_S.interval_us, 3 * SECOND_US);
+    let begin_us = world.now_us();
+    let second_policy = "stores: { copy: { daemons: 'top-[1-1]', plugin: store_csv, container: d, schema: meminfo },";
+    world.configure(read(&AT_5_S.yaml().replace("stores: {", second_policy)));
+    stall(&mut world, AT_5_S, "agg-1", 1);
+    assert_eq!(sent(&world, begin_us, Verb::StrgpAdd).len(), 1);
+
+    world.run_for(2 * AT_5_S.interval_us);
+    assert_eq!(sent(&world, begin_us, Verb::UpdtrAdd), [].into());
+    world.skip_convergence_check();
+}
