@@ -7,7 +7,7 @@ use maestro::report::catalog::{condition_codes, event_codes};
 use maestro::report::{Code, Severity};
 use regex::Regex;
 
-use super::condition_keys::examples;
+use super::conditions::examples;
 use super::page::read;
 use crate::root;
 

@@ -5,7 +5,7 @@
 mod alerts;
 mod codes;
 mod command_line;
-mod condition_keys;
+mod conditions;
 mod http_api;
 mod json_types;
 mod keys;

@@ -1,6 +1,7 @@
-//! Conditions keep the `key` that they had at commit ae8cbd27. Scripts and the stored notification state depend on it.
+//! An example of every condition, which fixes its wording and its `key`.
 //!
-//! The expected keys are identifiers, although they read like messages. Never change one.
+//! Scripts and the stored notification state depend on the keys, which date from commit ae8cbd27 or from the condition's
+//! first release. They are identifiers, although they read like messages. Never change one.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
