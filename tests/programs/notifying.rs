@@ -145,7 +145,8 @@ fn check_example_scripts(site: &Site, notification: &Value) {
 
 #[tokio::test]
 async fn hung_command_is_killed_with_its_children_and_delays_nothing() {
-    let site = Site::start().await;
+    // At 200 ms, the handover can outlast the command's limit of 20 s on a busy machine.
+    let site = Site::of(&[("interval: 200ms", "interval: 1s")]).await;
     site.write_command("sleep 1000 & echo $! > sleeping; wait");
     let _maestro = site.notifying_maestro().await;
     site.sim_command("kill", &["agg-2"]);
@@ -157,7 +158,7 @@ async fn hung_command_is_killed_with_its_children_and_delays_nothing() {
     site.until_placed(DEFAULT_PLACEMENT).await;
     // An orphaned process may remain as a zombie, which has an empty command line.
     let hangs = || std::fs::read(format!("/proc/{}/cmdline", sleeping.trim_end())).is_ok_and(|line| !line.is_empty());
-    assert!(hangs());
+    assert!(hangs(), "the handover did not finish while the command hung");
     eventually("it is ended", TIMEOUT, async || (!hangs()).then_some(())).await;
 }
 
