@@ -12,16 +12,12 @@ case "$*" in
     *) echo "usage: $0 [--all]" >&2; exit 2 ;;
 esac
 
-log="$(mktemp)"
 result="all checks passed"
 step="preparation"
-background=""
 skipped=""
 finish() {
-    rm -f "$log"
     [ "$1" -eq 0 ] && echo "run.sh: $result; skipped: ${skipped:-none}" && return
     echo "run.sh: FAILED at: $step" >&2
-    [ -z "$background" ] || kill -- "-$background" 2>/dev/null
 }
 trap 'finish $?' EXIT
 
@@ -32,21 +28,6 @@ check() {
     local began=$SECONDS
     "$@"
     echo "run.sh: took $((SECONDS - began)) s"
-}
-
-# Starts a command as a group of processes of its own, which ends together.
-start_in_background() {
-    set -m
-    "$@" >"$log" 2>&1 &
-    background=$!
-    set +m
-}
-
-# Shows the result of those tests, or their output and then their panics if they fail. An argument only names the step.
-wait_for_background() {
-    wait "$background" || { cat "$log"; grep -A2 ' panicked at ' "$log"; false; }
-    background=""
-    grep '^test result' "$log"
 }
 
 # Records a check that cannot run on this machine, and why.
@@ -72,6 +53,9 @@ need shellcheck shellcheck
 need zsh zsh
 need fish fish
 
+# Many tests run a cluster in real time. With more than two on a core, daemons stall, and maestro reacts to that.
+export RUST_TEST_THREADS="${RUST_TEST_THREADS:-$(($(nproc) < 4 ? 2 * $(nproc) : 8))}"
+
 check cargo fmt --all --check
 check tests/lint.sh
 check cargo clippy --all-targets --locked -- -D warnings
@@ -79,11 +63,8 @@ check cargo clippy --all-targets --locked -- -D warnings
 check cargo clippy --test worlds --test real --locked -- -D warnings
 # This also builds the simulated daemons, which are an example.
 check cargo test --locked --no-run
-# The tests of the programs mostly wait, so the others run beside them.
-start_in_background cargo test --locked --test programs
-check cargo test --locked --no-fail-fast --lib --bins $(targets_except test 'worlds|real|programs')
+check cargo test --locked --no-fail-fast --lib --bins $(targets_except test 'worlds|real')
 check cargo test --locked --doc
-check wait_for_background "the tests of the programs"
 check cargo test --locked --test programs -- --ignored completion:: lint::new_shell_script
 if [ -n "${MAESTRO_TEST_LDMSD:-}" ]; then
     # Every test that needs an ldmsd has "real" in its path.
