@@ -8,7 +8,7 @@ use std::path::Path;
 use nix::unistd::geteuid;
 
 /// Opens a file that the current user owns, creating it if `options` specify that. Removes the permissions of group and
-/// others.
+/// others from a regular file.
 ///
 /// # Errors
 /// Fails if the file cannot be opened, or if the path holds something that another user may have planted, such as a
@@ -28,7 +28,7 @@ pub(super) fn open(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     };
     let metadata = file.metadata()?;
     check_owned(&metadata)?;
-    if metadata.mode() & 0o077 != 0 {
+    if metadata.is_file() && metadata.mode() & 0o077 != 0 {
         file.set_permissions(Permissions::from_mode(0o600))?;
     }
     Ok(file)
@@ -105,11 +105,13 @@ mod tests {
     }
 
     #[test]
-    fn failed_replacement_leaves_no_temporary_file() {
+    fn failed_replacement_changes_nothing() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.conf");
         fs::create_dir(&path).unwrap();
+        fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
         replace_private_file(&path, "new").unwrap_err();
+        assert_eq!(mode(&path), 0o755);
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 

@@ -97,6 +97,7 @@ async fn connection_errors_give_the_cause_but_not_the_secret() {
 
     let other = daemon.dir.path().join("other");
     std::fs::write(&other, "secretword=battery-staple\n").unwrap();
+    std::fs::set_permissions(&other, std::fs::Permissions::from_mode(0o644)).unwrap();
     let with_conf = |conf: &Path| run(&format!("--port {port} --auth ovis --conf {} daemon_status", conf.display()));
     let open = with_conf(&other);
     assert!(open.0 == 254 && open.2.contains("chmod 600"), "{open:?}");

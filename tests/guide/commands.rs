@@ -69,7 +69,7 @@ fn run_page_with(ldmsd: Ldmsd, page: &str, before: &str, after: &str) {
 
 /// Runs a script that can call the functions of `machine.sh`, and returns its output. `page` names it in a failure.
 pub(crate) fn run_script(ldmsd: Ldmsd, page: &str, script: &str) -> String {
-    let script = format!(". {}/tests/guide/machine.sh\n{script}", root().display());
+    let script = format!(". \"$PROJECT\"/tests/guide/machine.sh\n{script}");
     let directory = Workspace::create();
     directory.write("page.sh", script);
     let mut machine = directory.command("timeout");
@@ -105,9 +105,9 @@ fn quick_start_with_real_daemons() {
 
 #[test]
 fn configuration() {
-    let page = root().join("src/guide/configuration.md");
-    let example = format!("sed -n '/^## Details/q; /^```yaml/,/^```$/{{/^```/!p}}' {} >site.yaml", page.display());
-    run_page("configuration", &example, "maestro_ctrl check --strict site.yaml | grep '131 daemons'");
+    let example =
+        r#"sed -n '/^## Details/q; /^```yaml/,/^```$/{/^```/!p}' "$PROJECT"/src/guide/configuration.md >site.yaml"#;
+    run_page("configuration", example, "maestro_ctrl check --strict site.yaml | grep '131 daemons'");
 }
 
 #[test]

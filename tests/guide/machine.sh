@@ -30,6 +30,7 @@ etcd_is_well() {
 
 # An etcd at its usual port, the cluster of orion.yaml in it, and its daemons.
 loaded() {
+    command -v etcd >/dev/null || { echo "this test needs etcd (Debian: apt-get install etcd-server)" >&2; exit 1; }
     etcd --data-dir etcd >etcd.log 2>&1 &
     ldmsd_sim up --ldms_config orion.yaml --dir sim &
     until [ -e sim/ready ] && etcd_is_well; do sleep 0.1; done

@@ -25,7 +25,7 @@ struct Running(Process, PathBuf);
 impl Running {
     /// Starts `maestro_ctrl`. If `at_terminal` is set, runs it on a pseudo-terminal and types that answer.
     fn start(site: &Site, arguments: &str, at_terminal: Option<&str>) -> Running {
-        let line = format!("{} --cluster etcd.yaml {arguments}", env!("CARGO_BIN_EXE_maestro_ctrl"));
+        let line = format!("'{}' --cluster etcd.yaml {arguments}", env!("CARGO_BIN_EXE_maestro_ctrl"));
         let output = (1..).map(|n| site.path(&format!("ctrl-{n}.log"))).find(|path| !path.exists()).unwrap();
         let file = std::fs::File::create(&output).unwrap();
         let mut command = site.command("sh");
@@ -33,7 +33,7 @@ impl Running {
             None => command.args(["-c", &format!("exec {line}")]),
             Some(answer) => {
                 let typing = "(sleep 1; echo \"$0\") | script --quiet --return --command \"$1\" /dev/null";
-                command.args(["-c", typing, answer, &line]).env("TERM", "xterm")
+                command.args(["-c", typing, answer, &line]).env("TERM", "xterm").env("SHELL", "/bin/sh")
             }
         };
         command.stdout(file.try_clone().unwrap()).stderr(file);

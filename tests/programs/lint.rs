@@ -21,7 +21,7 @@ fn lint(files: &[(&str, &str)]) -> Finished {
             sandbox.run(&format!("chmod +x '{name}'")).assert(0, &[]);
         }
     }
-    sandbox.run("$REPOSITORY/tests/lint.sh .")
+    sandbox.run("\"$REPOSITORY\"/tests/lint.sh .")
 }
 
 #[test]

@@ -26,7 +26,8 @@ fn deliver_json(script: &str, notification: &Value) -> String {
     sandbox.stub("curl", "cat");
     sandbox.stub("sendmail", "cat");
     sandbox.write("notification", notification.to_string());
-    let outcome = sandbox.run(&format!("SENDMAIL=sendmail CHAT_URL=unused $REPOSITORY/config/{script} < notification"));
+    let outcome =
+        sandbox.run(&format!("SENDMAIL=sendmail CHAT_URL=unused \"$REPOSITORY\"/config/{script} < notification"));
     outcome.assert(0, &[]);
     outcome.stdout
 }
@@ -130,7 +131,7 @@ fn chat_url_is_not_an_argument_of_curl() {
     let sandbox = Sandbox::new();
     sandbox.stub("curl", r#"echo "$*"; cat <&3 >&2"#);
     sandbox.write("notification", change("a test", "", "").to_string());
-    let outcome = sandbox.run("CHAT_URL=http://chat/hunter2 $REPOSITORY/config/chat.sh < notification");
+    let outcome = sandbox.run("CHAT_URL=http://chat/hunter2 \"$REPOSITORY\"/config/chat.sh < notification");
     assert!(!outcome.stdout.contains("hunter2"), "{}", outcome.stdout);
     outcome.assert(0, &[r#"url = "http://chat/hunter2""#]);
 }
@@ -140,8 +141,9 @@ fn mail_goes_to_each_recipient_by_smtp() {
     let sandbox = Sandbox::new();
     sandbox.stub("curl", r#"echo "$@"; cat"#);
     sandbox.write("notification", change("top is down", "", "").to_string());
-    let sent =
-        sandbox.run("SMTP_URL=smtp://mail MAIL_TO='root, ops@site' $REPOSITORY/config/mail.sh < notification").stdout;
+    let sent = sandbox
+        .run("SMTP_URL=smtp://mail MAIL_TO='root, ops@site' \"$REPOSITORY\"/config/mail.sh < notification")
+        .stdout;
     assert!(sent.contains("--mail-rcpt root@localhost --mail-rcpt ops@site --upload-file - smtp://mail\n"), "{sent}");
     assert!(sent.contains("\nSubject: CRITICAL: top is down\n"), "{sent}");
 }

@@ -17,8 +17,12 @@ async fn shared_site() -> Site {
     fs::set_permissions(site.path(""), Permissions::from_mode(0o755)).unwrap();
     fs::create_dir(site.path("home")).unwrap();
     chown(site.path("home"), Some(USER), None).unwrap();
-    fs::copy(env!("CARGO_BIN_EXE_maestro"), site.path("maestro")).unwrap();
-    fs::copy(env!("CARGO_BIN_EXE_maestro_ctrl"), site.path("maestro_ctrl")).unwrap();
+    for (name, program) in
+        [("maestro", env!("CARGO_BIN_EXE_maestro")), ("maestro_ctrl", env!("CARGO_BIN_EXE_maestro_ctrl"))]
+    {
+        fs::copy(program, site.path(name)).unwrap();
+        fs::set_permissions(site.path(name), Permissions::from_mode(0o755)).unwrap();
+    }
     site
 }
 

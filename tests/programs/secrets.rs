@@ -4,6 +4,7 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 
 use maestro::simulation::testbed::FreePort;
+use nix::unistd::geteuid;
 
 use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITH_FILE};
 
@@ -46,7 +47,7 @@ fn password_file_readable_by_others_gets_one_warning() {
         }
         let output = site.maestro_ctrl(&[&WITH_ETCD[..], &WITH_FILE].concat()).stderr;
         for file in ["etcd.yaml", "cluster.yaml"] {
-            let remedy = format!("chmod o-r {file}");
+            let remedy = format!("chmod {} {file}", if geteuid().is_root() { "o-r" } else { "600" });
             assert_eq!(output.matches(&remedy).count(), warnings, "{output}");
         }
     }

@@ -25,7 +25,7 @@ async fn script_follows_sinfo_and_leaves_other_drains_alone() {
     let sandbox = Sandbox::new();
     let drained_after = |sinfo: &str| {
         sandbox.stub("sinfo", sinfo);
-        let run = sandbox.run(&format!("$REPOSITORY/config/slurm-drains.sh --address {}", maestro.address));
+        let run = sandbox.run(&format!("\"$REPOSITORY\"/config/slurm-drains.sh --address {}", maestro.address));
         assert_eq!(run.code == Some(0), sinfo != "exit 1", "{run:?}");
         let (ours, others): (Vec<_>, Vec<_>) =
             drains(&site, &maestro).into_iter().partition(|(_, reason)| reason != "DIMM");

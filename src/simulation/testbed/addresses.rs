@@ -1,7 +1,8 @@
-//! Reserves ports and loopback networks for tests. File locks make the reservations exclusive across processes.
+//! Reserves ports and loopback networks for tests. The reservations hold across processes and users.
 
-use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 /// The ports for tests. They are below the ephemeral range, so that a server can be restarted on its port.
 const PORTS: std::ops::Range<u16> = 15_000..30_000;
@@ -9,7 +10,7 @@ const PORTS: std::ops::Range<u16> = 15_000..30_000;
 /// An unused TCP port on the loopback address, reserved across processes until this guard is dropped.
 pub struct FreePort {
     port: u16,
-    _reservation: File,
+    _reservation: UnixDatagram,
 }
 
 impl FreePort {
@@ -38,7 +39,7 @@ impl FreePort {
 pub struct LoopbackNetwork {
     second: u8,
     third: u8,
-    _reservation: File,
+    _reservation: UnixDatagram,
 }
 
 impl LoopbackNetwork {
@@ -62,11 +63,8 @@ impl LoopbackNetwork {
     }
 }
 
-/// Takes the file lock that reserves the port or network `name`. Returns `None` if another test holds the lock.
-fn reserve(name: &str) -> Option<File> {
-    let reservations = std::env::temp_dir().join("maestro-test-ports");
-    std::fs::create_dir_all(&reservations).expect("a directory for the reservations");
-    let reservation = File::options().create(true).append(true).open(reservations.join(name)).ok()?;
-    reservation.try_lock().ok()?;
-    Some(reservation)
+/// Reserves the port or network `name`, unless another test has. An abstract socket has no owner and leaves no file.
+fn reserve(name: &str) -> Option<UnixDatagram> {
+    let address = SocketAddr::from_abstract_name(format!("maestro-test/{name}")).expect("a short name");
+    UnixDatagram::bind_addr(&address).ok()
 }

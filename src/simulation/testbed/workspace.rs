@@ -8,6 +8,18 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
+/// The variables with which a user's environment would change what a program does or prints.
+const USER_SETTINGS: [&str; 8] = [
+    "STATE_DIRECTORY",
+    "MAESTRO_ADDRESS",
+    "MAESTRO_CLUSTER",
+    "MAESTRO_PREFIX",
+    "NOTIFY_SOCKET",
+    "CLICOLOR_FORCE",
+    "COLUMNS",
+    "LANGUAGE",
+];
+
 #[derive(Debug)]
 pub struct Workspace(TempDir);
 
@@ -20,9 +32,11 @@ impl Workspace {
         self.0.path().join(file)
     }
 
+    /// Writes a file with the mode 644, whatever the umask is.
     pub fn write(&self, file: &str, content: impl AsRef<[u8]>) {
         fs::create_dir_all(self.path(file).parent().unwrap()).unwrap();
         fs::write(self.path(file), content).unwrap();
+        fs::set_permissions(self.path(file), fs::Permissions::from_mode(0o644)).unwrap();
     }
 
     pub fn write_executable(&self, file: &str, content: &str) {
@@ -30,12 +44,14 @@ impl Workspace {
         fs::set_permissions(self.path(file), fs::Permissions::from_mode(0o755)).unwrap();
     }
 
-    /// Returns a command that runs in the directory, keeps its state there, and ignores the user's own maestro settings.
+    /// Returns a command that runs in the directory, keeps its state there, and ignores the user's own settings.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
         command.current_dir(self.0.path());
-        command.env_remove("STATE_DIRECTORY").env("XDG_STATE_HOME", self.path("state"));
-        command.env_remove("MAESTRO_ADDRESS").env_remove("MAESTRO_CLUSTER").env_remove("MAESTRO_PREFIX");
+        for variable in USER_SETTINGS {
+            command.env_remove(variable);
+        }
+        command.env("XDG_STATE_HOME", self.path("state")).env("LC_ALL", "C.UTF-8").env("no_proxy", "*");
         command
     }
 }

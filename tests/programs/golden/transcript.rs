@@ -75,7 +75,9 @@ impl<'s> Transcript<'s> {
             // The producer with the newest sample varies between runs.
             (r#""producer": ?"([^"]*)",\s*"age_ms""#.into(), "<producer>"),
             (r#""age_ms": ?(\d+)"#.into(), "<age>"),
-            (r"this host, (\S+ \([^)]*\))".into(), "<host and its addresses>"),
+            (r"this host, ([^\s;]+(?: \([^)]*\))?);".into(), "<host and its addresses>"),
+            // Root gets other advice than an ordinary user.
+            (r"passwords\. Run `chmod (o-r|600) ".into(), "<mode>"),
         ];
         let rules =
             rules.into_iter().map(|(pattern, placeholder)| (Regex::new(&pattern).unwrap(), placeholder.to_owned()));

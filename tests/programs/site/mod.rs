@@ -109,9 +109,9 @@ impl Site {
     }
 
     pub(crate) fn write_text(&self, file: &str, text: &str) {
-        let new = self.path(&format!("{file}.new"));
-        std::fs::write(&new, text).unwrap();
-        std::fs::rename(new, self.path(file)).unwrap();
+        let new = format!("{file}.new");
+        self.directory.write(&new, text);
+        std::fs::rename(self.path(&new), self.path(file)).unwrap();
     }
 
     /// Writes an etcd.yaml with these members, followed by the lines in `more`.
