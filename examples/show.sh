@@ -9,7 +9,10 @@
 project="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 cd "$project"
 . tests/prerequisites.sh
+want awk mawk
+want setsid util-linux
 need_all
+use_quick_build
 profile=${profile:-dev}
 cargo build --locked --profile "$profile" --bins --example ldmsd_sim
 built="$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Lints every shell, Python and JavaScript file that is not listed in .lint-exempt, and type-checks the Python and
-# JavaScript files outside tests/. A tool is installed only when a file needs it.
+# Runs all format and lint checks: rustfmt, Clippy, and a linter for every shell, Python and JavaScript file that is not
+# listed in .lint-exempt. Also type-checks the Python and JavaScript files outside tests/. A tool is installed only
+# when a file needs it.
 #
 # Usage: tests/lint.sh [DIRECTORY]    (default: the repository)
 set -euo pipefail
@@ -134,6 +135,15 @@ while IFS= read -r -d '' file; do
     esac
 done < <(find . \( -path ./.git -o -path ./target -o -path ./.fuzz/target \) -prune -o -type f -print0 | sort -z)
 
+if [[ -f Cargo.toml ]]; then
+    want_rust_linters
+    want_build_tools
+    provide
+    check rustfmt cargo fmt --all --check
+    check clippy cargo clippy --all-targets --locked -- -D warnings
+    # --all-targets leaves out what plain `cargo test` does.
+    check "clippy of the worlds" cargo clippy --test worlds --test real --locked -- -D warnings
+fi
 if ((${#shell[@]})); then
     need shellcheck shellcheck
     check shellcheck shellcheck --external-sources "${shell[@]}"

@@ -3,8 +3,9 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . tests/prerequisites.sh
+want etcdctl etcd-client
+want munged munge
+want python3 python3
 need_all
-need_munge
-need python3 python3
 
 exec python3 tests/long_run.py "$@"

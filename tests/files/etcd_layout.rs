@@ -298,6 +298,7 @@ fn invalid_values_are_errors_that_name_their_key() {
 }
 
 #[test]
+#[ignore = "slow; `tests/run.sh --all` runs it"]
 fn wide_hostlists_in_etcd_are_rejected_before_using_memory() {
     let mut tree = layout::write(&reference("advertise-current"));
     let group = tree.keys().find_map(|key| key.strip_prefix("samplers/")?.split('/').next()).unwrap().to_owned();

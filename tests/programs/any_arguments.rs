@@ -69,7 +69,8 @@ fn assert_harmless(command: &mut Command) {
 }
 
 #[tokio::test]
-async fn no_argument_of_maestro_ctrl_crashes_it_or_the_running_maestro() {
+#[ignore = "slow; `tests/run.sh --all` runs it"]
+async fn in_namespace_no_argument_of_maestro_ctrl_crashes_it_or_the_running_maestro() {
     if ran_in_own_network() {
         return;
     }

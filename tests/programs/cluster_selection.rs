@@ -105,7 +105,7 @@ async fn delete_removes_only_the_named_cluster() {
 }
 
 #[tokio::test]
-async fn discovery_does_not_choose_between_two_clusters() {
+async fn in_namespace_discovery_does_not_choose_between_two_clusters() {
     if ran_in_own_network() {
         return;
     }
@@ -120,7 +120,7 @@ async fn discovery_does_not_choose_between_two_clusters() {
 }
 
 #[tokio::test]
-async fn load_uses_etcd_of_local_maestro_that_runs_the_cluster() {
+async fn in_namespace_load_uses_etcd_of_local_maestro_that_runs_the_cluster() {
     if ran_in_own_network() {
         return;
     }
@@ -137,7 +137,7 @@ async fn load_uses_etcd_of_local_maestro_that_runs_the_cluster() {
 }
 
 #[tokio::test]
-async fn stale_cluster_of_same_name_in_default_etcd_is_not_written() {
+async fn in_namespace_stale_cluster_of_same_name_in_default_etcd_is_not_written() {
     if ran_in_own_network() {
         return;
     }
@@ -179,7 +179,7 @@ async fn lost_cluster_can_be_loaded_through_another_address_of_its_etcd() {
 }
 
 #[tokio::test]
-async fn unresponsive_address_does_not_fall_back_to_default_etcd() {
+async fn in_namespace_unresponsive_address_does_not_fall_back_to_default_etcd() {
     if ran_in_own_network() {
         return;
     }
@@ -191,11 +191,10 @@ async fn unresponsive_address_does_not_fall_back_to_default_etcd() {
 
 /// As under the sandbox of `maestro.service` in a system container.
 #[tokio::test]
-async fn drain_works_if_maestro_sees_another_boot_id() {
+async fn in_namespace_drain_works_if_maestro_sees_another_boot_id() {
     let site = Site::without_daemons();
     site.write_text("boot_id", "11111111-2222-3333-4444-555555555555\n");
-    let mut sandbox = site.command("unshare");
-    sandbox.args(["--map-root-user", "--mount", "sh"]);
+    let sandbox = site.shell_with_own_mounts();
     let mut maestro =
         site.maestro_with_setup(sandbox, "mount --bind boot_id /proc/sys/kernel/random/boot_id", &WITH_FILE);
     maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
@@ -204,13 +203,12 @@ async fn drain_works_if_maestro_sees_another_boot_id() {
 }
 
 #[tokio::test]
-async fn drain_is_not_written_if_maestro_uses_another_state_directory() {
+async fn in_namespace_drain_is_not_written_if_maestro_uses_another_state_directory() {
     let site = Site::without_daemons();
     for directory in ["state", "volume"] {
         std::fs::create_dir(site.path(directory)).unwrap();
     }
-    let mut container = site.command("unshare");
-    container.args(["--map-root-user", "--mount", "sh"]);
+    let container = site.shell_with_own_mounts();
     let mut maestro = site.maestro_with_setup(container, "mount --bind volume state", &WITH_FILE);
     maestro.until("it has its configuration", |status| status.configuration.daemons > 0).await;
     let drain = format!("--address {} drain sampler-1", maestro.address);

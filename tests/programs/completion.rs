@@ -47,20 +47,20 @@ fn assert_completes_names_as_text(shell: &str, setup: &str) {
 }
 
 #[test]
-#[ignore = "needs zsh; `tests/run.sh` runs it"]
+#[ignore = "needs zsh; `tests/run.sh --all` runs it"]
 fn bash() {
     assert_completes_names_as_text("bash --noprofile --rcfile setup", ". ./maestro_ctrl.bash; PS1='READY>'");
 }
 
 #[test]
-#[ignore = "needs zsh; `tests/run.sh` runs it"]
+#[ignore = "needs zsh; `tests/run.sh --all` runs it"]
 fn zsh() {
     let setup = "fpath=($PWD $fpath); autoload compinit; compinit -u -D; PS1='READY>'";
     assert_completes_names_as_text("cp setup .zshrc; zsh -d", setup);
 }
 
 #[test]
-#[ignore = "needs zsh and fish; `tests/run.sh` runs it"]
+#[ignore = "needs zsh and fish; `tests/run.sh --all` runs it"]
 fn fish() {
     // fish redraws its prompt at any time, so the marker comes from an event that fires once for each command.
     let setup = "source maestro_ctrl.fish; function ready --on-event fish_prompt; echo 'READY>'; end";

@@ -11,7 +11,7 @@ async fn empty_cluster_is_configured_and_then_left_alone() {
     site.until_placed(DEFAULT_PLACEMENT).await;
     let reports = site.reports();
     assert!(AGGREGATORS.iter().all(|name| reports[*name].producers == 8), "each knows all producers: {reports:#?}");
-    site.until_sampled_every("meminfo", 200).await;
+    site.until_sampled_every("meminfo", 1000).await;
     site.until_sampled_every("loadavg", 1000).await;
     let policies: Vec<ObservedPolicy> = site.query("top", Verb::StrgpStatus).await;
     let running = policies.iter().filter(|policy| policy.running).map(|policy| &*policy.name);

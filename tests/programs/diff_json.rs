@@ -70,7 +70,7 @@ async fn rollback_with_json_only_previews() {
 
     let report = json_of(&site, "--cluster etcd.yaml rollback --diff --json --exit-code", 2);
     assert_eq!(kinds(&report), ["object_changed"]);
-    assert_eq!(report["changes"][0]["options"], json!([{ "name": "interval", "old": "500ms", "new": "200ms" }]));
+    assert_eq!(report["changes"][0]["options"], json!([{ "name": "interval", "old": "2s", "new": "1s" }]));
     let active = json_of(&site, "--cluster etcd.yaml rollback 2 --diff --json --exit-code", 0);
     assert_eq!(active["has_changes"], false);
 

@@ -32,7 +32,7 @@ async fn drained_aggregator_stays_drained_until_the_operator_ends_it() {
     let mut maestro = site.maestro(&WITH_ETCD);
     site.write("cluster.yaml", &[SLOWER]);
     site.load();
-    site.until_sampled_every("meminfo", 500).await;
+    site.until_sampled_every("meminfo", 2000).await;
     site.until("it is up again", |reports| AGGREGATORS.iter().all(|name| reports[*name].producers == 8)).await;
     maestro.until_healthy().await;
     site.until_placed(WITHOUT_SECOND).await;

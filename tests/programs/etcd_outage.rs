@@ -6,7 +6,8 @@ use maestro::simulation::testbed::{FreePort, eventually};
 
 use crate::http::get;
 use crate::site::{
-    DEFAULT_PLACEMENT, MISTYPED, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, has_line_with, list,
+    DEFAULT_PLACEMENT, MISTYPED, REACTION_TIME, SLOWER, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND,
+    has_line_with, list,
 };
 
 #[tokio::test]
@@ -37,10 +38,10 @@ async fn maestro_uses_cached_copy_until_etcd_has_the_configuration() {
         }
         site.write("cluster.yaml", &[SLOWER]);
         site.load();
-        site.until_sampled_every("meminfo", 500).await;
+        site.until_sampled_every("meminfo", 2000).await;
         site.write("cluster.yaml", &[]);
         site.load();
-        site.until_sampled_every("meminfo", 200).await;
+        site.until_sampled_every("meminfo", 1000).await;
     }
 }
 
@@ -52,7 +53,7 @@ async fn full_etcd_is_reported_before_maestro_has_to_write() {
     site.load();
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--prefix", "cluster"]].concat());
     maestro.until_healthy().await;
-    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    tokio::time::sleep(REACTION_TIME).await;
     etcd.set_out_of_space(true).await;
     maestro.until_condition("ETCD_FULL").await;
     etcd.set_out_of_space(false).await;

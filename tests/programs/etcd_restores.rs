@@ -67,13 +67,13 @@ async fn restored_snapshot_is_followed_with_a_warning() {
     site.write("cluster.yaml", &[SLOWER]);
     site.load();
     site.ctrl_ok("--cluster etcd.yaml drain agg-2");
-    site.until_sampled_every("meminfo", 500).await;
+    site.until_sampled_every("meminfo", 2000).await;
     site.until_placed(WITHOUT_SECOND).await;
     assert_eq!(maestro.count_in_log("ETCD_WENT_BACK"), 0);
 
     etcd.restore_snapshot().await;
 
-    site.until_sampled_every("meminfo", 200).await;
+    site.until_sampled_every("meminfo", 1000).await;
     site.until_placed(DEFAULT_PLACEMENT).await;
     maestro.until_event("ETCD_WENT_BACK").await;
     assert_eq!(maestro.count_in_log("ETCD_WENT_BACK"), 1, "{}", maestro.log());
@@ -143,5 +143,5 @@ async fn reload_moves_to_another_etcd_while_the_old_one_runs() {
 
     site.write("cluster.yaml", &[SLOWER]);
     site.load();
-    site.until_sampled_every("meminfo", 500).await;
+    site.until_sampled_every("meminfo", 2000).await;
 }

@@ -9,8 +9,7 @@ use crate::site::{DEFAULT_PLACEMENT, SLOW_INTERVALS, Site, WITH_FILE, WITHOUT_SE
 #[tokio::test]
 async fn failover_and_failback_lose_no_data_of_unmoved_producers() {
     let site = Site::of(&SLOW_INTERVALS).await;
-    // A busy machine must not look like a second failure.
-    let _maestro = site.maestro(&[&WITH_FILE[..], &["--probe-deadline", "30s"]].concat());
+    let _maestro = site.maestro(&WITH_FILE);
     site.until_placed(DEFAULT_PLACEMENT).await;
     site.until_samples(16).await;
     let before = SystemTime::now();

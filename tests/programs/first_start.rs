@@ -13,7 +13,7 @@ fn advised(message: &str) -> String {
 }
 
 #[tokio::test]
-async fn maestro_waits_for_a_load_without_options_and_generate_finds_it() {
+async fn in_namespace_maestro_waits_for_a_load_without_options_and_generate_finds_it() {
     if ran_in_own_network() {
         return;
     }
@@ -32,7 +32,7 @@ async fn maestro_waits_for_a_load_without_options_and_generate_finds_it() {
 }
 
 #[tokio::test]
-async fn load_does_not_choose_between_waiting_maestros_and_their_advice_works() {
+async fn in_namespace_load_does_not_choose_between_waiting_maestros_and_their_advice_works() {
     if ran_in_own_network() {
         return;
     }

@@ -6,14 +6,13 @@ use std::path::Path;
 use crate::site::{Site, WITH_FILE};
 
 #[tokio::test]
-async fn full_disk_is_reported_until_space_is_freed() {
+async fn in_namespace_full_disk_is_reported_until_space_is_freed() {
     let site = Site::start().await;
     let disk = site.path("disk");
     fs::create_dir(&disk).unwrap();
     site.write("cluster.yaml", &[("/nowhere", disk.to_str().unwrap())]);
     // A small tmpfs in a private mount namespace, which disappears when maestro exits.
-    let mut shell = site.command("unshare");
-    shell.args(["--map-root-user", "--mount", "sh"]);
+    let shell = site.shell_with_own_mounts();
     let mut maestro = site.maestro_with_setup(shell, "mount -t tmpfs -o size=64k tmpfs disk", &WITH_FILE);
     maestro.until_healthy().await;
     let seen_by_maestro = format!("/proc/{}/root{}/all", maestro.process.id(), disk.display());

@@ -73,6 +73,6 @@ async fn mistyped_ports_remove_nothing_and_rest_of_file_is_applied() {
     let (site, mut maestro) = Site::with_maestro().await;
     site.write("cluster.yaml", &[("ports: 10001", "ports: 10009"), SLOWER]);
     assert_eq!(maestro.until_condition("ADDRESS_CHANGE_PENDING").await.names.folded(), "sampler-[1-8]");
-    site.until_sampled_every("meminfo", 500).await;
+    site.until_sampled_every("meminfo", 2000).await;
     site.until_placed(DEFAULT_PLACEMENT).await;
 }

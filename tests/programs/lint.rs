@@ -25,7 +25,7 @@ fn lint(files: &[(&str, &str)]) -> Finished {
 }
 
 #[test]
-#[ignore = "needs shellcheck; `tests/run.sh` runs it"]
+#[ignore = "needs shellcheck; `tests/run.sh --all` runs it"]
 fn new_shell_script_is_found_by_extension_or_shebang() {
     // The script would install a missing shellcheck.
     assert!(Command::new("shellcheck").arg("--version").output().is_ok(), "run `apt-get install shellcheck`");

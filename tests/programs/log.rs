@@ -7,7 +7,7 @@ use maestro::cli::{LogFormat, LogLevel, Logging, run_daemon};
 use maestro::simulation::testbed::{Process, eventually};
 use serde_json::Value;
 
-use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_FILE, WITHOUT_SECOND, has_line_with};
+use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_FILE, WITHOUT_SECOND, has_line_with, patient_timing};
 
 /// The environment variable that makes the child process panic.
 const SHOULD_PANIC: &str = "MAESTRO_TEST_DEFECT";
@@ -54,7 +54,7 @@ fn start_with_full_pipe(site: &Site) -> (Process, PipeReader) {
     let (reader, mut writer) = std::io::pipe().unwrap();
     writer.write_all(&[b'\n'; 1 << 16]).unwrap();
     let mut command = site.command(env!("CARGO_BIN_EXE_maestro"));
-    command.args(WITH_FILE).args(["--listen", "off", "--probe-interval", "100ms"]).stderr(Stdio::from(writer));
+    command.args(WITH_FILE).args(["--listen", "off"]).args(patient_timing(&[])).stderr(Stdio::from(writer));
     (Process::start(&mut command, "cargo builds it for this test"), reader)
 }
 

@@ -46,6 +46,7 @@ mod restarting;
 mod sandbox;
 mod secret_leaks;
 mod secrets;
+mod setup_scripts;
 mod site;
 mod slurm;
 mod status_check;

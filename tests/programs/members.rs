@@ -8,12 +8,13 @@ use maestro::simulation::testbed::{Etcd, FreePort, Proxy, eventually};
 
 use crate::http::get;
 use crate::notifying::RECORDING_SCRIPT;
-use crate::site::{Counters, DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITHOUT_SECOND, list, numbers_in};
+use crate::site::{
+    Counters, DEFAULT_PLACEMENT, Maestro, REACTION_TIME, SLOW_INTERVALS, Site, TIMEOUT, WITHOUT_SECOND, list,
+    numbers_in,
+};
 
-/// The lease is longer than any timeout in a test. On a busy machine, the default deadline would take a slow aggregator
-/// for a hung one.
-const NOTIFYING: &[&str] =
-    &["--member-lease", "5m", "--probe-deadline", "15s", "--notify", "./notify.sh", "--notify-after", "1s"];
+/// The lease is longer than any timeout in a test.
+const NOTIFYING: &[&str] = &["--member-lease", "5m", "--notify", "./notify.sh", "--notify-after", "1s"];
 
 /// Three maestro instances and three etcd members. The first instance, the initial leader, reaches etcd through
 /// proxies.
@@ -111,14 +112,7 @@ impl Members {
 
 #[tokio::test]
 async fn killed_leader_is_replaced_without_sample_loss() {
-    // Slow enough that no sample is late on a busy machine.
-    let slow = [
-        ("mode: pull, interval: 200ms", "mode: pull, interval: 2s, offset: 1s"),
-        ("name: meminfo, interval: 200ms", "name: meminfo, interval: 2s"),
-        ("name: loadavg, interval: 1s", "name: loadavg, interval: 2s"),
-    ];
-    // On a busy machine, the default deadline would take a slow aggregator for a hung one.
-    let mut members = Members::start_all(&slow, &["--member-lease", "5s", "--probe-deadline", "15s"]).await;
+    let mut members = Members::start_all(&SLOW_INTERVALS, &[]).await;
     members.site.until_samples(16).await;
     let before = SystemTime::now();
     members.maestros.remove(&0);
@@ -134,7 +128,7 @@ async fn killed_leader_is_replaced_without_sample_loss() {
 
 #[tokio::test]
 async fn suspended_leader_changes_nothing_on_resume() {
-    let mut members = Members::start_all(&[], &["--member-lease", "5s"]).await;
+    let mut members = Members::start_all(&[], &[]).await;
     let sleeping = members.maestros.remove(&0).unwrap();
     sleeping.process.signal("STOP");
     // After it resumes, a stale leader would fail this aggregator over.
@@ -148,7 +142,7 @@ async fn suspended_leader_changes_nothing_on_resume() {
 
 #[tokio::test]
 async fn leader_that_is_cut_off_from_etcd_is_replaced() {
-    let mut members = Members::start_all(&[], &["--member-lease", "5s"]).await;
+    let mut members = Members::start_all(&[], &[]).await;
     for proxy in &mut members.proxies {
         proxy.cut().await;
     }
@@ -166,7 +160,7 @@ async fn leader_that_is_cut_off_from_etcd_is_replaced() {
 
 #[tokio::test]
 async fn nothing_changes_without_etcd_quorum() {
-    let mut members = Members::start_all(&[], &["--member-lease", "5s"]).await;
+    let mut members = Members::start_all(&[], &[]).await;
     let mut counters = members.site.until_stable().await;
     members.etcd[0].stop();
     members.etcd[1].stop();
@@ -175,8 +169,7 @@ async fn nothing_changes_without_etcd_quorum() {
     }
     members.site.sim_command("kill", &["agg-2"]);
     counters.remove("agg-2");
-    // Several times as long as a failover takes.
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    tokio::time::sleep(REACTION_TIME).await;
     assert_eq!(members.site.counters().await, counters);
     members.etcd[0].restart().await;
     members.site.until_placed(WITHOUT_SECOND).await;
@@ -250,7 +243,7 @@ async fn new_leader_reads_the_sent_notifications_from_a_slow_etcd() {
 
 #[tokio::test]
 async fn leader_is_replaced_after_an_etcd_member_was() {
-    let mut members = Members::start_all(&[], &["--member-lease", "10s"]).await;
+    let mut members = Members::start_all(&[], &[]).await;
     let [first, second, _] = &mut members.etcd;
     first.replace(second).await;
     members.until_leader(0).await;
@@ -262,7 +255,7 @@ async fn leader_is_replaced_after_an_etcd_member_was() {
 
 #[tokio::test]
 async fn crash_without_a_quorum_is_blamed_on_the_quorum() {
-    let mut members = Members::start_all(&[], &["--member-lease", "5s"]).await;
+    let mut members = Members::start_all(&[], &[]).await;
     for index in [1, 2] {
         members.maestros.remove(&index).unwrap().end("TERM").await;
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use maestro::simulation::testbed::{Proxy, eventually};
 use serde_json::Value;
 
-use crate::site::{DEFAULT_PLACEMENT, Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, numbers_in};
+use crate::site::{DEFAULT_PLACEMENT, Maestro, REACTION_TIME, Site, TIMEOUT, WITH_ETCD, WITH_FILE, numbers_in};
 
 /// A notification script that appends its input to the file `told`.
 pub(crate) const RECORDING_SCRIPT: &str = "cat >> told";
@@ -145,8 +145,7 @@ fn check_example_scripts(site: &Site, notification: &Value) {
 
 #[tokio::test]
 async fn hung_command_is_killed_with_its_children_and_delays_nothing() {
-    // At 200 ms, the handover can outlast the command's limit of 20 s on a busy machine.
-    let site = Site::of(&[("interval: 200ms", "interval: 1s")]).await;
+    let site = Site::start().await;
     site.write_command("sleep 1000 & echo $! > sleeping; wait");
     let _maestro = site.notifying_maestro().await;
     site.sim_command("kill", &["agg-2"]);
@@ -210,7 +209,7 @@ async fn sampler_drained_after_notification_stays_muted_until_up() {
     site.ctrl_ok(&format!("--address {} drain sampler-3", maestro.address));
     maestro.until_cleared("SAMPLER_DOWN").await;
     // Several times as long as `--notify-after`.
-    tokio::time::sleep(Duration::from_secs(4)).await;
+    tokio::time::sleep(REACTION_TIME).await;
     assert_eq!(site.notifications().len(), 1, "{:?}", site.notifications());
 
     site.sim_command("start", &["sampler-3"]);

@@ -38,7 +38,7 @@ fn maestro_of_user(site: &Site) -> Maestro {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn service_works_whichever_maestro_has_started_first() {
+async fn in_namespace_service_works_whichever_maestro_has_started_first() {
     if ran_in_own_network() {
         return;
     }
@@ -64,7 +64,7 @@ async fn service_works_whichever_maestro_has_started_first() {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn root_selects_the_maestro_of_a_user_only_by_its_address() {
+async fn in_namespace_root_selects_the_maestro_of_a_user_only_by_its_address() {
     if ran_in_own_network() {
         return;
     }

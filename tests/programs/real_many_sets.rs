@@ -87,9 +87,10 @@ impl Parameters {
     async fn healthy_maestro(&self, site: &Site, step: &str) -> Maestro {
         let (begin, command) = (Instant::now(), site.command(&self.maestro));
         // Frequent probes make the test harder, but would falsify the benchmark.
+        let hasty = ["--probe-interval", "100ms", "--return-delay", "500ms"];
         let mut maestro = match std::env::var_os(PARAMETERS) {
             Some(_) => site.spawn_with_default_timing(command, &WITH_FILE),
-            None => site.spawn_maestro(command, &WITH_FILE),
+            None => site.spawn_with_default_timing(command, &[&WITH_FILE[..], &hasty].concat()),
         };
         maestro.until_healthy().await;
         println!(

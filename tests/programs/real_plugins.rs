@@ -207,7 +207,7 @@ async fn every_plugin_is_configured_changed_and_removed_as_predicted() {
     let mut cluster = Cluster::start(&site, version);
     site.write_text("cluster.yaml", &cluster.configuration(None).to_string());
     site.ctrl_ok("--cluster etcd.yaml --ldms_config cluster.yaml");
-    let maestro = site.maestro(&[&WITH_ETCD[..], &["--probe-deadline", "10s"]].concat());
+    let maestro = site.maestro(&WITH_ETCD);
     cluster.apply(&site, &maestro, None).await;
 
     let mut mispredicted = Vec::new();

@@ -6,14 +6,14 @@ use maestro::config_store::{Tree, layout};
 
 use crate::site::{Counters, MISTYPED, Maestro, Site, TIMEOUT, WITH_ETCD, WITH_FILE, store};
 
-const WITHOUT_UNIT: (&str, &str) = ("name: meminfo, interval: 200ms", "name: meminfo, interval: 60");
+const WITHOUT_UNIT: (&str, &str) = ("name: meminfo, interval: 1s", "name: meminfo, interval: 60");
 
 /// Returns each kind of file that is not applied, with the code of its condition.
 fn refused_files(site: &Site) -> Vec<(&'static str, Vec<u8>)> {
     let edited = |edits: &[(&str, &str)]| site.yaml(edits).into_bytes();
     vec![
         ("CONFIG_INVALID", edited(&[WITHOUT_UNIT])),
-        ("CONFIG_INVALID", edited(&[("name: meminfo, interval: 200ms", "name: meminfo, interval:5s")])),
+        ("CONFIG_INVALID", edited(&[("name: meminfo, interval: 1s", "name: meminfo, interval:5s")])),
         // Without its mistyped key, this file equals the active one.
         ("CONFIG_INVALID", edited(&[("name: loadavg,", "name: loadavg, offset:1ms,")])),
         ("CONFIG_INVALID", edited(&[("plugin: csv", "plugin: cvs")])),

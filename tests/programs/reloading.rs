@@ -12,12 +12,12 @@ async fn file_is_watched_and_invalid_edit_changes_nothing() {
     // Without etcd, `--diff` compares the new file with the active configuration of maestro.
     site.write("new.yaml", &[SLOWER]);
     let diff = site.ctrl_json(&format!("--ldms_config new.yaml --diff --json --address {}", maestro.address));
-    assert_eq!(diff["changes"][0]["options"], json!([{ "name": "interval", "old": "200ms", "new": "500ms" }]));
+    assert_eq!(diff["changes"][0]["options"], json!([{ "name": "interval", "old": "1s", "new": "2s" }]));
     site.write("cluster.yaml", &[SLOWER, ("container: all, schema: meminfo", "contanier: all, schema: meminfo")]);
     maestro.until_condition("CONFIG_INVALID").await;
-    assert_eq!(site.counters().await, counters);
+    assert_eq!(site.until_stable().await, counters);
     site.write("cluster.yaml", &[SLOWER]);
-    site.until_sampled_every("meminfo", 500).await;
+    site.until_sampled_every("meminfo", 2000).await;
 
     // Removing a sampler deletes its producer from all aggregators and redistributes the other producers.
     site.write("cluster.yaml", &[("sampler-[1-8]", "sampler-[1-7]"), ("NETWORK.[1-8]", "NETWORK.[1-7]"), SLOWER]);
@@ -44,5 +44,5 @@ async fn signal_reloads_etcd_yaml() {
     site.load();
     maestro.process.signal("HUP");
     etcd.stop();
-    site.until_sampled_every("meminfo", 500).await;
+    site.until_sampled_every("meminfo", 2000).await;
 }

@@ -37,8 +37,8 @@ const SECRETS: [(&str, &str); 7] = [
 
 /// Mistakes in a secret, or on its line.
 const MISTAKES: [(&str, &str); 13] = [
-    ("interval: 200ms, config", "interval: 200xs, config"),
-    ("interval: 1s, config", "interval: 1s config"),
+    ("meminfo, interval: 1s, config", "meminfo, interval: 1xs, config"),
+    ("loadavg, interval: 1s, config", "loadavg, interval: 1s config"),
     ("other: 1 }", "other: 1 ]"),
     ("a: b }", "a: b ]"),
     ("a: b }", "a: { b: c } }"),

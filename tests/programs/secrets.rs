@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use maestro::simulation::testbed::FreePort;
 use nix::unistd::geteuid;
 
-use crate::site::{DEFAULT_PLACEMENT, Site, WITH_ETCD, WITH_FILE};
+use crate::site::{DEFAULT_PLACEMENT, REACTION_TIME, Site, WITH_ETCD, WITH_FILE};
 
 const PASSWORD: (&str, &str) = ("schema: meminfo } ]", "schema: meminfo, password: hunter2 } ]");
 
@@ -29,7 +29,7 @@ async fn wrong_secret_affects_one_daemon_is_reported_once_and_can_be_fixed() {
     site.until("the others are at work", |reports| reports["agg-1"].ready_sets == 6).await;
     let event = maestro.until_event_of("AGGREGATOR_DOWN", "top").await;
     assert!(event.text.contains("secret"), "{event:?}");
-    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    tokio::time::sleep(REACTION_TIME).await;
     assert_eq!(maestro.count_in_log("AGGREGATOR_DOWN"), 1, "{}", maestro.log());
     write_secret(&site, "correct-horse-battery");
     site.until_placed(DEFAULT_PLACEMENT).await;

@@ -8,7 +8,7 @@ use maestro::simulation::testbed::{FreePort, Process, eventually};
 use tokio::net::UnixDatagram;
 
 use crate::http::get;
-use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, list};
+use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, list, patient_timing};
 
 /// A simulated systemd: the receiving end of `NOTIFY_SOCKET`.
 struct Systemd(UnixDatagram);
@@ -21,7 +21,7 @@ impl Systemd {
         command.env("NOTIFY_SOCKET", site.path("notify")).env("WATCHDOG_USEC", "2000000");
         // With one worker thread, any blocking call stalls all of maestro.
         command.env("TOKIO_WORKER_THREADS", "1");
-        command.args(["--probe-interval", "100ms"]).args(arguments);
+        command.args(patient_timing(arguments)).args(arguments);
         if !arguments.iter().any(|argument| ["--listen", "--member"].contains(argument)) {
             command.args(["--listen", "off"]);
         }

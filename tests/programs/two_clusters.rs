@@ -12,9 +12,9 @@ const SECOND: &str = "
 daemons:
   - { names: sampler-8, hosts: NETWORK.8, endpoints: [ { names: sampler-8-ep, ports: 10001, maestro_comm: true } ] }
   - { names: top, hosts: NETWORK.31, endpoints: [ { names: top-ep, ports: 10201, maestro_comm: true } ] }
-aggregators: [ { daemons: top, peers: [ { daemons: sampler-8, updaters: [ { interval: 500ms } ] } ] } ]
+aggregators: [ { daemons: top, peers: [ { daemons: sampler-8, updaters: [ { interval: 2s } ] } ] } ]
 samplers: [ { daemons: sampler-8, plugins: [ meminfo ] } ]
-plugins: { meminfo: { interval: 500ms }, csv: { plugin: store_csv, config: { path: /elsewhere } } }
+plugins: { meminfo: { interval: 2s }, csv: { plugin: store_csv, config: { path: /elsewhere } } }
 stores: { memory: { daemons: top, plugin: csv, container: second, schema: meminfo } }
 ";
 

@@ -3,7 +3,9 @@
 use maestro::simulation::testbed::{Proxy, eventually};
 
 use crate::http::get;
-use crate::site::{DEFAULT_PLACEMENT, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, store};
+use crate::site::{
+    DEFAULT_PLACEMENT, MEMBER_LEASE, REACTION_TIME, Site, TIMEOUT, WITH_ETCD, WITH_FILE, WITHOUT_SECOND, store,
+};
 
 #[tokio::test]
 async fn second_maestro_waits_for_first_to_exit_not_for_its_lease() {
@@ -54,7 +56,7 @@ async fn maestro_continues_without_etcd_until_another_takes_over() {
     first.until_healthy().await;
     proxy.cut().await;
     // Wait until the lease has expired.
-    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    tokio::time::sleep(MEMBER_LEASE + REACTION_TIME).await;
     site.sim_command("kill", &["agg-2"]);
     site.until_placed(WITHOUT_SECOND).await;
 

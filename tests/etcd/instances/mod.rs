@@ -12,11 +12,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// The shortest lease that etcd grants.
-const LEASE: Duration = Duration::from_secs(2);
-
-/// Twice as long as the default, so that a busy machine has time.
-const LONG_LEASE: Duration = Duration::from_secs(6);
+/// Five times the default, so that a stall of the host ends no lease.
+const LEASE: Duration = Duration::from_secs(15);
 
 fn members() -> Vec<Name> {
     ["node-1:4411", "node-2:4411", "node-3:4411"].map(Name::from).to_vec()

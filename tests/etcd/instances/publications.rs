@@ -122,7 +122,7 @@ async fn changes_during_outage_are_delivered_afterwards() {
 async fn publications_for_30_000_samplers_are_added_and_removed_in_seconds() {
     const SAMPLERS: usize = 30_000;
     let etcd = Etcd::start().await;
-    let join = |member: usize| store(&[etcd.endpoint()]).join("orion", &members()[member], LONG_LEASE).unwrap();
+    let join = |member: usize| join(&[etcd.endpoint()], member);
     let writer = join(0);
     let since = join_revision(&writer).await;
     let mut reader = join(1);
@@ -150,7 +150,7 @@ async fn publications_for_30_000_samplers_are_added_and_removed_in_seconds() {
 #[tokio::test]
 async fn members_see_current_values_and_departures_after_a_snapshot_is_restored() {
     let mut etcd = Etcd::start().await;
-    let join = |member: usize| store(&[etcd.endpoint()]).join("orion", &members()[member], LONG_LEASE).unwrap();
+    let join = |member: usize| join(&[etcd.endpoint()], member);
     let first = join(0);
     let since = join_revision(&first).await;
     let mut second = join(1);
@@ -169,7 +169,7 @@ async fn members_see_current_values_and_departures_after_a_snapshot_is_restored(
         publish("changed", Some(json!(number))).await;
     }
     // Each member has to see the new revision in a heartbeat.
-    tokio::time::sleep(LONG_LEASE / 3).await;
+    tokio::time::sleep(LEASE / 3).await;
 
     etcd.restore_snapshot().await;
 

@@ -77,6 +77,7 @@ fn wide_ranges() {
 }
 
 #[test]
+#[ignore = "slow; `tests/run.sh --all` runs it"]
 fn many_wide_ranges_are_rejected_before_using_memory() {
     let entry = |n: usize| {
         let wide = |name: &str| format!("\"{name}{n}-[1-1000000]\"");

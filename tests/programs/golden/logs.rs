@@ -8,14 +8,11 @@ use maestro::simulation::testbed::{FreePort, eventually};
 use super::transcript::Transcript;
 use crate::site::{MISTYPED, Maestro, SLOW_INTERVALS, SLOWER_LOADAVG, Site, TIMEOUT, WITH_ETCD, list};
 
-/// Timeouts long enough that no daemon or maestro instance is marked as down on a busy machine.
-pub(super) const LONG_TIMEOUTS: [&str; 6] = ["--timeout", "60", "--probe-deadline", "30s", "--member-lease", "10s"];
-
 /// The codes that maestro logs when it has placed the producers of both groups.
 const BALANCED: [&str; 2] = ["GROUP_BALANCED"; 2];
 
-/// A log counts as complete once it has not grown for this long.
-const QUIET_PERIOD: Duration = Duration::from_secs(1);
+/// A log counts as complete once it has not grown for two probes.
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
 
 pub(super) fn slow_with<'e>(edits: &[(&'e str, &'e str)]) -> Vec<(&'e str, &'e str)> {
     [&SLOW_INTERVALS, edits].concat()
@@ -26,7 +23,7 @@ struct LogFollower(Maestro, usize);
 
 impl LogFollower {
     fn start(site: &Site, arguments: &[&str]) -> LogFollower {
-        LogFollower(site.maestro(&[&LONG_TIMEOUTS, arguments].concat()), 0)
+        LogFollower(site.maestro(arguments), 0)
     }
 
     /// Waits until all these codes are logged and the log is quiet, then records the new lines under `cause`. A code

@@ -10,7 +10,7 @@ use maestro::simulation::testbed::{Etcd, eventually};
 use regex::Regex;
 use serde_json::Value;
 
-use super::logs::{LONG_TIMEOUTS, slow_with};
+use super::logs::slow_with;
 use super::transcript::Transcript;
 use crate::http::get;
 use crate::site::{DEFAULT_PLACEMENT, Maestro, SLOW_INTERVALS, SLOWER_LOADAVG, Site, TIMEOUT, WITH_ETCD, condition};
@@ -169,7 +169,7 @@ async fn running_cluster() {
         assert_eq!(site.maestro_ctrl(&[&[command, "agg-3"], &WITH_ETCD[..]].concat()).code, Some(0));
         changed(&format!("after `maestro_ctrl {command} agg-3`")).await;
     }
-    let mut maestro = site.maestro(&[&LONG_TIMEOUTS[..], &WITH_ETCD].concat());
+    let mut maestro = site.maestro(&WITH_ETCD);
     maestro.until_healthy().await;
     let mut transcript = Transcript::of(site);
     transcript.replace(r#""revision": ?(\d+)"#, "<revision>");

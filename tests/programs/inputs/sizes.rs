@@ -57,6 +57,7 @@ async fn reload_rejects_huge_file() {
 }
 
 #[test]
+#[ignore = "slow; `tests/run.sh --all` runs it"]
 fn dense_file_below_limit_is_rejected_before_exhausting_memory() {
     let sandbox = Sandbox::new();
     sandbox.write("list.yaml", format!("[{}]", "a,".repeat(20_000_000)));

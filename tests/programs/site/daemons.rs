@@ -1,7 +1,7 @@
 //! Asks the simulated daemons of a site what they collect, and waits until that is as expected.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::client::{Client, ClientError, ConnectOptions};
@@ -10,7 +10,7 @@ use maestro::simulation::testbed::{TIMEOUT, eventually, example};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::{AGGREGATORS, Site};
+use super::{AGGREGATORS, POLL_INTERVAL, REACTION_TIME, Site};
 
 /// The PID and configuration counter of each daemon that is up. Equal values mean that it has not changed.
 pub(crate) type Counters = BTreeMap<String, (Option<u32>, Option<u64>)>;
@@ -82,7 +82,7 @@ impl Site {
                 Instant::now() < deadline,
                 "timed out after {TIMEOUT:?} waiting until {what}; reports: {reports:#?}"
             );
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -130,15 +130,12 @@ impl Site {
         counters
     }
 
-    /// Waits until no daemon has been reconfigured or restarted for 1.5 s, and returns the counters.
+    /// Waits until no daemon has been reconfigured or restarted for [`REACTION_TIME`], and returns the counters.
     pub(crate) async fn until_stable(&self) -> Counters {
-        let (mut before, mut since) = (self.counters().await, Instant::now());
         eventually("no daemon is changed any more", TIMEOUT, async || {
-            let now = self.counters().await;
-            if now != before {
-                (before, since) = (now, Instant::now());
-            }
-            (since.elapsed() > Duration::from_millis(1500)).then(|| before.clone())
+            let before = self.counters().await;
+            tokio::time::sleep(REACTION_TIME).await;
+            (self.counters().await == before).then_some(before)
         })
         .await
     }

@@ -10,7 +10,18 @@ use maestro::report::status::{Status, Verdict};
 use maestro::report::{Condition, LoggedEvent};
 use maestro::simulation::testbed::{FreePort, Process, TIMEOUT, eventually};
 
-use super::Site;
+use super::{POLL_INTERVAL, Site};
+
+pub(crate) const MEMBER_LEASE: Duration = Duration::from_secs(15);
+
+/// Returns the options with which maestro takes no stall of the host for a failure, and returns producers promptly.
+/// Leaves out those that a test has among its own `arguments`.
+pub(crate) fn patient_timing(arguments: &[&str]) -> Vec<String> {
+    let lease = format!("{}s", MEMBER_LEASE.as_secs());
+    let options =
+        [["--probe-deadline", "30s"], ["--timeout", "60"], ["--member-lease", &lease], ["--return-delay", "500ms"]];
+    options.into_iter().filter(|[option, _]| !arguments.contains(option)).flatten().map(str::to_owned).collect()
+}
 
 impl Site {
     /// Starts `maestro`, and waits until it has its configuration.
@@ -20,7 +31,7 @@ impl Site {
         maestro
     }
 
-    /// Starts `maestro` with a short probe interval and return delay.
+    /// Starts `maestro` with [`patient_timing`].
     pub(crate) fn maestro(&self, arguments: &[&str]) -> Maestro {
         self.spawn_maestro(self.command(env!("CARGO_BIN_EXE_maestro")), arguments)
     }
@@ -32,7 +43,7 @@ impl Site {
     }
 
     pub(crate) fn spawn_maestro(&self, mut command: Command, arguments: &[&str]) -> Maestro {
-        command.args(["--probe-interval", "100ms", "--return-delay", "500ms"]);
+        command.args(patient_timing(arguments));
         self.spawn_with_default_timing(command, arguments)
     }
 
@@ -87,7 +98,7 @@ impl Maestro {
             }
             let waits = self.process.is_running() && Instant::now() < deadline;
             assert!(waits, "gave up waiting until {what}; status: {status:#?}; log:\n{}", self.log());
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -135,7 +146,7 @@ impl Maestro {
                 return event;
             }
             assert!(Instant::now() < deadline, "no matching {code} event; the log has\n{}", self.log());
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 

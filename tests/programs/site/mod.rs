@@ -5,6 +5,7 @@ mod instance;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use maestro::config_store::{EtcdOptions, EtcdStore};
 pub(crate) use maestro::simulation::testbed::TIMEOUT;
@@ -12,7 +13,7 @@ use maestro::simulation::testbed::{Etcd, Finished, LoopbackNetwork, Process, Wor
 use serde_json::Value;
 
 pub(crate) use daemons::{Counters, Reports};
-pub(crate) use instance::{Maestro, condition};
+pub(crate) use instance::{MEMBER_LEASE, Maestro, condition, patient_timing};
 
 pub(crate) const AGGREGATORS: [&str; 3] = ["agg-1", "agg-2", "agg-3"];
 
@@ -23,13 +24,18 @@ pub(crate) const WITH_ETCD: [&str; 2] = ["--cluster", "etcd.yaml"];
 pub(crate) const DEFAULT_PLACEMENT: [&[usize]; 3] = [&[1, 2, 3], &[4, 5, 6], &[7, 8]];
 pub(crate) const WITHOUT_SECOND: [&[usize]; 3] = [&[1, 2, 3, 4], &[], &[5, 6, 7, 8]];
 
-/// An edit of `cluster.yaml`: the meminfo plugin samples every 500 ms instead of 200 ms.
-pub(crate) const SLOWER: (&str, &str) = ("name: meminfo, interval: 200ms", "name: meminfo, interval: 500ms");
+/// How long a test watches to show that nothing happens: one query of the samplers, and one tick. A failover takes 2 s.
+pub(crate) const REACTION_TIME: Duration = Duration::from_secs(6);
 
-/// Edits of `cluster.yaml` with which a busy machine loses no sample: each is on offer for five fetches.
-pub(crate) const SLOW_INTERVALS: [(&str, &str); 3] = [
-    ("mode: pull, interval: 200ms", "mode: pull, interval: 1s"),
-    ("name: meminfo, interval: 200ms", "name: meminfo, interval: 5s"),
+/// More frequent polls would take the processor from the cluster that they wait for.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// An edit of `cluster.yaml`: the meminfo plugin samples every 2 s instead of every second.
+pub(crate) const SLOWER: (&str, &str) = ("name: meminfo, interval: 1s", "name: meminfo, interval: 2s");
+
+/// Edits of `cluster.yaml` for a test that permits no lost sample: each is on offer for five fetches.
+pub(crate) const SLOW_INTERVALS: [(&str, &str); 2] = [
+    ("name: meminfo, interval: 1s", "name: meminfo, interval: 5s"),
     ("name: loadavg, interval: 1s", "name: loadavg, interval: 5s"),
 ];
 /// An edit on top of [`SLOW_INTERVALS`].
@@ -131,6 +137,14 @@ impl Site {
         self.directory.command(program.as_ref())
     }
 
+    /// A shell for [`Site::maestro_with_setup`] that may mount file systems.
+    pub(crate) fn shell_with_own_mounts(&self) -> Command {
+        assert_name_shows_namespace();
+        let mut shell = self.command("unshare");
+        shell.args(["--map-root-user", "--mount", "sh"]);
+        shell
+    }
+
     /// Runs `maestro_ctrl` to completion.
     pub(crate) fn maestro_ctrl(&self, arguments: &[&str]) -> Finished {
         self.command(env!("CARGO_BIN_EXE_maestro_ctrl")).args(arguments).output().unwrap().into()
@@ -196,6 +210,7 @@ pub(crate) fn ran_in_own_network() -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return false;
     }
+    assert_name_shows_namespace();
     let mut command = Command::new("unshare");
     // In a user namespace, root could not start processes as other users.
     if !nix::unistd::geteuid().is_root() {
@@ -206,6 +221,12 @@ pub(crate) fn ran_in_own_network() -> bool {
     let Finished { stdout, stderr, .. } = command.output().unwrap().into();
     assert!(stdout.contains("test result: ok. 1 passed"), "{stdout}{stderr}");
     true
+}
+
+/// On a host without user namespaces, `tests/run.sh` skips tests by their names.
+fn assert_name_shows_namespace() {
+    let is_marked = std::thread::current().name().unwrap().contains("::in_namespace_");
+    assert!(is_marked, "begin the name of this test with `in_namespace_`");
 }
 
 /// Formats `HOST:PORT` addresses as a member list for etcd.yaml.
