@@ -91,7 +91,9 @@ class LongRun:
 
     def slow_checks(self, seed):
         for variant in VARIANTS:
-            self.cargo_test({"MAESTRO_SIMULATION_VARIANT": variant}, [*PROFILE, "--test", "worlds"], ["--skip", "totals"])
+            # The results of these tests hold only for the variants that they state.
+            skipped = ["--skip", "totals", "--skip", "open_scenarios"]
+            self.cargo_test({"MAESTRO_SIMULATION_VARIANT": variant}, [*PROFILE, "--test", "worlds"], skipped)
         # Optimizing these targets would take longer than running them.
         tests = itertools.chain(*map(functions, ["src", "tests/daemons", "tests/files"]))
         properties = [name for _, name, text in tests if is_property(text)]

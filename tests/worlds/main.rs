@@ -17,6 +17,7 @@ mod harness;
 mod high_availability;
 mod interruptions;
 mod judging;
+mod pairs;
 mod plugins;
 mod regressions;
 mod reporting;

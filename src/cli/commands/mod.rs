@@ -5,7 +5,7 @@ mod check;
 mod delete;
 mod diff;
 mod diff_live;
-mod drain;
+pub mod drain;
 mod dump;
 mod events;
 mod exemption_options;

@@ -61,6 +61,8 @@ pub(crate) enum Rule {
     FalseAlarm,
     WrongEstimate,
     WrongPreview,
+    /// `--wait` ends with the wrong exit status, or keeps waiting without naming the cause.
+    WrongCommandResult,
     /// A working producer is stopped at rest, or for one event on prompt daemons.
     NeedlessStop,
     /// maestro changes a daemon that has started from its generated file.
@@ -79,8 +81,8 @@ impl Rule {
             RowsStayMissing | RowsStayDoubled | WrongState | StatusStaysWrong | UpdaterLacksProducer | NoRest
             | RestartChanges | LostBeyondCeiling => Class::Recovery,
             HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | DoubledWithoutCause
-            | LateFailover | MissedAlarm | FalseAlarm | WrongEstimate | WrongPreview | NeedlessStop
-            | NeedlessCommand | RepeatedReport | Overload => Class::PromisedCost,
+            | LateFailover | MissedAlarm | FalseAlarm | WrongEstimate | WrongPreview | WrongCommandResult
+            | NeedlessStop | NeedlessCommand | RepeatedReport | Overload => Class::PromisedCost,
         }
     }
 }

@@ -39,4 +39,5 @@ pub(crate) mod stored;
 pub(crate) mod timeline;
 pub(crate) mod totals;
 pub(crate) mod variants;
+pub(crate) mod waiting_commands;
 pub(crate) mod world;

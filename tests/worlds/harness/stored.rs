@@ -1,5 +1,6 @@
 //! Finds the stored scenarios.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -7,6 +8,12 @@ const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/worlds/regre
 
 pub(crate) fn read(name: &str) -> String {
     fs::read_to_string(format!("{DIRECTORY}/{name}")).unwrap()
+}
+
+/// Returns the words of the comments `# KEY: WORD…` in a scenario.
+pub(crate) fn header(file: &str, key: &str) -> BTreeSet<String> {
+    let lines = file.lines().filter_map(|line| line.strip_prefix("# ")?.strip_prefix(key)?.strip_prefix(':'));
+    lines.flat_map(str::split_whitespace).map(str::to_owned).collect()
 }
 
 /// Returns the name of each scenario, as `FOLDER/NAME.yaml`.

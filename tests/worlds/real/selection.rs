@@ -14,7 +14,7 @@ use crate::harness::variants::{Variant, use_variants};
 use crate::{Options, configuration, table};
 
 /// The judges whose scenario is a [`Timeline`].
-const TIMELINE_JUDGES: [&str; 6] = ["lone_events", "plans", "standbys", "status", "timeline", "two_faults"];
+const TIMELINE_JUDGES: [&str; 7] = ["lone_events", "pair", "plans", "standbys", "status", "timeline", "two_faults"];
 
 pub(crate) struct Case {
     pub(crate) name: String,

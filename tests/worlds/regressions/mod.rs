@@ -11,7 +11,7 @@
 //! | `instances` | Faults of three maestro instances, of etcd and of daemons |
 //! | `intervals` | One or two faults at the intervals that sites use |
 //! | `lookup_races` | Moves in which the next level looks a metric set up on both owners |
-//! | `open` | Defects that are not fixed yet, one for each cause |
+//! | `open` | Defects that are not fixed yet, one for each cause. `# breaks: RULE…` names the broken rules |
 //! | `oracles` | Scenarios in which maestro is right, and which an oracle that demands too much rejects |
 //! | `plugins` | Plugins that a daemon rejects, or that change while maestro watches them |
 //! | `previews` | Predictions of `diff --live` |
@@ -23,6 +23,8 @@
 //! | `steady_losses` | The start and the end of `SAMPLES_MISSED` |
 //! | `takeovers` | Takeovers of running daemons that change between `peers` and `advertise`, or have objects of their own |
 //! | `updaters` | Changes of updaters and producers on running daemons |
+
+use std::collections::BTreeSet;
 
 use crate::busy::slow_daemons::judge_slow_site;
 use crate::busy::starts::judge_start;
@@ -42,6 +44,7 @@ use crate::harness::seeds::{CASE, in_parallel};
 use crate::harness::stored::{self, read};
 use crate::harness::timeline::{Timeline, judge_timeline};
 use crate::harness::variants::Variant;
+use crate::pairs::oracle::judge_pair;
 use crate::reporting::status::judge_status;
 use crate::reporting::truth::judge_truth;
 use crate::reporting::truth::steady_losses::judge_steady_loss;
@@ -55,6 +58,7 @@ fn judge(name: &str) -> Judgement {
         "initial_state" => judge_initial_state(&from_text(text)),
         "lone_events" => judge_lone_events(&from_text(text)),
         "maestros_own_state" => judge_maestros_own_state(&from_text(text)),
+        "pair" => judge_pair(&from_text(text)),
         "plans" => judge_plans(&from_text(text)),
         "standbys" => judge_standbys(&from_text(text)),
         "slow_site" => judge_slow_site(&from_text(text)),
@@ -69,7 +73,7 @@ fn judge(name: &str) -> Judgement {
     }
 }
 
-/// Runs the wanted scenarios, or those of them that [`CASE`] selects.
+/// Runs the wanted scenarios, or those of them that [`CASE`] selects. Only an open one breaks rules, exactly as it states.
 fn run(is_wanted: impl Fn(&str) -> bool) {
     let chosen = std::env::var(CASE).unwrap_or_default();
     let mut names = stored::names();
@@ -77,8 +81,12 @@ fn run(is_wanted: impl Fn(&str) -> bool) {
     assert!(!names.is_empty(), "no scenario of this test has `{chosen}` in its name");
     let mut failures = in_parallel(&Vec::from_iter(0..names.len() as u64), |index| {
         let name = &names[index as usize];
-        let lines = try_judging(&name, |name| judge(name)).lines();
-        (!lines.is_empty()).then(|| format!("{CASE}={name}\n{}\n", lines.join("\n")))
+        let judgement = try_judging(&name, |name| judge(name));
+        let broken: BTreeSet<String> = judgement.failures.iter().map(|failure| format!("{:?}", failure.rule)).collect();
+        let stated = stored::header(&read(name), "breaks");
+        let is_as_stated = broken == stated && stated.is_empty() != name.starts_with("open/");
+        (!is_as_stated)
+            .then(|| format!("{CASE}={name}\nbreaks {broken:?}, states {stated:?}\n{}\n", judgement.lines().join("\n")))
     });
     failures.sort();
     let failures: Vec<String> = failures.into_iter().flatten().collect();
@@ -92,7 +100,6 @@ fn stored_scenarios() {
 }
 
 #[test]
-#[ignore = "each file in regressions/open shows a defect of maestro, and names its cause"]
 fn open_scenarios() {
     run(|name| name.starts_with("open/"));
 }

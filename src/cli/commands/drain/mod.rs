@@ -7,7 +7,7 @@
 
 mod costs;
 mod takeover;
-mod wait;
+pub mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;

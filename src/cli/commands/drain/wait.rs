@@ -18,7 +18,7 @@ use crate::util::{Name, NameSet, hostlist};
 
 /// What `--wait` is waiting for.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Awaited {
+pub enum Awaited {
     /// No maestro instance responds or leads, for this reason.
     Maestro(String),
     /// maestro does not show the drain or undrain of these aggregators yet.
@@ -133,11 +133,7 @@ pub(super) async fn poll_until_done(
 
 /// Returns what the drain of `names` is still waiting for, or `None` once all producers are handed over. `noticed`
 /// collects, across calls, the aggregators that maestro has shown as drained.
-pub(super) fn pending_handover(
-    status: &Status,
-    names: &BTreeSet<Name>,
-    noticed: &mut BTreeSet<Name>,
-) -> Option<Awaited> {
+pub fn pending_handover(status: &Status, names: &BTreeSet<Name>, noticed: &mut BTreeSet<Name>) -> Option<Awaited> {
     let mut left = Vec::new();
     for name in names {
         let found = find_aggregator(status, name);
@@ -173,7 +169,7 @@ pub(super) fn pending_handover(
 ///
 /// # Errors
 /// The only missing producers are pinned to other aggregators, because their preferred aggregator cannot collect them.
-pub(super) fn pending_return(
+pub fn pending_return(
     status: &Status,
     placement: &BTreeMap<Name, PlacementInput>,
     names: &BTreeSet<Name>,

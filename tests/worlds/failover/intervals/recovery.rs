@@ -207,8 +207,6 @@ stores: {{ meminfo: {{ daemons: top-1, plugin: store_csv, container: c, schema: 
         SHAPE.settle(&mut world, phase_s * SECOND_US);
         world.kill(&name("agg-1"));
         assert_eq!(SHAPE.excess_losses(&mut world, 0), [""; 0]);
-        // `join` is offered each set twice, which maestro reports as a loss (see troubleshooting.md).
-        world.history.violations.retain(|violation| !violation.text.contains("everything arrives: join "));
         world.skip_convergence_check();
     }
 }
