@@ -7,11 +7,12 @@ mod pending;
 use std::time::Duration;
 
 use self::pending::PendingHandover;
+use super::blocked_paths::paths;
 use super::handover::needs_boost;
 use super::holds::Wait;
 use super::lookup_races::{MAX_OBSERVATION_DELAY, links_from};
+use super::overdue_stops;
 use super::state::{GroupState, Handover, HandoverKey, Moves, Phase};
-use super::{overdue_stops, paths};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, move_timeout, until_deletion_is_safe};

@@ -231,6 +231,11 @@ pub(in crate::controller) struct PlanOutcome {
 }
 
 impl PlanOutcome {
+    /// Requests the boosts for producers that start on `owner`, and whose sets come from no other member.
+    pub(super) fn boost_first_start(&mut self, owner: &Name, producers: NameSet) {
+        self.moved.push((MovePhase::Starting, Moving { from: owner.clone(), to: owner.clone(), producers }));
+    }
+
     /// Requests another plan no later than `deadline`.
     pub(in crate::controller) fn requeue_by(&mut self, deadline: impl Into<Option<MonoTime>>) {
         self.requeue_at = earlier(self.requeue_at, deadline.into());

@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::detours::Detours;
+use super::blocked_paths::detours::Detours;
 use super::holds::Holds;
 use crate::config::model::{AggregatorGroup, Producer, share_name};
 use crate::report::Moving;
@@ -95,6 +95,8 @@ pub(super) enum Cause {
     Planned(HandoverCause),
     /// The producer was found running on the wrong aggregator, or its owner has changed again.
     Leftover,
+    /// The previous owner has failed to deliver the producer.
+    Retry,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,7 +124,7 @@ impl Handover {
     }
 
     pub(super) fn is_planned(&self) -> bool {
-        self.cause != Cause::Leftover
+        matches!(self.cause, Cause::Planned(_))
     }
 }
 
@@ -225,7 +227,7 @@ impl GroupState {
     pub(super) fn cause_of(&self, moving: &Moving) -> Option<HandoverCause> {
         match self.handovers.get(&HandoverKey::new(moving.producers.first()?, &moving.from))?.cause {
             Cause::Planned(cause) => Some(cause),
-            Cause::Leftover => None,
+            Cause::Leftover | Cause::Retry => None,
         }
     }
 

@@ -248,7 +248,7 @@ impl Controller {
     pub(super) fn apply_disconnection(&mut self, transition: Transition, now: Now) {
         match transition {
             Transition::Started(daemon) => {
-                self.scheduler.plan_downstream_now(&self.state, &daemon, "is about to delete sets", now.mono);
+                self.scheduler.plan_downstream_now(&self.state, &daemon, "is to be disconnected", now.mono);
             }
             Transition::Disconnected { daemon, waiting } => {
                 for waiting in &waiting {
@@ -258,7 +258,7 @@ impl Controller {
                 self.scheduler.plan_group_now(&self.state, &daemon, "is disconnected", now.mono);
             }
             Transition::Ended { daemon, since } => {
-                self.scheduler.plan_downstream_now(&self.state, &daemon, "has deleted its sets", now.mono);
+                self.scheduler.plan_downstream_now(&self.state, &daemon, "may be connected again", now.mono);
                 let served_until = served_ticks::at_reconnection(&self.state, &daemon, since, now);
                 self.apply_boosts(boosting::for_reconnect(&self.state, &daemon, served_until), now);
             }

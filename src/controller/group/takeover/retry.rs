@@ -104,7 +104,7 @@ impl Takeover {
                 continue;
             };
             state.avoided.insert(from.clone(), context.now.mono + AVOID_DURATION);
-            state.begin_handover(HandoverKey::new(producer, &from), to, Cause::Leftover, context.now.mono);
+            state.begin_handover(HandoverKey::new(producer, &from), to, Cause::Retry, context.now.mono);
             owner.clone_from(to);
             moves.entry(stall).or_default().add(&from, to, producer);
         }

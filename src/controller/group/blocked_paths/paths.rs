@@ -2,6 +2,7 @@
 //!
 //! A response to maestro proves nothing about that, because sites have separate networks for management and for data.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::config::model::ProducerKind;
@@ -31,6 +32,45 @@ pub(super) struct Outlet<'a> {
     pub(super) collector: &'a Name,
     pub(super) view: &'a ProducerView,
     pub(super) passage: Passage,
+}
+
+/// The state of the path of one producer through its owner.
+pub(super) struct Path<'a> {
+    pub(super) passage: Passage,
+    /// The neighbor and the connection at which `passage` was found.
+    pub(super) peer: &'a Name,
+    pub(super) view: Option<&'a ProducerView>,
+}
+
+pub(super) type Outlets<'a> = BTreeMap<&'a Name, Outlet<'a>>;
+
+impl<'a> Path<'a> {
+    /// Returns `None` if the owner is down, silent or paused, for which other rules apply.
+    pub(super) fn of(
+        context: PlanContext<'a>,
+        outlets: &Outlets<'a>,
+        producer: &Name,
+        owner: &Name,
+    ) -> Option<Path<'a>> {
+        let source = context.daemon_of(producer).filter(|_| is_responsive(context, owner))?;
+        let view = context.views.running(owner, producer);
+        // A producer can take minutes to stop for a reconnection.
+        let unstarted = if view.is_none() { Passage::Blocked } else { Passage::Open };
+        let passage = judge(context, owner, producer, source).unwrap_or(unstarted);
+        let has_samples = passage == Passage::Open && view.is_some_and(|view| view.ready > 0 && !view.flow.is_late);
+        Some(match outlets.get(owner).filter(|outlet| has_samples && outlet.passage != Passage::Open) {
+            Some(outlet) => Path { passage: outlet.passage, peer: outlet.collector, view: Some(outlet.view) },
+            None => Path { passage, peer: source, view },
+        })
+    }
+
+    pub(super) fn delivers(&self) -> bool {
+        self.passage == Passage::Open && self.view.is_some_and(|view| view.ready > 0)
+    }
+
+    pub(super) fn has_sign_of_life(&self, context: PlanContext<'_>) -> bool {
+        context.views.is_up(self.peer) || self.view.is_some_and(|view| view.connection_since.is_some())
+    }
 }
 
 /// Judges the connection from an aggregator to the daemon `source`; `None` unless it is meant to carry samples.
@@ -71,7 +111,7 @@ pub(super) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name)
 }
 
 /// Returns whether no sample of a member can reach a store, because all its collectors keep failing to connect.
-pub(super) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
+pub(in crate::controller::group) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
     let has_failed = |view: &ProducerView| {
         !view.is_connected && view.seen_at >= Some(view.readiness_since.max(connected_at(view)) + ISOLATION_TIME)
     };

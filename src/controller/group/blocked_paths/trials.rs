@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::blockages::Blockages;
 use super::paths::{self, MAX_RETRY_PAUSE, blocked_collector};
-use super::state::{GroupState, HandoverKey};
-use super::substitutes::Substitutes;
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
+use crate::controller::group::state::{GroupState, HandoverKey};
+use crate::controller::group::substitutes::Substitutes;
 use crate::placement::Candidate;
 use crate::report::catalog::collection::DataPathBlocked;
 use crate::util::{Name, NameSet};
@@ -35,7 +35,7 @@ pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
 }
 
 /// Cancels each trial whose substitute is down, so that its failover chooses a path that is known to work.
-pub(super) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
+pub(in crate::controller::group) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanContext<'_>) {
     let is_interrupted = |key: &&HandoverKey| {
         let detour = state.owners().get(&key.producer).and_then(|owner| state.detours.of(owner));
         !context.views.is_up(&key.from) && detour.is_some_and(|detour| detour.peers.contains_key(&key.producer))
@@ -49,7 +49,7 @@ pub(super) fn cancel_if_substitute_failed(state: &mut GroupState, context: PlanC
 }
 
 /// Removes the moves onto a blocked path from `new_owners`. A producer that must leave its owner gets a substitute.
-pub(super) fn divert(
+pub(in crate::controller::group) fn divert(
     new_owners: &mut BTreeMap<Name, Name>,
     state: &GroupState,
     blockages: &Blockages,

@@ -1,7 +1,29 @@
-//! The planner's methods for blocked paths, which also change between plans and outlast a maestro instance.
+//! Moves the producers whose owner responds to maestro but does not deliver them, and brings them back.
+//!
+//! A reconnection comes first ([`crate::controller::repairs::connection_repair`]).
+//!
+//! | File | Responsibility |
+//! |---|---|
+//! | [`paths`] | Judges whether samples pass a connection |
+//! | [`blockage`] | The phases of one producer that delivers nothing |
+//! | [`blockages`] | Finds those producers, and the members that a move shows to be at fault |
+//! | [`moves`] | Searches for a member with a working path |
+//! | [`losses`] | Decides whether a blockage has lost samples that nothing else reports |
+//! | [`detours`] | Remembers the members at fault, which are *bypassed* |
+//! | [`trials`] | Keeps producers away from those until their paths work again |
+//!
+//! This file has the planner's methods. Paths also change between plans, and outlast a maestro instance.
 
+mod blockage;
+pub(super) mod blockages;
+pub(super) mod detours;
+mod losses;
+mod moves;
+pub(super) mod paths;
+pub(super) mod trials;
+
+use super::GroupPlanner;
 use super::plan::{Interruption, PlanContext};
-use super::{GroupPlanner, trials};
 use crate::controller::checkpoint::BlockedPaths;
 use crate::controller::facts::finding::Finding;
 use crate::util::Name;

@@ -5,14 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Blockage, Blockages, PeerState};
-use crate::controller::group::paths::{self, Passage};
-use crate::controller::group::plan::{MovePhase, PlanContext, PlanOutcome};
+use tracing::debug;
+
+use super::blockage::{Blockage, PeerState};
+use super::blockages::Blockages;
+use super::paths::{self, Passage};
+use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::controller::group::substitutes::Substitutes;
 use crate::controller::group::takeover::Takeovers;
 use crate::placement::{Candidate, Readiness};
-use crate::report::Moving;
 use crate::report::catalog::events::failover::BlockedProducersMoved;
 use crate::util::{ExponentialBackoff, MonoTime, Name, NameSet};
 
@@ -56,12 +58,14 @@ impl Blockages {
         let now = context.now.mono;
         let mut overdue = Vec::new();
         for (producer, blockage) in &self.current {
-            match blockage.next_move_at(context, producer) {
+            match blockage.next_move_at(context) {
+                Some(time) if time <= now && takeovers.retries(producer, context) => {
+                    debug!("{producer} stays on {}: its failover chooses the next member", blockage.owner);
+                }
                 Some(time) if time <= now => overdue.push(producer.clone()),
                 later => outcome.requeue_by(later),
             }
         }
-        overdue.retain(|producer| !takeovers.retries(producer, context));
         if overdue.is_empty() {
             return;
         }
@@ -80,22 +84,25 @@ impl Blockages {
             let untried = qualified.map(|witness| witness.candidate).filter(|each| {
                 each.name != from && !blockage.failed.contains_key(&each.name) && (!each.is_drained || may_use_drained)
             });
-            let Some(to) = substitutes.choose(&producer, untried, state, context) else { continue };
-            state.begin_handover(HandoverKey::new(&producer, &from), to, Cause::Leftover, now);
+            let Some(to) = substitutes.choose(&producer, untried, state, context) else {
+                debug!("{producer} stays on {from}: no untried member is ready and has kept delivering");
+                continue;
+            };
+            state.begin_handover(HandoverKey::new(&producer, &from), to, Cause::Retry, now);
             moves.add(&from, to, &producer);
             peers.insert(producer, blockage.peer.clone());
             blockage.pass_to(to, true, now);
         }
         for moving in moves.into_grouped() {
             let peers: NameSet = moving.producers.iter().filter_map(|producer| peers.get(producer)).cloned().collect();
-            // Like a first start, because the previous owner has delivered nothing that could arrive twice.
-            outcome.moved.push((MovePhase::Starting, Moving { from: moving.to.clone(), ..moving.clone() }));
+            // The previous owner has delivered nothing that could arrive twice.
+            outcome.boost_first_start(&moving.to, moving.producers.clone());
             outcome.events.push(BlockedProducersMoved { group: context.name.clone(), moving, peers }.into());
         }
     }
 
     pub(in crate::controller::group) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
-        let is_new = |blockage: &Blockage| blockage.blocked_since.is_some() && now < blockage.since + SURVEY_PERIOD;
+        let is_new = |blockage: &Blockage| blockage.blocked_since().is_some() && now < blockage.since + SURVEY_PERIOD;
         self.current.values().any(is_new).then(|| now + SURVEY_INTERVAL)
     }
 
@@ -142,22 +149,22 @@ impl Witness<'_> {
 
 impl Blockage {
     /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left to try.
-    pub(super) fn next_move_at(&self, context: PlanContext<'_>, producer: &Name) -> Option<MonoTime> {
-        let confirmed_at = self.blocked_since? + CONFIRMATION;
+    pub(super) fn next_move_at(&self, context: PlanContext<'_>) -> Option<MonoTime> {
+        let confirmed_at = self.blocked_since()? + CONFIRMATION;
         let may_be_off = !context.views.is_up(&self.peer);
         let max_moves = if may_be_off { 1 } else { context.group.aggregators.len() - 1 };
         if self.failed.len() >= max_moves || self.peer_state == PeerState::Off {
             return None;
         }
         let turn = TURN.delay(u32::try_from(self.failed.len()).unwrap_or(u32::MAX).max(1));
-        let wait = if self.is_other_level_suspected(context, producer) { turn + PRECEDENCE } else { turn };
+        let wait = if self.is_other_level_suspected(context) { turn + PRECEDENCE } else { turn };
         Some(confirmed_at.max(self.turn_since + wait))
     }
 
     /// Of two aggregators, the collecting one is suspected if it gets samples from no other.
-    fn is_other_level_suspected(&self, context: PlanContext<'_>, producer: &Name) -> bool {
+    fn is_other_level_suspected(&self, context: PlanContext<'_>) -> bool {
         let gets_samples = |collector: &Name| paths::delivering(context, collector).next().is_some();
-        if context.daemon_of(producer) == Some(&self.peer) {
+        if context.daemon_of(&self.producer) == Some(&self.peer) {
             context.site.group_of(&self.peer).is_some() && gets_samples(&self.owner)
         } else {
             !gets_samples(&self.peer)

@@ -13,7 +13,7 @@ const TRIAL_PAUSE: Duration = Duration::from_secs(300);
 
 /// The detour around each aggregator that has one.
 #[derive(Debug, Default)]
-pub(super) struct Detours(BTreeMap<Name, Detour>);
+pub(in crate::controller::group) struct Detours(BTreeMap<Name, Detour>);
 
 #[derive(Debug, Default)]
 pub(super) struct Detour {
@@ -55,7 +55,12 @@ impl Detours {
     }
 
     /// Records a handover to an aggregator that has failed. Returns whether a blocked path explains that.
-    pub(super) fn on_failed_handover(&mut self, context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
+    pub(in crate::controller::group) fn on_failed_handover(
+        &mut self,
+        context: PlanContext<'_>,
+        aggregator: &Name,
+        producer: &Name,
+    ) -> bool {
         // A producer cannot stop, or start again, while an attempt to connect hangs.
         let found = context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
         let is_stopping = found.is_some_and(|found| found.state == ProducerState::Stopping);
@@ -97,7 +102,7 @@ impl Detours {
     ///
     /// A path with a wrong MTU passes the small notices of new sets, and no fetch is possible while the substitute's
     /// copies hold their names. A new connection gets the whole directory, which is large.
-    pub(super) fn renew_outlets(&mut self, context: PlanContext<'_>) -> Vec<Name> {
+    pub(in crate::controller::group) fn renew_outlets(&mut self, context: PlanContext<'_>) -> Vec<Name> {
         let mut to_renew = Vec::new();
         for (aggregator, detour) in self.0.iter_mut().filter(|(_, detour)| context.now.mono >= detour.trial_at) {
             let ready_at = paths::delivering(context, aggregator).map(|(_, view)| view.readiness_since).max();
@@ -116,7 +121,7 @@ impl Detours {
     }
 
     /// Returns when the current trial of an aggregator has asked for a new downstream connection.
-    pub(super) fn renewed_at(&self, aggregator: &Name) -> Option<MonoTime> {
+    pub(in crate::controller::group) fn renewed_at(&self, aggregator: &Name) -> Option<MonoTime> {
         if let Downstream::Renewed(time) = self.of(aggregator)?.downstream { Some(time) } else { None }
     }
 
@@ -125,18 +130,18 @@ impl Detours {
     }
 
     /// Ends the pause of an aggregator that may have been repaired.
-    pub(super) fn allow_trial(&mut self, aggregator: &Name) {
+    pub(in crate::controller::group) fn allow_trial(&mut self, aggregator: &Name) {
         if let Some(detour) = self.0.get_mut(aggregator) {
             detour.trial_at = MonoTime::ORIGIN;
         }
     }
 
     /// Returns the producers whose next trial is not due.
-    pub(super) fn pausing(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
+    pub(in crate::controller::group) fn pausing(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
         self.0.values().filter(move |detour| now < detour.trial_at).flat_map(|detour| detour.peers.keys())
     }
 
-    pub(super) fn bypasses(&self, aggregator: &Name) -> bool {
+    pub(in crate::controller::group) fn bypasses(&self, aggregator: &Name) -> bool {
         self.0.contains_key(aggregator)
     }
 

@@ -1,0 +1,138 @@
+//! Follows the producers whose owner responds to maestro, but gets no samples from them or cannot pass those on.
+
+use std::collections::{BTreeMap, HashSet};
+
+use tracing::debug;
+
+use super::blockage::{Blockage, PeerState, SEARCH_TIME};
+use super::paths::{self, Outlets, Passage, Path};
+use crate::controller::group::plan::{Interruption, PlanContext};
+use crate::controller::group::state::GroupState;
+use crate::util::{MonoTime, Name};
+
+#[derive(Debug, Default)]
+pub(in crate::controller::group) struct Blockages {
+    pub(super) current: BTreeMap<Name, Blockage>,
+    /// The blockages whose end has yet to be reported.
+    pub(super) ended: Vec<Interruption>,
+}
+
+impl Blockages {
+    /// Takes in the current views. Returns whether the group needs a plan.
+    pub(super) fn update(&mut self, state: &mut GroupState, context: PlanContext<'_>) -> bool {
+        let mut previous = std::mem::take(&mut self.current);
+        let held = previous.values().filter(|blockage| blockage.holds_producer()).count();
+        let outlets: Outlets<'_> =
+            context.up().filter_map(|(name, _)| Some((name, paths::outlet(context, name)?))).collect();
+        let covered = covered_producers(state, context, &outlets, &previous);
+        let connected: HashSet<&Name> =
+            context.up().map(|(name, _)| name).filter(|name| paths::reaches_any(context, name)).collect();
+        let mut cured = Vec::new();
+        for (producer, owner) in state.owners() {
+            let known = previous.remove(producer);
+            let Some(path) = Path::of(context, &outlets, producer, owner) else { continue };
+            let is_followed = known.is_some() || (path.passage == Passage::Blocked && path.view.is_some());
+            if !is_followed {
+                continue;
+            }
+            let has_history =
+                known.as_ref().is_some_and(|known| known.peer_state != PeerState::Unknown || !known.failed.is_empty());
+            // A daemon without a sign of life is probably off, unless its owner reaches no other either.
+            let is_off = !has_history && !path.has_sign_of_life(context) && connected.contains(owner);
+            let loses_nothing = covered.contains(producer) || !paths::may_have_samples(context, producer);
+            if is_off || loses_nothing {
+                if let Some(blockage) = known {
+                    self.end(blockage, state, context);
+                }
+                continue;
+            }
+            let mut blockage = known.unwrap_or_else(|| Blockage::new(producer, owner, &path, context));
+            blockage.follow_owner(context, owner);
+            if blockage.is_cured_by_move(&path) {
+                // An unmanaged daemon that has closed its connection may have restarted just in time for the substitute.
+                // The handover back to its owner then decides.
+                let mut at_fault = blockage.failed.clone();
+                at_fault.retain(|owner, peer| {
+                    blockage.was_stuck || context.views.is_up(peer) || !connected.contains(owner)
+                });
+                cured.push((producer.clone(), at_fault));
+            }
+            if blockage.record(&path, context) {
+                self.current.insert(producer.clone(), blockage);
+            } else {
+                self.end(blockage, state, context);
+            }
+        }
+        for (producer, failed) in cured {
+            for (aggregator, peer) in failed {
+                state.detours.add(&aggregator, &producer, &peer, context.now.mono);
+            }
+        }
+        self.current.values().filter(|blockage| blockage.holds_producer()).count() < held
+            || self.current.values().any(|blockage| blockage.next_move_at(context).is_some())
+    }
+
+    fn end(&mut self, blockage: Blockage, state: &GroupState, context: PlanContext<'_>) {
+        debug!("the blockage of {} has ended", blockage.producer);
+        self.ended.extend(blockage.into_interruption(state, context));
+    }
+
+    /// Returns the producers whose fetch has hung on `owner`, and that have yet to be moved.
+    pub(super) fn stuck_on(&self, owner: &Name) -> impl Iterator<Item = &Name> {
+        let is_waiting = move |each: &Blockage| each.owner == *owner && each.holds_producer() && each.failed.is_empty();
+        self.current.iter().filter(move |(_, blockage)| is_waiting(blockage)).map(|(producer, _)| producer)
+    }
+
+    /// Takes up a blockage that an earlier maestro instance has seen. After the reconnection, its daemon looks as if it
+    /// were off.
+    pub(super) fn inherit(&mut self, context: PlanContext<'_>, producer: &Name, owner: &Name) {
+        let path = Path::of(context, &Outlets::new(), producer, owner);
+        if let Some(path) = path.filter(|path| path.passage == Passage::Blocked) {
+            let blockage = Blockage {
+                was_stuck: true,
+                peer_state: PeerState::Seen,
+                ..Blockage::new(producer, owner, &path, context)
+            };
+            self.current.insert(producer.clone(), blockage);
+        }
+    }
+
+    /// Returns whether balancing must leave a producer where it is. It would undo a move, or give an advertiser to the
+    /// first aggregator that recovers from a common outage.
+    pub(super) fn holds(&self, producer: &Name) -> bool {
+        self.current.get(producer).is_some_and(Blockage::holds_producer)
+    }
+
+    /// Returns since when a producer has been losing its samples, through all reconnections and moves.
+    pub(in crate::controller::group) fn since(&self, producer: &Name) -> Option<MonoTime> {
+        self.current.get(producer).filter(|blockage| blockage.holds_producer()).map(|blockage| blockage.since)
+    }
+
+    pub(super) fn contains(&self, producer: &Name) -> bool {
+        self.current.contains_key(producer)
+    }
+
+    /// Returns by when the current substitute should have reached a producer; `None` if it has not been moved.
+    pub(super) fn tried_until(&self, producer: &Name) -> Option<MonoTime> {
+        let moved = self.current.get(producer).filter(|blockage| !blockage.failed.is_empty());
+        moved.map(|blockage| blockage.turn_since + SEARCH_TIME)
+    }
+}
+
+/// Returns the producers that lose nothing, because their previous owner still delivers them.
+fn covered_producers<'s>(
+    state: &'s GroupState,
+    context: PlanContext<'s>,
+    outlets: &Outlets<'s>,
+    blockages: &BTreeMap<Name, Blockage>,
+) -> HashSet<&'s Name> {
+    let delivering = state.handovers().keys().filter(|key| {
+        // A collector that is reconnecting or down shows no outlet, which does not mean that its path works again.
+        let unreached = blockages.get(&key.producer).and_then(|blockage| blockage.failed.get(&key.from));
+        let is_unproven = unreached.is_some_and(|peer| context.daemon_of(&key.producer) != Some(peer))
+            && !outlets.contains_key(&key.from);
+        let path = Path::of(context, outlets, &key.producer, &key.from);
+        !is_unproven && path.is_some_and(|path| path.delivers())
+    });
+    delivering.flat_map(|key| state.successors(context.group, &key.producer)).map(|(producer, _)| producer).collect()
+}
