@@ -78,6 +78,23 @@ fn assert_layered(parent: &[String]) {
     }
 }
 
+/// rustdoc cannot resolve a path to a private constant, so these links are URLs, which it does not check.
+#[test]
+fn table_of_recovery_links_to_existing_constants() {
+    let modules = modules();
+    let link = Regex::new(r"\]: (\S+)/constant\.(\w+)\.html").unwrap();
+    let links: Vec<_> = link.captures_iter(&modules[&vec!["controller".to_owned()]]).collect();
+    assert!(!links.is_empty());
+    for link in links {
+        let module: Module = ["controller"].into_iter().chain(link[1].split('/')).map(str::to_owned).collect();
+        assert!(
+            modules.get(&module).is_some_and(|code| code.contains(&format!("const {}:", &link[2]))),
+            "{}",
+            &link[0]
+        );
+    }
+}
+
 #[test]
 fn modules_have_no_import_cycles() {
     let modules: BTreeMap<Module, Imports> =

@@ -40,6 +40,14 @@ pub(in crate::controller) fn ended_drain(
     if drain.until_up && (has_restarted || was_down_when_drained) { Some(drain.clone()) } else { None }
 }
 
+/// Returns the aggregators whose drain ends with the `new` exemptions, or that were undrained without having one.
+pub(in crate::controller) fn undrained_aggregators(state: &ClusterState, new: &Exemptions) -> NameSet {
+    let old = state.drains.commanded();
+    let ended = old.drained.keys().filter(|name| !new.drained.contains_key(*name));
+    let requested = new.trial_requests.iter().filter(|(name, request)| old.trial_requests.get(*name) != Some(request));
+    ended.chain(requested.map(|(name, _)| name)).filter(|name| state.is_aggregator(name)).cloned().collect()
+}
+
 /// Returns the drained samplers, grouped by identical terms ([`Exemption`]) of their drain.
 pub(in crate::controller) fn drained_samplers(state: &ClusterState) -> Vec<Exempted> {
     let drained = state.drains.commanded().drained.iter();

@@ -79,6 +79,10 @@ impl Drains {
         self.store_failures.contains_key(aggregator)
     }
 
+    pub(in crate::controller) fn is_too_slow(&self, aggregator: &Name) -> bool {
+        self.store_failures.get(aggregator).is_some_and(|drain| drain.failure == StoreFailure::TooSlow)
+    }
+
     /// Returns the drain that `maestro_ctrl drain` has set on a daemon, even if the configuration drains it too.
     pub(in crate::controller) fn commanded_drain(&self, daemon: &Name) -> Option<&Exemption> {
         self.commanded.drained.get(daemon)

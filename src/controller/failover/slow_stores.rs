@@ -38,6 +38,13 @@ impl SlowStores {
         }
     }
 
+    /// Begins the next trial now. If that fails, the rest is as long as it would have been.
+    pub(super) fn end_rest(&mut self, store: &Name, now: MonoTime) {
+        if let Some(rest) = self.0.get_mut(store) {
+            rest.until = rest.until.min(now);
+        }
+    }
+
     /// Returns the members of a group that rest. `able` are those that could store, if they were fast enough.
     pub(super) fn resting<'n>(
         &mut self,
@@ -83,6 +90,19 @@ mod tests {
             stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono) == [slow]
         });
         assert_eq!(rests, [true, false, true, true, false]);
+    }
+
+    #[test]
+    fn ended_rest_still_counts_for_the_backoff() {
+        let members = ["top-1", "top-2"].map(name);
+        let [slow, substitute] = members.each_ref();
+        let mut stores = SlowStores::default();
+        stores.begin_rest(slow, at(0).mono);
+        stores.end_rest(slow, at(60).mono);
+        let rests = [(60, None), (100, Some(slow)), (1_299, None), (1_300, None)].map(|(second, skipping)| {
+            stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono) == [slow]
+        });
+        assert_eq!(rests, [false, true, true, false]);
     }
 
     #[test]

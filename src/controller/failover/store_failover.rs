@@ -52,6 +52,14 @@ impl StoreFailover {
         }
     }
 
+    /// Ends the rest of a slow store. The next check drains it again if it still skips fetches, or has another fault.
+    pub(in crate::controller) fn on_undrained(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
+        if state.drains.cannot_store(store) {
+            self.slow_stores.end_rest(store, now);
+            self.last_check_at = MonoTime::ORIGIN;
+        }
+    }
+
     pub(in crate::controller) fn retain(&mut self, state: &ClusterState) {
         self.full_disks.retain(|aggregator| state.is_aggregator(aggregator));
     }

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::advertised::Roster;
 use super::handover::begins_with_boost;
+use super::handover_progress::has_missed_gaps;
 use super::state::{GroupState, HandoverKey};
-use super::{overdue_stops, retirement, standbys};
+use super::{overdue_stops, retirement, standbys, surplus_sources};
 use crate::controller::facts::contact::Contact;
 use crate::controller::facts::view::CollectionState;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
@@ -119,7 +120,8 @@ fn add_handovers(assignments: &mut Assignments, state: &GroupState, context: Pla
                 assignment.kept.insert(producer.clone());
             }
             assignment.awaited.insert(producer.clone());
-            assignment.has_overdue_stops |= handover.is_stopping() && overdue_stops::is_forced(state, context, key);
+            assignment.has_overdue_stops |= handover.is_stopping()
+                && (overdue_stops::is_forced(state, context, key) || has_missed_gaps(context, from, handover));
         }
         for (successor, owner) in state.successors(context.group, producer) {
             if let Some(assignment) = assignments.get_mut(owner) {
@@ -162,8 +164,8 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
 ///
 /// While the connection exists, `collector` keeps its stale copies of the metric sets and rejects the copies from the
 /// aggregators that have taken over. That holds for the previous owner in a handover, too. A producer with ready sets
-/// is stopped only when its fetch is confirmed to be stuck. A stopped producer stays stopped, because a new connection
-/// to an unresponsive host can be neither used nor closed.
+/// is stopped only when its fetch is confirmed to be stuck, or when it only doubles rows. A stopped producer stays
+/// stopped, because a new connection to an unresponsive host can be neither used nor closed.
 pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, collector: &Name) -> bool {
     if context.replaced.is_empty() {
         return false;
@@ -177,6 +179,7 @@ pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, c
         CollectionState::NoSets | CollectionState::NotReady => {
             !matches!(context.views.contact(source), Contact::Unknown)
         }
+        CollectionState::Fresh => surplus_sources::is_surplus(context, collector, producer),
         _ => false,
     })
 }

@@ -219,7 +219,7 @@ fn must_finish_handover(state: &GroupState, context: PlanContext<'_>, producer: 
 /// started or connected there. Moving a producer that has just been taken over would lose as many samples again.
 /// The sets of a new, returned or reloaded sampler must first be looked up downstream, on one owner only.
 fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<MonoTime> {
-    let pinned_until = state.pinned.get(producer).copied();
+    let pinned_until = state.pinned.get(producer).map(|pin| pin.until);
     let unready = context.views.running(from, producer).filter(|view| view.ready == 0);
     let connected_at = |view: &ProducerView| view.connection_since.filter(|_| view.is_connected).unwrap_or_default();
     let ready_deadline = unready.map(|view| view.readiness_since.max(connected_at(view)) + READY_TIMEOUT);

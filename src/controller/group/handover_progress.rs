@@ -12,7 +12,7 @@ use super::handover::needs_boost;
 use super::holds::Wait;
 use super::lookup_races::{MAX_OBSERVATION_DELAY, links_from};
 use super::overdue_stops;
-use super::state::{GroupState, Handover, HandoverKey, Moves, Phase};
+use super::state::{GroupState, Handover, HandoverKey, Moves, Phase, Pin};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, move_timeout, until_deletion_is_safe};
@@ -200,6 +200,7 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
         if state.detours.on_failed_handover(context, &to, producer) {
             return;
         }
+        state.pinned.insert(producer.clone(), Pin { until: pinned_until, target: to.clone() });
         let event = HandoverFailed {
             group: context.name.clone(),
             producer: producer.clone(),
@@ -211,7 +212,6 @@ fn abandon(state: &mut GroupState, context: PlanContext<'_>, key: &HandoverKey, 
         };
         outcome.events.push(event.into());
     }
-    state.pinned.insert(producer.clone(), pinned_until);
 }
 
 /// Returns how many sets a tick downstream may have to store before a stop is safe. At short intervals that is ignored,
@@ -229,6 +229,14 @@ fn sets_per_tick(context: PlanContext<'_>) -> usize {
 
 pub(super) fn handover_timeout(context: PlanContext<'_>) -> Duration {
     move_timeout(context.schedule.handover_interval(context.name), HANDOVER_TIMEOUT)
+}
+
+/// Returns whether a stop waits no longer for a gap between ticks. Below one second, the gaps are so short that a maestro
+/// with little CPU time can miss them all, and no move is exact anyway. The other half of the timeout is for the stop.
+pub(super) fn has_missed_gaps(context: PlanContext<'_>, from: &Name, handover: &Handover) -> bool {
+    context.now.mono >= handover.timed_since + HANDOVER_TIMEOUT / 2
+        && context.schedule.handover_interval(context.name) < SETTLING_TIME
+        && !downstream::feeds_fragile_store(context.site, context.views, from)
 }
 
 /// Returns how long the sets of a newly started producer take from being ready to their first update.
@@ -317,7 +325,7 @@ fn next_step(
         let up_since = context.views.up(&key.from).and_then(|view| view.since).unwrap_or_default();
         let catch_up = up_since + TICK_MARGIN - context.now.mono;
         let delay = catch_up + until_deletion_is_safe(context.now.wall + catch_up, &ticks, 0);
-        return if delay.is_zero() {
+        return if delay.is_zero() || has_missed_gaps(context, &key.from, handover) {
             Step::Stop { may_race: false }
         } else {
             Step::wait(Hold::Tick, context.now.mono + delay)

@@ -33,8 +33,8 @@ pub(super) struct GroupState {
     pub(super) overlaps: BTreeMap<Name, Overlap>,
     /// The aggregator on which each producer stands by.
     pub(super) standbys: BTreeMap<Name, Name>,
-    /// The producers whose handover has failed, and until when they stay where they are.
-    pub(super) pinned: BTreeMap<Name, MonoTime>,
+    /// The producers whose handover has failed.
+    pub(super) pinned: BTreeMap<Name, Pin>,
     /// The aggregators that have failed to collect a producer after a failover, and until when balancing avoids them.
     pub(super) avoided: BTreeMap<Name, MonoTime>,
     pub(super) detours: Detours,
@@ -53,6 +53,14 @@ pub(super) struct GroupState {
     /// Whether the group has finished starting: every producer has delivered a sample since the group was placed. One
     /// producer is enough if the group was already collecting.
     pub(super) has_delivered: bool,
+}
+
+/// Keeps a producer where it is.
+#[derive(Debug)]
+pub(super) struct Pin {
+    pub(super) until: MonoTime,
+    /// The aggregator that has failed to take the producer over.
+    pub(super) target: Name,
 }
 
 /// A storing aggregator runs producers of other owners. Unlike a handover, this outlasts a failover.
@@ -232,13 +240,20 @@ impl GroupState {
     }
 
     pub(super) fn is_pinned(&self, producer: &Name, now: MonoTime) -> bool {
-        self.pinned.get(producer).is_some_and(|until| now < *until)
+        self.pinned.get(producer).is_some_and(|pin| now < pin.until)
     }
 
     /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.
     /// The aggregator is also no longer avoided, because a restart may repair it.
     pub(super) fn unpin_from(&mut self, aggregator: &Name) {
         self.pinned.retain(|producer, _| self.owners.get(producer) != Some(aggregator));
+        self.avoided.remove(aggregator);
+        self.detours.allow_trial(aggregator);
+    }
+
+    /// Ends the waits that follow failed moves to an aggregator, because an operator may have repaired it.
+    pub(super) fn allow_trial(&mut self, aggregator: &Name) {
+        self.pinned.retain(|_, pin| pin.target != *aggregator);
         self.avoided.remove(aggregator);
         self.detours.allow_trial(aggregator);
     }

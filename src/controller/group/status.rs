@@ -52,6 +52,7 @@ impl GroupPlanner {
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
             pinned: pinned.chain(self.state.detours.pausing(context.now.mono)).cloned().collect(),
+            unreached: self.blockages.unreached(context.now.mono).cloned().collect(),
             disconnected: names(|each| each.is_disconnected),
             lacking_policies: names(|each| each.lacks_policies),
             awaited_pauses: self.state.holds.awaited_pauses().clone(),
@@ -152,6 +153,7 @@ impl GroupPlanner {
             terms,
             is_configured: matches!(drain.cause, DrainCause::Configuration | DrainCause::Removal),
             is_unable: drain.cause == DrainCause::StoreFailure,
+            is_too_slow: drain.cause == DrainCause::StoreFailure && context.drains.is_too_slow(aggregator),
             left: self.state.remaining_on(aggregator),
             waits_for: self.state.holds.on(aggregator),
         })

@@ -262,11 +262,10 @@ impl Controller {
 
     pub(in crate::controller) fn on_exemptions(&mut self, exemptions: Exemptions, now: Now) {
         let previous = self.state.drains.clone();
-        for (aggregator, request) in &exemptions.trial_requests {
-            if previous.commanded().trial_requests.get(aggregator) != Some(request) {
-                self.state.planners.values_mut().for_each(|planner| planner.allow_trial(aggregator));
-                self.scheduler.plan_group_now(&self.state, aggregator, "was undrained", now.mono);
-            }
+        for aggregator in &exemptions::undrained_aggregators(&self.state, &exemptions) {
+            self.state.planners.values_mut().for_each(|planner| planner.allow_trial(aggregator));
+            self.store_failover.on_undrained(&self.state, aggregator, now.mono);
+            self.scheduler.plan_group_now(&self.state, aggregator, "was undrained", now.mono);
         }
         self.state.drains.set_commanded(exemptions);
         for aggregator in self.state.drains.changed_since(&previous) {

@@ -245,8 +245,9 @@ conditions! {
     DATA_PATH_BLOCKED = DataPathBlocked { group: Name, aggregator: Name, peers: NameSet } => {
         Condition::warning(format!("aggregator {aggregator} cannot exchange data with {}", list(peers)))
             .advice(format!(
-                "Other aggregators stand in for it. Check the data network between these hosts, and munged and the ldmsd \
-                 log on {aggregator}. maestro tries it again every few minutes, and at once after `undrain`."
+                "Other aggregators stand in for it if they can. Check the data network between these hosts, and munged \
+                 and the ldmsd log on {aggregator}. maestro tries it again every few minutes, and at once after \
+                 `undrain`."
             ))
             .resolution(format!("aggregator {aggregator} is no longer bypassed for a blocked path"))
             .in_group(group)

@@ -199,6 +199,19 @@ conditions! {
             .object(group)
     }
 
+    /// maestro has drained stores that could not keep up. An idle store shows no slowness, so no other condition remains.
+    AGGREGATOR_CANNOT_STORE = SlowStoreDrained { group: Name, aggregators: Cases, now_ms: u64 } => {
+        let its = plural(count_daemons(aggregators), "its", "their");
+        let phrase = aggregators_of(group, "{are} drained for being too slow to store", "{are} no longer drained for being too slow");
+        Condition::per_daemon(Impact::Risk, phrase, aggregators, *now_ms)
+            .advice(format!(
+                "The rest of the group takes {its} producers. Check the speed of {its} disks. maestro tries again \
+                 after 10 minutes to 4 hours, and at once after `undrain`."
+            ))
+            .in_group(group)
+            .object(format!("{group} slow"))
+    }
+
     /// An operator or the configuration has drained aggregators.
     AGGREGATOR_DRAINED = AggregatorDrained {
         group: Name,

@@ -32,6 +32,9 @@ pub struct Group {
     /// collect them.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub pinned: NameSet,
+    /// The producers whose samples do not get through their current aggregator, so that maestro does not balance them.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub unreached: NameSet,
     /// The aggregators that are up, and to which a downstream aggregator is not connected.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub disconnected: NameSet,
@@ -223,6 +226,9 @@ pub struct Drained {
     /// Whether maestro has drained the aggregator because it cannot store while another one in its group can.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unable: bool,
+    /// Whether the only cause of that is that the store could not keep up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_too_slow: bool,
     /// The number of producers that remain to be handed over.
     pub left: usize,
     /// Why they have not been handed over yet.

@@ -94,6 +94,10 @@ impl Examples {
         );
         self.add(AggregatorCannotStore { group: group(), aggregators: agg_1(), now_ms }, "without work agg-[1-3]");
         self.add(
+            SlowStoreDrained { group: group(), aggregators: agg_1(), now_ms },
+            "found AGGREGATOR_CANNOT_STORE agg-[1-3] slow",
+        );
+        self.add(
             AggregatorDrained { group: group(), aggregators: agg_1(), remaining: 0, terms: Vec::new(), now_ms },
             "drained agg-[1-3]",
         );

@@ -8,6 +8,7 @@ mod silences;
 pub(crate) mod slow_daemons;
 mod stalls;
 pub(crate) mod starts;
+mod starved_maestro;
 mod temporary_updaters;
 mod troubled_stores;
 

@@ -10,6 +10,7 @@ use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
 use crate::harness::shape::{SHAPE, Shape, names};
 use crate::harness::variants::Variant;
+use crate::harness::waiting_commands::Progress;
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const TWO_STORES: Shape = Shape { nodes: 8, aggregators: 2, tops: 2, interval_us: 2 * SECOND_US, ..SHAPE };
@@ -235,4 +236,24 @@ fn store_that_skips_fetches_after_a_timely_stop_rests_too() {
     assert!(!world.inexact_samples(begin_us).is_empty());
     assert_eq!(world.inexact_samples(world.now_us() - 60 * SECOND_US), [""; 0], "{}", conditions(&mut world));
     assert_eq!(world.sets_on(&store).len(), 0);
+}
+
+#[test]
+fn rest_of_a_slow_store_is_a_warning_that_undrain_ends_unless_its_disk_is_full() {
+    for is_full in [false, true] {
+        let (mut world, store) = (settled(TWO_STORES, LdmsVersion::V45), name("top-1"));
+        world.slow.insert(store.clone(), 8 * SECOND_US);
+        world.run_for(120 * SECOND_US);
+        world.slow.remove(&store);
+        world.run_for(120 * SECOND_US);
+        assert_eq!(world.verdict().0, Verdict::Warning);
+        assert!(conditions(&mut world).contains("too slow"), "{}", conditions(&mut world));
+        if is_full {
+            world.fill_disk(&store);
+        }
+        world.request_trial(&store);
+        world.run_for(20 * SECOND_US);
+        assert_eq!(world.sets_on(&store).len(), if is_full { 0 } else { 4 });
+        assert_eq!(matches!(world.poll_undrain(&store), Progress::Succeeds(_)), !is_full);
+    }
 }

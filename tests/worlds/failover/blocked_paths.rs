@@ -21,9 +21,9 @@ use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
 const DEFAULT_SEED_COUNT: usize = 16;
-const SITE: Shape = Shape { tops: 2, interval_us: 5 * SECOND_US, ..SHAPE };
-const UNPLUGGED: Fault = Fault::Daemon(FaultKind::WithoutDataNetwork);
-const CUT: Fault = Fault::DataCut(Direction::Both);
+pub(super) const SITE: Shape = Shape { tops: 2, interval_us: 5 * SECOND_US, ..SHAPE };
+pub(super) const UNPLUGGED: Fault = Fault::Daemon(FaultKind::WithoutDataNetwork);
+pub(super) const CUT: Fault = Fault::DataCut(Direction::Both);
 
 fn draw(seed: u64) -> Timeline {
     let mut dice = Dice::new(seed);
@@ -58,14 +58,14 @@ pub(crate) fn rows_resume_during_random_cuts_of_the_data_network() {
     run_random_worlds(DEFAULT_SEED_COUNT, draw, judge_timeline);
 }
 
-fn settled(variant: Variant) -> World {
+pub(super) fn settled(variant: Variant) -> World {
     let mut world = World::in_variant(1, LdmsVersion::V45, variant, read(&SITE.yaml()));
     SITE.settle(&mut world, 13 * SECOND_US);
     world
 }
 
 /// Returns each aggregator that the status names as blocked, with what it cannot reach.
-fn warnings(world: &mut World) -> Vec<String> {
+pub(super) fn warnings(world: &mut World) -> Vec<String> {
     let conditions = world.conditions_beside_bystanders();
     let blocked = conditions.iter().filter_map(|condition| condition.details.get::<DataPathBlocked>());
     blocked.map(|each| format!("{} {}", each.aggregator, each.peers.folded())).collect()
@@ -241,7 +241,7 @@ fn node_that_no_member_reaches_tries_each_once_and_blames_none() {
     let begin_us = world.now_us();
     world.inject(UNPLUGGED, &[name("node-1")]);
     world.run_for(900 * SECOND_US);
-    assert_eq!((world.history.count::<BlockedProducersMoved>(), world.count_missing(begin_us).1), (2, 1));
+    assert_eq!((world.history.count::<BlockedProducersMoved>(), world.count_missing(begin_us).1), (3, 1));
     world.revert(UNPLUGGED, &[name("node-1")]);
     world.run_for(150 * SECOND_US);
     assert_eq!(world.history.raised::<DataPathBlocked>().len(), 0);
@@ -339,7 +339,11 @@ fn drain_completes_beside_a_node_that_no_member_reaches() {
         world.undrain(member);
         world.run_for(60 * SECOND_US);
     }
-    assert_eq!(world.history.count::<BlockedProducersMoved>(), 2);
+    assert_eq!(world.history.count::<BlockedProducersMoved>(), 3);
+    // The loss is reported after TCP's backoff and the probation.
+    world.revert(UNPLUGGED, &[name("node-1")]);
+    world.run_for(110 * SECOND_US);
+    assert_eq!(world.history.count::<BlockedProducersDelivered>(), 1);
     world.assert_converges();
 }
 

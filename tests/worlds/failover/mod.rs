@@ -2,6 +2,7 @@
 
 pub(crate) mod blocked_paths;
 mod downstream_evidence;
+mod failed_searches;
 pub(crate) mod hangs;
 pub(crate) mod intervals;
 pub(crate) mod loss_estimates;
@@ -12,4 +13,6 @@ mod readiness;
 pub(crate) mod restarts;
 mod single_faults;
 pub(crate) mod standby;
+mod trials;
 mod two_networks;
+mod unreachable_at_start;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maestro::cli::commands::drain::wait::{pending_handover, pending_return};
+use maestro::cli::commands::drain::wait::{pending_handover, pending_return, unreached_warning};
 use maestro::util::Name;
 
 use super::world::World;
@@ -27,7 +27,7 @@ impl World {
         let placement = controller.map(|controller| controller.placement(self.now())).unwrap_or_default();
         match pending_return(&status, &placement, &names) {
             Ok(Some(awaited)) => Progress::Waits(awaited.to_string()),
-            Ok(None) => Progress::Succeeds(String::new()),
+            Ok(None) => Progress::Succeeds(unreached_warning(&status, &placement, &names).unwrap_or_default()),
             Err(error) => Progress::Fails(error.to_string()),
         }
     }

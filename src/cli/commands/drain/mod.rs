@@ -17,7 +17,9 @@ use clap::Args;
 use serde::Serialize;
 
 use self::takeover::{find_group_without_takeover, readiness_by_name};
-use self::wait::{pending_handover, pending_return, poll_until_done, query, status_with_leader};
+use self::wait::{
+    is_bypassed, pending_handover, pending_return, poll_until_done, query, status_with_leader, unreached_warning,
+};
 use super::Selection;
 use super::exemption_options::{ExemptionOptions, combine, protected};
 use super::exemptions::{ExemptionUpdate, NoLeader};
@@ -29,7 +31,6 @@ use crate::config::model::{Cluster, Exemption, Exemptions};
 use crate::config_store::StateKind;
 use crate::dry_run::Scenario;
 use crate::placement::PlacementInput;
-use crate::report::catalog::collection::DataPathBlocked;
 use crate::report::now_ms;
 use crate::report::status::Status;
 use crate::report::utc;
@@ -214,7 +215,8 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-/// Ends drains. Aggregators get their producers back, and samplers raise alerts again. A blocked path is tried at once.
+/// Ends drains. Aggregators get their producers back, and samplers raise alerts again. maestro also tries an
+/// aggregator at once that it keeps without work on suspicion.
 ///
 /// # Errors
 /// A name matches no daemon, the YAML file drains the daemon, or the change cannot be stored. With `--wait`, also if an
@@ -222,11 +224,16 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
 pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> anyhow::Result<ExitCode> {
     let target = ExemptionTarget::open(selection).await?;
     let names = target.daemons_or_departed(&arguments.daemons, StateKind::Drained).await?;
-    let blocked = blocked_among(&target, &aggregators_of(&target.cluster, &names)).await;
+    let aggregators = aggregators_of(&target.cluster, &names);
+    let status: Option<Status> = if aggregators.is_empty() { None } else { target.maestro.query("/status").await.ok() };
     let request = Exemption::trial_request(now_ms());
-    let change = |name: &Name| (name.clone(), blocked.contains(name).then(|| request.clone()));
-    let changed = target.store_change(StateKind::Drained, |_| Ok(names.iter().map(change).collect())).await?;
-    confirm(&target, &changed, arguments.wait && !aggregators_of(&target.cluster, &names).is_empty()).await?;
+    let changed = target.store_change(StateKind::Drained, |drained| {
+        // The end of a drain is a request in itself, and a starting maestro tries every aggregator.
+        let needs_request = |name: &Name| status.is_some() && aggregators.contains(name) && !drained.contains_key(name);
+        Ok(names.iter().map(|name| (name.clone(), needs_request(name).then(|| request.clone()))).collect())
+    });
+    let changed = changed.await?;
+    confirm(&target, &changed, arguments.wait && !aggregators.is_empty()).await?;
     let result = DrainResult::of(&names, false, &changed.before);
     if arguments.json {
         print(&json(&result)?)?;
@@ -237,8 +244,8 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         if !result.changed.is_empty() {
             outln!("undrained: {}", hostlist::fold(&result.changed));
         }
-        if !blocked.is_empty() {
-            outln!("maestro is trying the blocked data path of {} again", blocked.folded());
+        if let Some(status) = &status {
+            print_trials(status, &aggregators);
         }
     }
     let configured: BTreeSet<&Name> = names.iter().filter(|name| target.cluster.is_drained(name)).collect();
@@ -248,7 +255,7 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
             hostlist::fold(configured)
         );
     }
-    let names = aggregators_of(&target.cluster, &names);
+    let names = aggregators;
     if let Some(cost) = costs::of_buffered_samples(&target.cluster, &names) {
         errln!("warning: {cost}");
     }
@@ -261,14 +268,21 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
         }
     }
     if arguments.wait && !names.is_empty() {
+        let mut warning = None;
         poll_until_done("undrain", async || {
             let status = status_with_leader(&target.maestro).await;
             match (status, query(&target.maestro, "/placement").await) {
-                (Ok(status), Ok(placement)) => pending_return(&status, &placement, &names),
+                (Ok(status), Ok(placement)) => {
+                    warning = unreached_warning(&status, &placement, &names);
+                    pending_return(&status, &placement, &names)
+                }
                 (Err(awaited), _) | (_, Err(awaited)) => Ok(Some(awaited)),
             }
         })
         .await?;
+        if let Some(warning) = warning {
+            errln!("warning: {warning}");
+        }
         if !arguments.json {
             let have = if names.len() == 1 { "has its" } else { "have their" };
             outln!("{} {have} producers back", hostlist::fold(&names));
@@ -277,12 +291,16 @@ pub async fn undrain(selection: &Selection, arguments: &UndrainArguments) -> any
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the aggregators that maestro bypasses for a blocked path; none if maestro does not respond.
-async fn blocked_among(target: &ExemptionTarget, aggregators: &BTreeSet<Name>) -> NameSet {
-    let status: Option<Status> = if aggregators.is_empty() { None } else { target.maestro.query("/status").await.ok() };
-    let conditions = status.into_iter().flat_map(|status| status.assessment.conditions);
-    let blocked = conditions.filter(|condition| condition.code == DataPathBlocked::CODE);
-    blocked.filter_map(|condition| condition.aggregator).filter(|name| aggregators.contains(name)).collect()
+/// Names the undrained aggregators that maestro had suspected.
+fn print_trials(before: &Status, aggregators: &BTreeSet<Name>) {
+    let blocked: NameSet = aggregators.iter().filter(|name| is_bypassed(before, name)).cloned().collect();
+    if !blocked.is_empty() {
+        outln!("maestro is trying the blocked data path of {} again", blocked.folded());
+    }
+    let slow = before.aggregators().filter(|each| each.drained.as_ref().is_some_and(|drain| drain.is_too_slow));
+    for store in slow.filter(|each| aggregators.contains(&each.name)) {
+        outln!("maestro is trying {} again, which was too slow", store.name);
+    }
 }
 
 /// Waits until maestro shows a change. If the command `keeps_waiting` afterwards, a missing leader is no error yet.

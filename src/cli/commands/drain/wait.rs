@@ -12,6 +12,7 @@ use crate::cli::commands::exemptions::shell_argument;
 use crate::cli::output::errln;
 use crate::cli::target::finder::Finder;
 use crate::placement::PlacementInput;
+use crate::report::catalog::collection::DataPathBlocked;
 use crate::report::status::{Aggregator, DaemonState, Group, Status};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet, hostlist};
@@ -31,6 +32,8 @@ pub enum Awaited {
     Downstream(Name),
     /// This aggregator lacks a storage policy that another member of its group runs.
     Policies(Name),
+    /// maestro still keeps this store drained for its slowness.
+    SlowStore(Name),
     /// The handover waits for these paused downstream aggregators.
     Resume(NameSet),
     /// The handover waits for these aggregators, without a time limit.
@@ -51,6 +54,7 @@ impl fmt::Display for Awaited {
             Awaited::Handover(left) => f.write_str(&left.join("; ")),
             Awaited::Aggregator(name) => write!(f, "waiting for {name} to come up, so that its producers can return"),
             Awaited::Policies(name) => write!(f, "waiting for all storage policies of {name} to work"),
+            Awaited::SlowStore(name) => write!(f, "waiting for maestro to try {name} again, which was too slow"),
             Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
             Awaited::Resume(paused) => write!(
                 f,
@@ -74,8 +78,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// A storage policy that has not begun to work in this time needs an operator.
-const POLICY_PATIENCE: Duration = Duration::from_secs(60);
+/// A store that has not begun to work in this time needs an operator.
+const STORE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the status if an instance leads, and otherwise what to wait for.
 pub(super) async fn status_with_leader(maestro: &Finder) -> Result<Status, Awaited> {
@@ -98,7 +102,7 @@ pub(super) async fn query<T: DeserializeOwned>(maestro: &Finder, path: &str) -> 
 /// what the command has stored.
 ///
 /// # Errors
-/// `awaited` fails, there is no leader for [`PATIENCE`], or a storage policy keeps failing.
+/// `awaited` fails, there is no leader for [`PATIENCE`], or a store keeps failing.
 pub(super) async fn poll_until_done(
     change: &str,
     mut awaited: impl AsyncFnMut() -> anyhow::Result<Option<Awaited>>,
@@ -118,7 +122,9 @@ pub(super) async fn poll_until_done(
                 PATIENCE.as_secs()
             ),
             Awaited::Maestro(_) => {}
-            Awaited::Policies(name) if previous == current && last_change.elapsed() > POLICY_PATIENCE => {
+            Awaited::Policies(name) | Awaited::SlowStore(name)
+                if previous == current && last_change.elapsed() > STORE_PATIENCE =>
+            {
                 return Err(cannot_store(name));
             }
             _ => last_answer = Instant::now(),
@@ -164,8 +170,9 @@ pub fn pending_handover(status: &Status, names: &BTreeSet<Name>, noticed: &mut B
     (!left.is_empty()).then_some(Awaited::Handover(left))
 }
 
-/// Returns what the undrain of `names` is still waiting for, or `None` once all producers are back. Many producers move
-/// in several batches with pauses in between, so this compares with the preferred aggregators in `placement`.
+/// Returns what the undrain of `names` is still waiting for, or `None` once all producers that deliver are back. Many
+/// producers move in several batches with pauses in between, so this compares with the preferred aggregators in
+/// `placement`.
 ///
 /// # Errors
 /// The only missing producers are pinned to other aggregators, because their preferred aggregator cannot collect them.
@@ -177,8 +184,12 @@ pub fn pending_return(
     let mut pinned = Vec::new();
     for name in names {
         let Some((group, aggregator)) = find_aggregator(status, name) else { continue };
-        if aggregator.drained.as_ref().is_some_and(|drain| drain.is_unable) {
-            return Err(cannot_store(name));
+        if let Some(drain) = aggregator.drained.as_ref().filter(|drain| drain.is_unable) {
+            return if drain.is_too_slow {
+                Ok(Some(Awaited::SlowStore(name.clone())))
+            } else {
+                Err(cannot_store(name))
+            };
         }
         let is_applied = aggregator.drained.is_none() && !group.awaits_plan();
         let situation = if is_applied { placement.get(&group.name) } else { None };
@@ -189,15 +200,21 @@ pub fn pending_return(
         if group.lacking_policies.contains(name) {
             return Ok(Some(Awaited::Policies(name.clone())));
         }
-        if aggregator.producers.is_empty() && group.disconnected.contains(name) && group.blocked_by.is_empty() {
+        let delivers_nothing = aggregator.producers.is_subset(&group.unreached);
+        if delivers_nothing && group.disconnected.contains(name) && group.blocked_by.is_empty() {
             return Ok(Some(Awaited::Downstream(name.clone())));
         }
-        let placed = situation.producers.iter().zip(&situation.units);
-        let belonging =
-            placed.filter(|(_, unit)| situation.name_of(unit.home) == Some(name)).map(|(producer, _)| producer);
-        let elsewhere = belonging.filter(|producer| !aggregator.producers.contains(*producer));
-        let (staying, awaited): (Vec<&Name>, Vec<&Name>) =
+        let (unreached, reached): (Vec<&Name>, Vec<&Name>) =
+            belonging_to(situation, name).partition(|producer| group.unreached.contains(*producer));
+        let elsewhere = reached.into_iter().filter(|producer| !aggregator.producers.contains(*producer));
+        let (mut staying, mut awaited): (Vec<&Name>, Vec<&Name>) =
             elsewhere.partition(|producer| group.pinned.contains(*producer));
+        if delivers_nothing && is_bypassed(status, name) {
+            staying.extend(unreached);
+        } else if delivers_nothing && group.level > 1 {
+            // Its sources are not merely off, so the aggregator itself may be cut off.
+            awaited.extend(unreached);
+        }
         let coming = group.moving.iter().filter(|moving| moving.to == *name).map(|moving| moving.producers.len());
         let missing = awaited.len() + coming.sum::<usize>();
         if missing > 0 && !group.awaited_pauses.is_empty() {
@@ -220,6 +237,38 @@ pub fn pending_return(
         );
     }
     Ok(None)
+}
+
+/// Returns the warning about the producers of `names` that [`pending_return`] does not wait for.
+pub fn unreached_warning(
+    status: &Status,
+    placement: &BTreeMap<Name, PlacementInput>,
+    names: &BTreeSet<Name>,
+) -> Option<String> {
+    let mut unreached = NameSet::default();
+    for group in &status.groups {
+        let Some(situation) = placement.get(&group.name) else { continue };
+        let own = names.iter().flat_map(|name| belonging_to(situation, name));
+        unreached.extend(own.filter(|producer| group.unreached.contains(*producer)).cloned());
+    }
+    (!unreached.is_empty()).then(|| {
+        format!(
+            "not waiting for {}, from which no aggregator gets samples. For the cause, run `maestro_ctrl status`",
+            unreached.folded()
+        )
+    })
+}
+
+/// Returns the producers whose preferred aggregator this is.
+fn belonging_to<'p>(situation: &'p PlacementInput, aggregator: &'p Name) -> impl Iterator<Item = &'p Name> {
+    let placed = situation.producers.iter().zip(&situation.units);
+    placed.filter(move |(_, unit)| situation.name_of(unit.home) == Some(aggregator)).map(|(producer, _)| producer)
+}
+
+/// Returns whether maestro bypasses an aggregator for a blocked path.
+pub(super) fn is_bypassed(status: &Status, aggregator: &Name) -> bool {
+    let mut conditions = status.assessment.conditions.iter();
+    conditions.any(|each| each.code == DataPathBlocked::CODE && each.aggregator.as_ref() == Some(aggregator))
 }
 
 fn cannot_store(name: &Name) -> anyhow::Error {

@@ -28,6 +28,10 @@ pub(super) struct Blockage {
     /// When the samples were first missed. Neither a reconnection nor a move changes it.
     pub(super) since: MonoTime,
     pub(super) owner: Name,
+    /// The member that has last delivered the producer, or else its first owner.
+    pub(super) origin: Name,
+    /// The search has failed, and has given the producer back to its `origin`.
+    pub(super) has_returned: bool,
     /// When the `owner` got its turn.
     pub(super) turn_since: MonoTime,
     /// The neighbor that the owner cannot reach: the producer's daemon, or a downstream aggregator.
@@ -78,6 +82,8 @@ impl Blockage {
             producer: producer.clone(),
             since,
             owner: owner.clone(),
+            origin: owner.clone(),
+            has_returned: false,
             turn_since: since.max(peer_up_since + outage.min(MAX_RETRY_PAUSE)),
             peer: path.peer.clone(),
             phase: Phase::Undecided,
@@ -116,6 +122,12 @@ impl Blockage {
         self.was_stuck || !self.failed.is_empty()
     }
 
+    /// Returns whether the producer's daemon has come up, and had not delivered since.
+    pub(super) fn follows_boot(&self, context: PlanContext<'_>) -> bool {
+        let up_since = context.source(&self.producer).and_then(|view| view.since);
+        up_since.is_some() && self.delivered_until <= up_since
+    }
+
     /// Notes a change of owner that had another cause, such as a failover.
     pub(super) fn follow_owner(&mut self, context: PlanContext<'_>, owner: &Name) {
         if self.owner == *owner {
@@ -135,14 +147,17 @@ impl Blockage {
             self.failed.insert(previous, self.peer.clone());
         }
         self.failed.remove(owner);
+        self.has_returned |= *owner == self.origin && !self.failed.is_empty();
         self.turn_since = now;
         if !self.is_on_probation() {
             self.enter(Phase::Undecided);
         }
     }
 
+    /// A path that works again on the `origin` shows only that its fault has passed.
     pub(super) fn is_cured_by_move(&self, path: &Path<'_>) -> bool {
-        path.delivers()
+        self.owner != self.origin
+            && path.delivers()
             && path.view.is_some_and(|view| paths::connected_at(view) <= self.turn_since + PROMPT_CONNECTION)
     }
 
@@ -166,8 +181,11 @@ impl Blockage {
             } else if self.blocked_since().is_some() {
                 self.enter(Phase::Undecided);
             }
-            let probation = PROBATION + 2 * context.intervals().leading_interval();
-            return (path.passage != Passage::Open || self.is_serious()) && now < self.last_blocked_at + probation;
+            return (path.passage != Passage::Open || self.is_serious())
+                && now < self.last_blocked_at + probation(context);
+        }
+        if self.is_on_probation() {
+            self.origin = self.owner.clone();
         }
         if self.peer != *path.peer || self.blocked_since().is_none() {
             self.peer = path.peer.clone();
@@ -183,6 +201,10 @@ impl Blockage {
         }
         true
     }
+}
+
+pub(super) fn probation(context: PlanContext<'_>) -> Duration {
+    PROBATION + 2 * context.intervals().leading_interval()
 }
 
 #[cfg(test)]

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use tracing::debug;
 
-use super::blockage::{Blockage, PeerState, SEARCH_TIME};
+use super::blockage::{Blockage, PeerState, SEARCH_TIME, probation};
+use super::detours::TRIAL_PAUSE;
 use super::paths::{self, Outlets, Passage, Path};
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::controller::group::state::GroupState;
@@ -22,6 +23,12 @@ impl Blockages {
     pub(super) fn update(&mut self, state: &mut GroupState, context: PlanContext<'_>) -> bool {
         let mut previous = std::mem::take(&mut self.current);
         let held = previous.values().filter(|blockage| blockage.holds_producer()).count();
+        // A trial that is due waits for the end of the probation.
+        let awaiting_trial: Vec<Name> = previous
+            .keys()
+            .filter(|producer| state.homes.get(*producer).is_some_and(|home| state.detours.bypasses(home)))
+            .cloned()
+            .collect();
         let outlets: Outlets<'_> =
             context.up().filter_map(|(name, _)| Some((name, paths::outlet(context, name)?))).collect();
         let covered = covered_producers(state, context, &outlets, &previous);
@@ -55,7 +62,11 @@ impl Blockages {
                 at_fault.retain(|owner, peer| {
                     blockage.was_stuck || context.views.is_up(peer) || !connected.contains(owner)
                 });
-                cured.push((producer.clone(), at_fault));
+                // A booting node may have got its data network just then. After any other fault, an early trial would
+                // expose the producer to each outage of a flapping link.
+                let is_doubtful = blockage.follows_boot(context)
+                    && at_fault.values().all(|peer| context.site.group_of(peer).is_none());
+                cured.push((producer.clone(), at_fault, if is_doubtful { probation(context) } else { TRIAL_PAUSE }));
             }
             if blockage.record(&path, context) {
                 self.current.insert(producer.clone(), blockage);
@@ -63,13 +74,14 @@ impl Blockages {
                 self.end(blockage, state, context);
             }
         }
-        for (producer, failed) in cured {
+        for (producer, failed, pause) in cured {
             for (aggregator, peer) in failed {
-                state.detours.add(&aggregator, &producer, &peer, context.now.mono);
+                state.detours.add(&aggregator, &producer, &peer, context.now.mono + pause);
             }
         }
         self.current.values().filter(|blockage| blockage.holds_producer()).count() < held
-            || self.current.values().any(|blockage| blockage.next_move_at(context).is_some())
+            || awaiting_trial.iter().any(|producer| !self.contains(producer))
+            || self.may_move(state, context)
     }
 
     fn end(&mut self, blockage: Blockage, state: &GroupState, context: PlanContext<'_>) {
@@ -97,10 +109,24 @@ impl Blockages {
         }
     }
 
-    /// Returns whether balancing must leave a producer where it is. It would undo a move, or give an advertiser to the
-    /// first aggregator that recovers from a common outage.
-    pub(super) fn holds(&self, producer: &Name) -> bool {
-        self.current.get(producer).is_some_and(Blockage::holds_producer)
+    /// Returns whether balancing must not give a producer to the member `to`. It would undo a move, or give an
+    /// advertiser to the first aggregator that recovers from a common outage.
+    pub(super) fn holds(&self, producer: &Name, to: &Name) -> bool {
+        self.current
+            .get(producer)
+            .is_some_and(|each| each.holds_producer() && !(each.has_returned && each.origin == *to))
+    }
+
+    /// Returns the producers that deliver nothing, although their owners have had the time to reach them.
+    pub(in crate::controller::group) fn unreached(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
+        self.current.keys().filter(move |producer| self.is_unreached(producer, now))
+    }
+
+    pub(super) fn is_unreached(&self, producer: &Name, now: MonoTime) -> bool {
+        self.current.get(producer).is_some_and(|each| {
+            !each.is_on_probation()
+                && (each.has_returned || (each.blocked_since().is_some() && now >= each.turn_since + SEARCH_TIME))
+        })
     }
 
     /// Returns since when a producer has been losing its samples, through all reconnections and moves.

@@ -1,6 +1,6 @@
 //! Remembers the producers that each aggregator has failed to deliver, and when it may try again ([`super::trials`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::paths::{self, Passage, blocked_collector};
@@ -9,7 +9,7 @@ use crate::ldmsd::observation::ProducerState;
 use crate::util::{MonoTime, Name};
 
 /// The pause between two attempts to give an aggregator its producers back.
-const TRIAL_PAUSE: Duration = Duration::from_secs(300);
+pub(super) const TRIAL_PAUSE: Duration = Duration::from_secs(300);
 
 /// The detour around each aggregator that has one.
 #[derive(Debug, Default)]
@@ -37,8 +37,8 @@ enum Downstream {
 }
 
 impl Detour {
-    fn pause(&mut self, now: MonoTime) {
-        self.trial_at = now + TRIAL_PAUSE;
+    fn pause_until(&mut self, time: MonoTime) {
+        self.trial_at = self.trial_at.max(time);
         if self.downstream != Downstream::Isolated {
             self.downstream = Downstream::Untested;
         }
@@ -47,10 +47,10 @@ impl Detour {
 
 impl Detours {
     /// Records that an aggregator has failed to deliver a producer which another one delivers.
-    pub(super) fn add(&mut self, aggregator: &Name, producer: &Name, peer: &Name, now: MonoTime) {
+    pub(super) fn add(&mut self, aggregator: &Name, producer: &Name, peer: &Name, trial_at: MonoTime) {
         let detour = self.0.entry(aggregator.clone()).or_default();
         if detour.peers.insert(producer.clone(), peer.clone()).is_none() {
-            detour.pause(now);
+            detour.pause_until(trial_at);
         }
     }
 
@@ -71,14 +71,29 @@ impl Detours {
         let Some(peer) = source.or(blocked_collector(context, aggregator)).or(known).cloned() else { return false };
         let detour = self.0.entry(aggregator.clone()).or_default();
         detour.peers.insert(producer.clone(), peer);
-        detour.pause(context.now.mono);
+        detour.pause_until(context.now.mono + TRIAL_PAUSE);
         true
     }
 
-    /// Keeps the entries for which `keep(aggregator, producer, time of the next trial)` holds.
-    pub(super) fn retain(&mut self, keep: impl Fn(&Name, &Name, MonoTime) -> bool) {
+    /// Postpones a trial that has become due, because the aggregator has just had its turn.
+    pub(super) fn on_failed_turn(&mut self, aggregator: &Name, producer: &Name, now: MonoTime) {
+        if let Some(detour) =
+            self.0.get_mut(aggregator).filter(|detour| detour.trial_at <= now && detour.peers.contains_key(producer))
+        {
+            detour.pause_until(now + TRIAL_PAUSE);
+        }
+    }
+
+    pub(super) fn known_cuts(&self, context: PlanContext<'_>) -> KnownCuts<'_> {
+        let passes_nothing =
+            |name: &&Name| paths::delivering(context, name).next().is_none() || paths::is_isolated(context, name);
+        KnownCuts { detours: self, cut_off: self.0.keys().filter(passes_nothing).collect() }
+    }
+
+    /// Keeps the entries for which `keep(aggregator, producer, peer, time of the next trial)` holds.
+    pub(super) fn retain(&mut self, keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool) {
         self.0.retain(|aggregator, detour| {
-            detour.peers.retain(|producer, _| keep(aggregator, producer, detour.trial_at));
+            detour.peers.retain(|producer, peer| keep(aggregator, producer, peer, detour.trial_at));
             !detour.peers.is_empty()
         });
     }
@@ -147,5 +162,22 @@ impl Detours {
 
     pub(super) fn has_producer(&self, producer: &Name) -> bool {
         self.0.values().any(|detour| detour.peers.contains_key(producer))
+    }
+}
+
+/// Answers which member is known not to deliver which producer.
+pub(super) struct KnownCuts<'a> {
+    detours: &'a Detours,
+    /// The bypassed members that deliver nothing at all.
+    pub(super) cut_off: BTreeSet<&'a Name>,
+}
+
+impl<'a> KnownCuts<'a> {
+    pub(super) fn detour_for(&self, member: &Name, producer: &Name) -> Option<&'a Detour> {
+        self.detours.of(member).filter(|detour| self.cut_off.contains(member) || detour.peers.contains_key(producer))
+    }
+
+    pub(super) fn separate(&self, member: &Name, producer: &Name) -> bool {
+        self.detour_for(member, producer).is_some()
     }
 }

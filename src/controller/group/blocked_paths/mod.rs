@@ -22,8 +22,8 @@ mod moves;
 pub(super) mod paths;
 pub(super) mod trials;
 
-use super::GroupPlanner;
 use super::plan::{Interruption, PlanContext};
+use super::{GroupPlanner, surplus_sources};
 use crate::controller::checkpoint::BlockedPaths;
 use crate::controller::facts::finding::Finding;
 use crate::util::Name;
@@ -32,7 +32,7 @@ impl GroupPlanner {
     /// Records which paths are blocked, which can change without a plan. Returns whether the group needs one.
     pub(in crate::controller) fn check_paths(&mut self, context: PlanContext<'_>) -> bool {
         let has_blockages = self.blockages.update(&mut self.state, context);
-        trials::update(&mut self.state, context) || has_blockages
+        trials::update(&mut self.state, context) || has_blockages || surplus_sources::exist(&self.state, context)
     }
 
     pub(in crate::controller) fn take_interruptions(&mut self) -> Vec<Interruption> {
@@ -43,9 +43,9 @@ impl GroupPlanner {
         trials::findings(&self.state, context)
     }
 
-    /// Lets the next plan try a bypassed aggregator.
+    /// Lets the next plan try an aggregator that has failed to take or to deliver producers.
     pub(in crate::controller) fn allow_trial(&mut self, aggregator: &Name) {
-        self.state.detours.allow_trial(aggregator);
+        self.state.allow_trial(aggregator);
     }
 
     /// Returns what the checkpoint should say about a member; `None` before the first plan.

@@ -1,6 +1,7 @@
 //! Moves the producers that stay blocked to members that have been delivering meanwhile.
 //!
-//! Each member is tried once. If all of them fail, the fault is probably the producer's, and it stays where it is.
+//! Each member is tried once. If all of them fail, the fault is probably the producer's, and it returns to the
+//! member that last delivered it. Whatever it has tried, it does not stay on a member that is known to be cut off.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,6 +10,7 @@ use tracing::debug;
 
 use super::blockage::{Blockage, PeerState};
 use super::blockages::Blockages;
+use super::detours::KnownCuts;
 use super::paths::{self, Passage};
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
@@ -56,41 +58,15 @@ impl Blockages {
         outcome: &mut PlanOutcome,
     ) {
         let now = context.now.mono;
-        let mut overdue = Vec::new();
-        for (producer, blockage) in &self.current {
-            match blockage.next_move_at(context) {
-                Some(time) if time <= now && takeovers.retries(producer, context) => {
-                    debug!("{producer} stays on {}: its failover chooses the next member", blockage.owner);
-                }
-                Some(time) if time <= now => overdue.push(producer.clone()),
-                later => outcome.requeue_by(later),
-            }
-        }
-        if overdue.is_empty() {
-            return;
-        }
-        let witnesses = self.witnesses(state, context, candidates);
-        let mut substitutes = Substitutes::of(state);
         let (mut moves, mut peers) = (Moves::default(), BTreeMap::new());
-        for producer in overdue {
+        for (producer, to) in self.choose_moves(state, context, candidates, takeovers, outcome) {
             let Some(blockage) = self.current.get_mut(&producer) else { continue };
-            let from = blockage.owner.clone();
-            // A drained member is the last resort, as in a failover, but not for a single node that may be at fault.
-            let has_spare = candidates.iter().any(|each| each.name != from && each.readiness().is_spare());
-            let may_use_drained = !has_spare
-                && (context.site.group_of(&blockage.peer).is_some()
-                    || paths::delivering(context, &from).next().is_none());
-            let qualified = witnesses.iter().filter(|witness| witness.has_worked_since(blockage.since, now));
-            let untried = qualified.map(|witness| witness.candidate).filter(|each| {
-                each.name != from && !blockage.failed.contains_key(&each.name) && (!each.is_drained || may_use_drained)
-            });
-            let Some(to) = substitutes.choose(&producer, untried, state, context) else {
-                debug!("{producer} stays on {from}: no untried member is ready and has kept delivering");
-                continue;
-            };
-            state.begin_handover(HandoverKey::new(&producer, &from), to, Cause::Retry, now);
-            moves.add(&from, to, &producer);
+            let from = &blockage.owner;
+            state.detours.on_failed_turn(from, &producer, now);
+            state.begin_handover(HandoverKey::new(&producer, from), to, Cause::Retry, now);
+            moves.add(from, to, &producer);
             peers.insert(producer, blockage.peer.clone());
+            blockage.has_returned = false;
             blockage.pass_to(to, true, now);
         }
         for moving in moves.into_grouped() {
@@ -99,6 +75,60 @@ impl Blockages {
             outcome.boost_first_start(&moving.to, moving.producers.clone());
             outcome.events.push(BlockedProducersMoved { group: context.name.clone(), moving, peers }.into());
         }
+    }
+
+    /// Returns the next owner of each overdue producer that has one.
+    fn choose_moves<'c>(
+        &self,
+        state: &GroupState,
+        context: PlanContext<'_>,
+        candidates: &'c [Candidate],
+        takeovers: &Takeovers,
+        outcome: &mut PlanOutcome,
+    ) -> Vec<(Name, &'c Name)> {
+        let cuts = state.detours.known_cuts(context);
+        let mut overdue = Vec::new();
+        for blockage in self.current.values() {
+            match blockage.next_move_at(context, &cuts) {
+                Some(time) if time <= context.now.mono => overdue.push(blockage),
+                later => outcome.requeue_by(later),
+            }
+        }
+        if overdue.is_empty() {
+            return Vec::new();
+        }
+        let witnesses = self.witnesses(state, context, candidates);
+        let failing = self.failing_members(context);
+        let mut substitutes = Substitutes::of(state);
+        let mut moves = Vec::new();
+        for blockage @ Blockage { producer, owner, .. } in overdue {
+            let mut choose =
+                |members: Vec<&'c Candidate>| substitutes.choose(producer, members.into_iter(), state, context);
+            let next = if takeovers.retries(producer, context) {
+                Err("its failover chooses the next member")
+            } else if blockage.has_moves_left(context) {
+                choose(blockage.untried(&witnesses, context, candidates)).ok_or("no untried member has kept delivering")
+            } else {
+                Err("its search is over")
+            };
+            match next.or_else(|reason| choose(blockage.fallbacks(candidates, &cuts, &failing)).ok_or(reason)) {
+                Ok(to) => moves.push((producer.clone(), to)),
+                Err(reason) => debug!("{producer} stays on {owner}: {reason}, and no better member can take it"),
+            }
+        }
+        moves
+    }
+
+    pub(super) fn may_move(&self, state: &GroupState, context: PlanContext<'_>) -> bool {
+        let cuts = state.detours.known_cuts(context);
+        self.current.values().any(|blockage| blockage.next_move_at(context, &cuts).is_some())
+    }
+
+    /// Returns the members that have lost producers of their own, and deliver no other.
+    fn failing_members(&self, context: PlanContext<'_>) -> BTreeSet<&Name> {
+        let mut origins: BTreeSet<&Name> = self.current.values().map(|blockage| &blockage.origin).collect();
+        origins.retain(|member| paths::delivering(context, member).next().is_none());
+        origins
     }
 
     pub(in crate::controller::group) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
@@ -149,16 +179,70 @@ impl Witness<'_> {
 
 impl Blockage {
     /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left to try.
-    pub(super) fn next_move_at(&self, context: PlanContext<'_>) -> Option<MonoTime> {
+    fn next_move_at(&self, context: PlanContext<'_>, cuts: &KnownCuts<'_>) -> Option<MonoTime> {
         let confirmed_at = self.blocked_since()? + CONFIRMATION;
+        let turn = if cuts.separate(&self.owner, &self.producer) {
+            TURN.initial
+        } else if self.has_moves_left(context) {
+            let turn = TURN.delay(u32::try_from(self.failed.len()).unwrap_or(u32::MAX).max(1));
+            if self.is_other_level_suspected(context) { turn + PRECEDENCE } else { turn }
+        } else if self.owes_return() {
+            TURN.initial
+        } else {
+            return None;
+        };
+        Some(confirmed_at.max(self.turn_since + turn))
+    }
+
+    fn has_moves_left(&self, context: PlanContext<'_>) -> bool {
         let may_be_off = !context.views.is_up(&self.peer);
         let max_moves = if may_be_off { 1 } else { context.group.aggregators.len() - 1 };
-        if self.failed.len() >= max_moves || self.peer_state == PeerState::Off {
-            return None;
+        self.failed.len() < max_moves && self.peer_state != PeerState::Off
+    }
+
+    fn owes_return(&self) -> bool {
+        self.failed.contains_key(&self.origin) && !self.has_returned
+    }
+
+    /// Returns the members with which the search can continue.
+    fn untried<'c>(
+        &self,
+        witnesses: &[Witness<'c>],
+        context: PlanContext<'_>,
+        candidates: &[Candidate],
+    ) -> Vec<&'c Candidate> {
+        // A drained member is the last resort, as in a failover, but not for a single node that may be at fault.
+        let has_spare = candidates.iter().any(|each| each.name != self.owner && each.readiness().is_spare());
+        let may_use_drained = !has_spare
+            && (context.site.group_of(&self.peer).is_some()
+                || paths::delivering(context, &self.owner).next().is_none());
+        let qualified = witnesses.iter().filter(|witness| witness.has_worked_since(self.since, context.now.mono));
+        let untried = qualified.map(|witness| witness.candidate).filter(|each| {
+            each.name != self.owner && !self.failed.contains_key(&each.name) && (!each.is_drained || may_use_drained)
+        });
+        untried.collect()
+    }
+
+    /// Returns the members on which the producer should wait for the end of its fault; none if its owner is as good.
+    fn fallbacks<'c>(
+        &self,
+        candidates: &'c [Candidate],
+        cuts: &KnownCuts<'_>,
+        failing: &BTreeSet<&Name>,
+    ) -> Vec<&'c Candidate> {
+        let usable = candidates.iter().filter(|each| {
+            each.readiness().is_spare() && !each.is_disconnected && !cuts.separate(&each.name, &self.producer)
+        });
+        let (origin, others): (Vec<_>, Vec<_>) = usable.partition(|each| each.name == self.origin);
+        // While both have an outage of their own, either may be the one that recovers.
+        let is_tie = failing.contains(&self.owner) && failing.contains(&self.origin);
+        if cuts.separate(&self.owner, &self.producer) {
+            if origin.is_empty() { others } else { origin }
+        } else if self.owes_return() && !is_tie {
+            origin
+        } else {
+            Vec::new()
         }
-        let turn = TURN.delay(u32::try_from(self.failed.len()).unwrap_or(u32::MAX).max(1));
-        let wait = if self.is_other_level_suspected(context) { turn + PRECEDENCE } else { turn };
-        Some(confirmed_at.max(self.turn_since + wait))
     }
 
     /// Of two aggregators, the collecting one is suspected if it gets samples from no other.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::blockages::Blockages;
-use super::paths::{self, MAX_RETRY_PAUSE, blocked_collector};
+use super::paths::{self, MAX_RETRY_PAUSE, Passage, blocked_collector};
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{GroupState, HandoverKey};
@@ -18,13 +18,19 @@ use crate::util::{Name, NameSet};
 /// After the outage of a host, a new connection to it can take this long to be made and seen.
 const RECONNECTION_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(6));
 
-/// Forgets the producers that have returned, or never will. Returns whether a trial has become due early.
+/// Forgets the producers that their aggregator delivers again, or that will not return to it.
+/// Returns whether a trial has become due early.
 pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
     let mut detours = std::mem::take(&mut state.detours);
     let moving: BTreeSet<&Name> = state.handovers().keys().map(|key| &key.producer).collect();
-    detours.retain(|aggregator, producer, trial_at| {
+    detours.retain(|aggregator, producer, peer, trial_at| {
         let may_return = match state.owners().get(producer) {
-            Some(owner) if owner == aggregator => moving.contains(producer),
+            Some(owner) if owner == aggregator => match passage_to(context, aggregator, producer, peer) {
+                _ if moving.contains(producer) => true,
+                Passage::Blocked => true,
+                Passage::Undecided => context.now.mono < trial_at,
+                Passage::Open => false,
+            },
             Some(_) => state.homes.get(producer) == Some(aggregator) || context.now.mono < trial_at,
             None => false,
         };
@@ -32,6 +38,21 @@ pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
     });
     state.detours = detours;
     state.detours.follow_isolation(context)
+}
+
+/// Judges the connection on which the owner of a producer has failed before. Only samples prove that it is open, and only
+/// missing samples that it is blocked.
+fn passage_to(context: PlanContext<'_>, owner: &Name, producer: &Name, peer: &Name) -> Passage {
+    let found = if context.daemon_of(producer) == Some(peer) {
+        paths::judge(context, owner, producer, peer).zip(context.views.running(owner, producer))
+    } else {
+        paths::outlet(context, owner).map(|outlet| (outlet.passage, outlet.view))
+    };
+    match found {
+        Some((Passage::Open, view)) if view.ready > 0 => Passage::Open,
+        Some((Passage::Blocked, _)) | None if paths::may_have_samples(context, producer) => Passage::Blocked,
+        _ => Passage::Undecided,
+    }
 }
 
 /// Cancels each trial whose substitute is down, so that its failover chooses a path that is known to work.
@@ -57,25 +78,20 @@ pub(in crate::controller::group) fn divert(
     candidates: &[Candidate],
     outcome: &mut PlanOutcome,
 ) {
-    let detours = &state.detours;
-    let bypassed = context.group.aggregators.iter().filter(|name| detours.bypasses(name));
-    let cut_off: BTreeSet<&Name> = bypassed.filter(|name| paths::delivering(context, name).next().is_none()).collect();
-    let detour_for = |aggregator: &Name, producer: &Name| {
-        detours.of(aggregator).filter(|detour| cut_off.contains(aggregator) || detour.peers.contains_key(producer))
-    };
+    let (cuts, now) = (state.detours.known_cuts(context), context.now.mono);
     let mut substitutes = None;
     new_owners.retain(|producer, to| {
         let owner = state.owners().get(producer).filter(|owner| context.views.is_up(owner));
         let may_stay = owner.is_some_and(|owner| !context.drains.is_drained(owner));
-        let Some(detour) = detour_for(to, producer) else {
+        let Some(detour) = cuts.detour_for(to, producer) else {
             // A drained member that is the last resort gets the time to connect.
-            let tried_until = owner.and(blockages.tried_until(producer)).filter(|time| context.now.mono < *time);
+            let tried_until = owner.and(blockages.tried_until(producer)).filter(|time| now < *time);
             outcome.requeue_by(tried_until);
-            return !(blockages.holds(producer) && (may_stay || tried_until.is_some()));
+            return !(blockages.holds(producer, to) && (may_stay || tried_until.is_some()));
         };
         if !may_stay {
             let others = candidates.iter().filter(|each| {
-                detour_for(&each.name, producer).is_none() && (owner.is_none() || each.readiness().is_spare())
+                !cuts.separate(&each.name, producer) && (owner.is_none() || each.readiness().is_spare())
             });
             if let Some(other) =
                 substitutes.get_or_insert_with(|| Substitutes::of(state)).choose(producer, others, state, context)
@@ -84,12 +100,20 @@ pub(in crate::controller::group) fn divert(
                 return true;
             }
         }
-        let is_paused = context.now.mono < detour.trial_at;
+        let is_paused = now < detour.trial_at;
         if is_paused {
             outcome.requeue_by(detour.trial_at);
         }
-        owner.is_none()
-            || !(is_paused || blockages.holds(producer) || (cut_off.contains(to) && blockages.contains(producer)))
+        let Some(owner) = owner else { return true };
+        let is_held =
+            blockages.since(producer).is_some() || (cuts.cut_off.contains(to) && blockages.contains(producer));
+        // If the substitute has failed altogether, a repaired member has the only path.
+        let is_stranded = || {
+            blockages.is_unreached(producer, now)
+                && detour.peers.contains_key(producer)
+                && paths::delivering(context, owner).next().is_none()
+        };
+        !is_paused && (!is_held || is_stranded())
     });
 }
 

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use super::{BOOSTED_UPDATE_DELAY, REPORT_LEAD, Step, handover_timeout, regular_update_delay};
+use super::{BOOSTED_UPDATE_DELAY, REPORT_LEAD, Step, handover_timeout, has_missed_gaps, regular_update_delay};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop};
@@ -186,7 +186,11 @@ impl PendingHandover<'_> {
             return Step::wait(Hold::Tick, until);
         }
         let ticks = context.schedule.ticks_affecting(&context.site.relations, &self.key.from);
-        let stop_at = earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick);
+        let stop_at = if has_missed_gaps(context, &self.key.from, self.handover) {
+            earliest
+        } else {
+            earliest + until_best_handover(now.wall + (earliest - now.mono), &ticks, self.sets_per_tick)
+        };
         let unproven = self.unproven_links();
         if let Some(step) = self.step_to_report(&[&links[..], &unproven].concat(), stop_at) {
             step

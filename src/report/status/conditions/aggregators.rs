@@ -8,8 +8,8 @@ use crate::report::StatusReason;
 use crate::report::catalog::collection::HandoverInProgress;
 use crate::report::catalog::daemons::{
     AggregatorAwaitsDownstream, AggregatorCannotStore, AggregatorDown, AggregatorDrained, AggregatorReturning,
-    Failover, HandoversAwaitResume, HandoversBlocked, SpareAggregatorPaused, StopsAwaitResume, StopsOverdue,
-    StoredTwice,
+    Failover, HandoversAwaitResume, HandoversBlocked, SlowStoreDrained, SpareAggregatorPaused, StopsAwaitResume,
+    StopsOverdue, StoredTwice,
 };
 use crate::report::catalog::metric_sets::SlowStore;
 use crate::report::status::exempted::terms_as_sentences;
@@ -28,6 +28,7 @@ struct Members<'s> {
     returning: Vec<&'s Aggregator>,
     /// The time until the last of the returning aggregators gets its producers.
     return_delay_s: u64,
+    too_slow: Vec<&'s Aggregator>,
     unable_to_store: Vec<&'s Aggregator>,
     drained: Vec<&'s Aggregator>,
 }
@@ -39,6 +40,7 @@ impl<'s> Members<'s> {
         for aggregator in &group.aggregators {
             let drain = aggregator.drained.as_ref().filter(|_| !(is_stranded && aggregator.is_down()));
             match (drain, &aggregator.state) {
+                (Some(drain), _) if drain.is_too_slow => members.too_slow.push(aggregator),
                 (Some(drain), _) if drain.is_unable => members.unable_to_store.push(aggregator),
                 (Some(_), _) => members.drained.push(aggregator),
                 (None, DaemonState::Down { reason }) => {
@@ -75,6 +77,10 @@ pub(super) fn conditions(group: &Group, status: &Status) -> Vec<Condition> {
     if !waiting.is_empty() {
         let aggregators = names_by_start_time(&waiting);
         conditions.push(AggregatorAwaitsDownstream { group: group.name.clone(), aggregators, now_ms }.into());
+    }
+    if !members.too_slow.is_empty() {
+        let aggregators = names_by_start_time(&members.too_slow);
+        conditions.push(SlowStoreDrained { group: group.name.clone(), aggregators, now_ms }.into());
     }
     if !members.unable_to_store.is_empty() {
         let aggregators = names_by_start_time(&members.unable_to_store);

@@ -369,6 +369,7 @@ mod tests {
             terms: Exemption { since_ms: Some(1_000_000), ..Exemption::default() },
             is_configured: true,
             is_unable: false,
+            is_too_slow: false,
             left: 0,
             waits_for: None,
         });

@@ -1,0 +1,82 @@
+//! When maestro tries an aggregator again that it has suspected.
+
+use maestro::ldmsd::Verb;
+use maestro::report::catalog::events::balancing::HandoverFailed;
+use maestro::report::catalog::events::failover::BlockedProducersMoved;
+use maestro::report::status::Verdict;
+
+use super::blocked_paths::{CUT, UNPLUGGED, settled, warnings};
+use crate::harness::faults::FaultKind;
+use crate::harness::scenarios::name;
+use crate::harness::variants::Variant;
+use crate::harness::world::{SECOND_US, World};
+
+/// Returns a world in which the network of the nodes of `agg-1` has returned just in time for their substitutes.
+fn wrongly_blamed(has_rebooted: bool) -> World {
+    let (mut world, nodes) = (settled(Variant::Peers), ["node-1", "node-2"].map(name));
+    if has_rebooted {
+        world.inject(FaultKind::Dead.into(), &nodes);
+        world.run_for(SECOND_US);
+    }
+    world.inject(UNPLUGGED, &nodes);
+    world.run_for(15 * SECOND_US);
+    world.revert(FaultKind::Dead.into(), &nodes);
+    let has_moved = (0..600).any(|_| {
+        world.run_for(SECOND_US / 10);
+        world.history.count::<BlockedProducersMoved>() > 0
+    });
+    assert!(has_moved);
+    world.revert(UNPLUGGED, &nodes);
+    world.run_for(10 * SECOND_US);
+    assert_eq!(warnings(&mut world), ["agg-1 node-[1-2]"]);
+    world
+}
+
+#[test]
+fn blame_for_booting_nodes_ends_after_their_probation() {
+    let mut world = wrongly_blamed(true);
+    world.run_for(60 * SECOND_US);
+    assert_eq!((world.sets_on(&name("agg-1")).len(), world.verdict().0), (2, Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn trial_that_is_requested_during_the_probation_follows_it() {
+    let mut world = wrongly_blamed(false);
+    world.request_trial(&name("agg-1"));
+    world.run_for(40 * SECOND_US);
+    assert_eq!((world.sets_on(&name("agg-1")).len(), world.verdict().0), (2, Verdict::Ok));
+    world.assert_converges();
+}
+
+#[test]
+fn flapping_path_to_samplers_costs_one_outage_in_five_minutes() {
+    let (mut world, on) = (settled(Variant::Peers), ["agg-1", "node-1", "node-2"].map(name));
+    let bypassed_us = world.now_us() + 60 * SECOND_US;
+    for _ in 0..3 {
+        world.inject(CUT, &on);
+        world.run_for(40 * SECOND_US);
+        world.revert(CUT, &on);
+        world.run_for(60 * SECOND_US);
+    }
+    assert_eq!(world.samples_missing(bypassed_us), [""; 0]);
+    world.assert_converges();
+}
+
+#[test]
+fn undrain_ends_the_wait_after_a_failed_handover() {
+    let (mut world, member) = (settled(Variant::Peers), name("agg-1"));
+    world.drain(&member);
+    world.run_for(30 * SECOND_US);
+    world.refuse(&member, Verb::PrdcrStartRegex);
+    world.undrain(&member);
+    world.run_for(70 * SECOND_US);
+    assert_eq!(world.history.count::<HandoverFailed>(), 2);
+    world.accept(&member);
+    for (undrained, sets) in [("agg-2", 0), ("agg-1", 2)] {
+        world.request_trial(&name(undrained));
+        world.run_for(70 * SECOND_US);
+        assert_eq!(world.sets_on(&member).len(), sets, "after undrain {undrained}");
+    }
+    world.assert_converges();
+}
