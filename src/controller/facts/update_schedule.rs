@@ -3,6 +3,7 @@
 
 mod exact;
 mod intervals;
+mod slow_sets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -71,7 +72,7 @@ impl UpdateSchedule {
                 [ticks_of(updater), in_step.get(&updater.name).or(pushes.get(&updater.name)).copied()]
             });
             schedule.groups.insert(name.clone(), ticks.flatten().collect());
-            let intervals = Intervals::of(group, &fetches);
+            let intervals = Intervals::of(site, group, &fetches);
             let replacements = group.updaters.iter().filter_map(|Updater { name, .. }| {
                 let fetched = fetches.get(name).into_iter().flatten().map(replacement_ticks);
                 Some((name.clone(), fetched.chain(pushes.get(name).copied()).min_by_key(|ticks| ticks.interval())?))

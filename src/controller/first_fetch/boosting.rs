@@ -224,6 +224,7 @@ fn for_new_owner(
 fn for_trailing_sets(state: &ClusterState, moving: &Moving, served_until: Option<WallTime>) -> Option<BoostRequest> {
     let Moving { from, to, producers } = moving;
     let intervals = state.schedule.intervals(state.site.relations.group_of(to)?);
+    let is_boost_safe = state.daemons.is_boost_safe(state.site.group_of(to)?);
     let (mut trailing, mut sets) = (BTreeSet::new(), SchemasBySet::new());
     let is_boosted = |producer: &Name| {
         let has_been =
@@ -232,8 +233,8 @@ fn for_trailing_sets(state: &ClusterState, moving: &Moving, served_until: Option
     };
     for producer in producers.iter().filter(|producer| intervals.has_trailing() && !is_boosted(producer)) {
         let offered = [from, to].into_iter().flat_map(|owner| observed_sets(state, owner, [producer].into_iter()));
-        for (name, schema) in
-            offered.filter(|(name, schema)| intervals.is_trailing(producer, SetIdentity { name, schema }))
+        for (name, schema) in offered
+            .filter(|(name, schema)| intervals.is_trailing(producer, SetIdentity { name, schema }, is_boost_safe))
         {
             trailing.insert(producer.clone());
             sets.insert(name, schema);

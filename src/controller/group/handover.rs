@@ -145,13 +145,9 @@ pub(super) fn begins_with_boost(context: PlanContext<'_>) -> bool {
 /// leading updaters are slow, or wait for a push. It also shortens the period in which both owners receive the streams
 /// and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
-    // On the development branch, a storing aggregator can crash if it stops another producer during a boost.
-    let is_fragile =
-        |(name, _)| context.views.observed(name).is_some_and(|observed| observed.ldms.deletion_can_crash_store());
-    let is_safe = || context.group.stores.is_empty() || !context.up().any(is_fragile);
     let pushes = context.group.updaters.iter().any(|updater| updater.mode.push().is_some());
     context.intervals().leading_interval() > MAX_FAST_INTERVAL
-        || ((pushes || !context.group.subscriptions.is_empty()) && is_safe())
+        || ((pushes || !context.group.subscriptions.is_empty()) && context.views.is_boost_safe(context.group))
 }
 
 /// Returns until when a move is not worth trying, because `to` has recently failed to collect a producer. A drain, and

@@ -7,13 +7,15 @@
 //! | When has everything arrived? | [`Intervals::all_arrived_after`] |
 //!
 //! A handover follows the ticks of the *leading* updaters. The sets of the slower, *trailing* ones move as in a failover,
-//! with a boost after the stop. Waiting for their ticks would store the faster sets twice meanwhile.
+//! with a boost after the stop. Waiting for their ticks would store the faster sets twice meanwhile. The
+//! [`SlowSets`] of an `auto` updater trail for the same reason.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::{MAX_FAST_INTERVAL, interval_of, ticks_of};
+use super::slow_sets::SlowSets;
+use super::{IndexedCluster, MAX_FAST_INTERVAL, interval_of, ticks_of};
 use crate::config::model::{AggregatorGroup, Coverage, Fetch, SetIdentity, Ticks, UpdaterMode};
 use crate::util::{Name, WallTime};
 
@@ -32,6 +34,7 @@ struct TimedUpdater {
     /// `None` if only the daemon can evaluate the expressions.
     coverage: Option<Coverage>,
     is_trailing: bool,
+    slow_sets: SlowSets,
 }
 
 /// When a group fetches one metric set.
@@ -75,17 +78,24 @@ impl Intervals {
     pub(super) const NONE: Intervals = Intervals(Vec::new());
 
     /// `fetches` is from `Cluster::fetches`.
-    pub(super) fn of(group: &AggregatorGroup, fetches: &BTreeMap<Name, Vec<Fetch>>) -> Intervals {
+    pub(super) fn of(
+        site: &IndexedCluster,
+        group: &AggregatorGroup,
+        fetches: &BTreeMap<Name, Vec<Fetch>>,
+    ) -> Intervals {
         let shortest = group.updaters.iter().filter_map(interval_of).min();
         let updaters = group.updaters.iter().filter_map(|updater| {
             let fetches = fetches.get(&updater.name).map_or(&[][..], Vec::as_slice);
             let hinted = fetches.iter().filter(|_| updater.mode == UpdaterMode::Auto);
+            let hinted: Vec<Ticks> = hinted.map(|fetch| fetch.ticks).collect();
+            let ticks = ticks_of(updater).or(Ticks::of(Some(&updater.interval), None))?;
             let has_time_for_boost = fetches.first().is_some_and(|fetch| fetch.on_offer_for > MAX_FAST_INTERVAL);
             Some(TimedUpdater {
                 name: updater.name.clone(),
                 mode: updater.mode,
-                ticks: ticks_of(updater).or(Ticks::of(Some(&updater.interval), None))?,
-                hinted: hinted.map(|fetch| fetch.ticks).collect(),
+                ticks,
+                slow_sets: SlowSets::of(site, group, ticks, &hinted),
+                hinted,
                 coverage: Coverage::of(updater),
                 is_trailing: updater.mode == UpdaterMode::Pull && interval_of(updater) > shortest && has_time_for_boost,
             })
@@ -153,17 +163,23 @@ impl Intervals {
     }
 
     pub(in crate::controller) fn has_trailing(&self) -> bool {
-        self.0.iter().any(|updater| updater.is_trailing)
+        self.0.iter().any(|updater| updater.is_trailing || !updater.slow_sets.is_empty())
     }
 
     pub(super) fn is_leading(&self, name: &Name) -> bool {
         !self.0.iter().any(|updater| updater.is_trailing && updater.name == *name)
     }
 
-    /// Returns whether a set is fetched by trailing updaters alone.
-    pub(in crate::controller) fn is_trailing(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
+    /// Returns whether a set trails in each updater that fetches it. [`SlowSets`] do so only if `is_boost_safe`.
+    pub(in crate::controller) fn is_trailing(
+        &self,
+        producer: &Name,
+        set: SetIdentity<'_>,
+        is_boost_safe: bool,
+    ) -> bool {
         let mut selecting = self.selecting(Some(producer), set).peekable();
-        selecting.peek().is_some() && selecting.all(|updater| updater.is_trailing)
+        selecting.peek().is_some()
+            && selecting.all(|updater| updater.is_trailing || (is_boost_safe && updater.slow_sets.contains(set)))
     }
 
     /// An only updater is taken without a test, which saves most clusters two matches for each set of a survey.

@@ -102,7 +102,10 @@ impl PendingHandover<'_> {
     ///
     /// [`Intervals`]: crate::controller::facts::update_schedule::Intervals
     fn may_trail(&self, successor: &Name, set: &ObservedProducerSet) -> bool {
-        self.context.intervals().is_trailing(successor, set.into()) && !begins_with_boost(self.context)
+        let context = self.context;
+        context.intervals().has_trailing()
+            && context.intervals().is_trailing(successor, set.into(), context.views.is_boost_safe(context.group))
+            && !begins_with_boost(context)
     }
 
     /// Returns whether `owner` is offered all sets that move, and has looked up those that may not trail.

@@ -157,6 +157,9 @@ impl Updater {
         let schedule = self.schedule_for_set(set);
         let (is_own_tick, pushes) = (due.contains(&self.schedule), self.mode.push().is_some());
         match set.state {
+            SetState::Start if self.follows_hints() && schedule.interval_us > self.schedule.interval_us => {
+                due.contains(&schedule).then_some(Task::Fetch(None))
+            }
             SetState::Start => is_own_tick.then_some(Task::Fetch(None)),
             _ if set.copy.schema == SET_GROUP_SCHEMA => None,
             SetState::Ready { since_us } if !is_settled(since_us, now_us) => None,

@@ -9,5 +9,6 @@ pub(crate) mod random;
 mod rarer_losses;
 mod recovery;
 mod slow_aggregators;
+mod slow_hints;
 mod takeovers;
 mod unhealthy_clusters;
