@@ -14,6 +14,7 @@ use crate::desired::startup::{StartupError, StartupFiles};
 use crate::ldmsd::auth::{Auth, AuthMethod};
 use crate::ldmsd::observation::ObservedPlugin;
 use crate::ldmsd::{Client, Command, ConnectOptions, Verb};
+use crate::report::catalog::events::supervision::Exit;
 
 /// An updater looks a metric set up at its first tick, and a fatal policy has failed by the second sample.
 const TRIAL_INTERVALS: u32 = 3;
@@ -56,14 +57,14 @@ impl Fallback {
         self.source == Source::LastGoodFile
     }
 
-    /// Returns the text of the file; `None` if there is none that differs from the `full` one.
-    pub(super) fn conf(&self, paths: &DaemonPaths, full: &str) -> Option<String> {
-        match &self.source {
-            Source::WithoutPlugins { conf, .. } => (conf != full).then(|| conf.clone()),
-            Source::LastGoodFile => [&paths.good_conf, &paths.older_conf]
-                .into_iter()
-                .filter_map(|path| read(path))
-                .find(|conf| conf != full),
+    /// Returns the text of the file for the start after `exit`; `None` if there is none that differs from the `full` one.
+    pub(super) fn conf(&self, paths: &DaemonPaths, full: &str, exit: &Exit) -> Option<String> {
+        let other = |path: &Path| read(path).filter(|conf| conf != full);
+        match (&self.source, exit) {
+            (Source::WithoutPlugins { conf, .. }, _) => (conf != full).then(|| conf.clone()),
+            // If ldmsd rejects a line that it has accepted before, the cause is outside the file, such as a late device.
+            (Source::LastGoodFile, Exit::Status(_)) => other(&paths.good_conf),
+            (Source::LastGoodFile, _) => other(&paths.good_conf).or_else(|| other(&paths.older_conf)),
         }
     }
 

@@ -264,7 +264,7 @@ impl Supervisor<'_> {
             }
             return restart_delay;
         }
-        self.choice.on_failure(fallback.conf(paths, full));
+        self.choice.on_failure(fallback.conf(paths, full, exit));
         if self.choice.fallback().is_some() {
             // maestro needs several quick restarts to find a policy that crashes the daemon.
             if !is_last_good_file {

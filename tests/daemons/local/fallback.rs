@@ -81,3 +81,33 @@ async fn unmanaged_daemon_boots_with_the_last_file_with_which_it_ran() {
     let _supervisor = machine.supervise(&[]);
     assert_plugins_at_starts(&machine, &[1, 2, 2, 1]).await;
 }
+
+/// Returns a machine whose unmanaged sampler has worked with one plugin and then with two. From now on, the second
+/// causes `failure`.
+async fn machine_with_two_good_files(failure: &str) -> Machine {
+    let machine = machine_with(&format!(r#"if [ -e "$site/broken" ]; then {failure}; fi"#));
+    machine.replace("[10002]\", xprt: sock, maestro_comm: True", "[10002]\", xprt: sock");
+    machine.replace("2s", "1s");
+    for (old, new, saved) in
+        [("[ meminfo, vmstat ]", "[ meminfo ]", "good"), ("[ meminfo ]", "[ meminfo, vmstat ]", "good.1")]
+    {
+        machine.replace(old, new);
+        let mut supervisor = machine.supervise(&[]);
+        let path = machine.path(&format!("files/sampler-1.conf.{saved}"));
+        eventually("the file is saved", TIMEOUT, async || fs::metadata(&path).ok()).await;
+        supervisor.signal("TERM");
+        assert_eq!(supervisor.exit_code().await, Some(0));
+    }
+    fs::write(machine.path("broken"), "").unwrap();
+    machine
+}
+
+#[tokio::test]
+async fn file_that_has_worked_gives_way_to_an_older_one_only_after_a_crash() {
+    let assert_third_start = async |failure: &str, plugins: usize| {
+        let machine = machine_with_two_good_files(failure).await;
+        let _supervisor = machine.supervise(&[]);
+        assert_plugins_at_starts(&machine, &[1, 2, 2, 2, plugins]).await;
+    };
+    tokio::join!(assert_third_start("exit 22", 2), assert_third_start("ulimit -c 0; kill -SEGV $$", 1));
+}
