@@ -14,6 +14,7 @@ use std::sync::Arc;
 use crate::config::model::{AggregatorGroup, Cluster, Producer, ProducerKind, Share, UpdaterMode, parse_share_name};
 use crate::controller::configuration::effective::successor;
 use crate::controller::facts::finding::Finding;
+use crate::controller::facts::update_schedule::ticks_of;
 use crate::controller::facts::view::SetsView;
 use crate::controller::group::plan::PlanContext;
 use crate::controller::group::{GroupPlanner, shares_of, weights};
@@ -245,7 +246,8 @@ fn can_have_shares(group: &AggregatorGroup) -> bool {
 /// Each share copies all updaters, and an `auto` updater has a timer for each hint. Many timers with different intervals
 /// make ldmsd skip ticks ([`crate::ldmsd::operations::ticks`]).
 fn can_begin_splits(group: &AggregatorGroup) -> bool {
-    matches!(&group.updaters[..], [only] if only.mode != UpdaterMode::Auto)
+    let schedules: BTreeSet<_> = group.updaters.iter().map(ticks_of).collect();
+    schedules.len() == 1 && group.updaters.iter().all(|updater| updater.mode != UpdaterMode::Auto)
 }
 
 /// Returns the weight of each set of a producer, or `None` if the producer cannot be split.

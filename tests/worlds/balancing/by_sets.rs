@@ -77,10 +77,13 @@ fn producer_is_split_only_if_too_heavy_for_one_aggregator() {
     even_world.assert_converges();
 }
 
-/// Returns the uneven cluster with updaters that shares would multiply: a second one, or one that follows hints.
+/// Returns the uneven cluster with updaters that shares would multiply: a slower one, or one that follows hints.
 fn unsplittable() -> [Cluster; 2] {
     let edits: [fn(&mut Vec<Updater>); 2] = [
-        |updaters| updaters.push(Updater { name: "updtr_9".into(), ..updaters[0].clone() }),
+        |updaters| {
+            let interval = Interval::from_us(2 * updaters[0].interval.us().unwrap());
+            updaters.push(Updater { name: "updtr_9".into(), interval, ..updaters[0].clone() });
+        },
         |updaters| updaters[0].mode = UpdaterMode::Auto,
     ];
     edits.map(|edit| {
@@ -108,6 +111,18 @@ fn heavy_sampler_stays_whole_and_is_named_until_its_group_has_one_plain_updater(
         assert!(heavy(&mut world).is_empty() && !split_producers(&world).is_empty());
         world.assert_converges();
     }
+}
+
+#[test]
+fn updaters_with_one_schedule_permit_a_split() {
+    as_written("it needs samplers that can be split, with its own weights");
+    let mut cluster = uneven();
+    let updaters = &mut cluster.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().updaters;
+    updaters.push(Updater { name: "updtr_9".into(), producers: vec!["^[^b].*".into()], ..updaters[0].clone() });
+    updaters[0].producers = vec!["^big.*".into()];
+    let world = converged_by_sets(1, cluster);
+    assert_ne!(split_producers(&world), BTreeSet::new());
+    world.assert_converges();
 }
 
 #[test]

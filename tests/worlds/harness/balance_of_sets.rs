@@ -95,8 +95,11 @@ impl World {
         let working = group.producers.keys().filter(|producer| !is_broken(producer)).count().max(1);
         let total: Weight = sets.values().map(|set| set.weight).sum();
         let mean = total.scaled(group.producers.len(), working * group.aggregators.len());
-        // The manual promises splits only for configured producers, in a group with one updater that is not `auto`.
-        let has_splits = group.updaters.len() == 1 && group.updaters[0].mode != UpdaterMode::Auto;
+        // The manual promises splits only for configured producers, under updaters with one schedule that are not `auto`.
+        let has_splits = group.updaters.iter().all(|each| {
+            let first = &group.updaters[0];
+            each.mode != UpdaterMode::Auto && each.interval == first.interval && each.offset == first.offset
+        });
         let unsplit =
             group.producers.values().filter(|each| each.is_advertised() || (!has_splits && each.share.is_none()));
         let whole = |producer: &Producer| {
