@@ -96,8 +96,9 @@ impl StalledSets {
                     self.stats.expectation(&name, library.expectation()),
                     Expectation::Periodic | Expectation::WhilePresent
                 );
-            let seen =
-                progress.interval().or(usual_intervals.get(&name).copied()).or(configured.and(Some(UNSEEN_INTERVAL)));
+            // Only the file can show that other nodes sample alike.
+            let borrowed = configured.map(|_| usual_intervals.get(&name).copied().unwrap_or(UNSEEN_INTERVAL));
+            let seen = progress.interval().or(borrowed);
             let Some(interval) = configured.max(seen).filter(|_| should_advance) else {
                 continue;
             };

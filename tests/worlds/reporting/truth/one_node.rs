@@ -205,6 +205,20 @@ fn unmanaged_plugin_that_is_slower_than_the_file_says_has_not_stopped() {
 }
 
 #[test]
+fn undescribed_plugin_that_is_slower_than_on_other_nodes_has_not_stopped() {
+    let described = "  - { daemons: node-1, plugins: [ { name: procstat, interval: 2s } ] }
+  - { daemons: node-2, plugins: [ { name: procstat, interval: 100s } ] }\nplugins:";
+    let mut site = running(&with_unmanaged_nodes().replace("\nplugins:", &format!("\n{described}")));
+    site.configure(with_unmanaged_nodes());
+    for _ in 0..3 {
+        site.world.restart_maestro();
+        site.run(70);
+    }
+    assert!(site.world.history.events.iter().all(|(_, event)| event.code.as_str() != "PLUGIN_STOPPED"));
+    site.world.skip_convergence_check();
+}
+
+#[test]
 fn drain_of_an_unmanaged_node_explains_its_outage() {
     let mut site = running(&with_unmanaged_nodes());
     site.world.drain(&name("node-1"));
