@@ -44,7 +44,9 @@ impl Chain {
             let peers = format!("daemons: d{index}, updaters: [ {{ {interval}, {key} }} ]");
             writeln!(yaml, "  - {{ daemons: d{}, peers: [ {{ {peers} }} ] }}", index + 1).unwrap();
         }
-        yaml.push_str("samplers:\n  - daemons: d0\n    plugins:\n");
+        if !self.plugin_offsets_us.is_empty() {
+            yaml.push_str("samplers:\n  - daemons: d0\n    plugins:\n");
+        }
         for (plugin, offset_us) in ["meminfo", "vmstat", "loadavg"].iter().zip(&self.plugin_offsets_us) {
             writeln!(yaml, "      - {{ name: {plugin}, {interval}, offset: {offset_us}us }}").unwrap();
         }
@@ -141,5 +143,27 @@ fn chosen_offset_precedes_the_written_one_if_there_is_room() {
         let levels = vec![Level::Chosen, Level::Written(written_ms * MS_US)];
         let chain = Chain { interval_us: interval_ms * MS_US, plugin_offsets_us: vec![0], levels };
         assert_eq!(chain.offset_us(0), chosen_ms * MS_US, "{chain:?}");
+    }
+}
+
+#[test]
+fn undescribed_samplers_get_the_offsets_of_described_ones() {
+    use Level::{Auto, Chosen, OnChange, Written};
+    for interval_ms in [250, 1_000, 2_000, 20_000] {
+        for levels in [
+            vec![Chosen],
+            vec![Chosen; 3],
+            vec![Chosen, Written(100 * MS_US)],
+            vec![Written(0), Chosen],
+            vec![Auto, Chosen],
+            vec![Auto, Auto, Chosen],
+            vec![OnChange, Chosen],
+        ] {
+            let described = Chain { interval_us: interval_ms * MS_US, plugin_offsets_us: vec![0], levels };
+            let undescribed = Chain { plugin_offsets_us: Vec::new(), ..described.clone() };
+            for level in (0..described.levels.len()).filter(|level| described.levels[*level] == Chosen) {
+                assert_eq!(undescribed.offset_us(level), described.offset_us(level), "{described:?}");
+            }
+        }
     }
 }

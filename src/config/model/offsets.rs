@@ -176,6 +176,8 @@ impl OffsetPass {
         let mut pass = OffsetPass::default();
         let mut ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
         let mut upstream_ticks: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
+        // When the samples of undescribed samplers probably reach a group that follows their timing.
+        let mut assumed: BTreeMap<&Name, BTreeSet<Ticks>> = BTreeMap::new();
         for (name, group) in groups {
             let daemons = group.producers.values().map(|producer| &producer.daemon);
             let daemons = daemons.chain(relations.daemons_advertising_to(name));
@@ -197,8 +199,15 @@ impl OffsetPass {
                     let ticks = choice::for_unhinted_sets(updater, &below, cluster.hint_delay(group));
                     pass.offsets.extend(ticks.map(|ticks| (updater.name.clone(), ticks)));
                 }
+                let passed_on = relations.groups_below(name).filter_map(|group| assumed.get(group)).flatten();
+                let likely = choice::likely_sources(updater, &below, passed_on.copied().collect());
+                if below.is_empty() && updater.mode != UpdaterMode::Pull {
+                    let delay =
+                        if updater.mode == UpdaterMode::Auto { cluster.hint_delay(group) } else { Duration::ZERO };
+                    assumed.entry(name).or_default().extend(likely.iter().map(|ticks| delayed(*ticks, delay)));
+                }
                 let fetches = match updater.mode {
-                    UpdaterMode::Pull => pass.schedule_updater(name, updater, &below, &above, level),
+                    UpdaterMode::Pull => pass.schedule_updater(name, updater, &below, &likely, &above, level),
                     UpdaterMode::Auto => below.iter().map(|ticks| delayed(*ticks, cluster.hint_delay(group))).collect(),
                     UpdaterMode::Push | UpdaterMode::OnChange => {
                         let fastest = below.iter().min_by_key(|ticks| ticks.interval_us);
@@ -222,12 +231,13 @@ impl OffsetPass {
     }
 
     /// Returns the schedules on which a `pull` updater of `group` receives new samples from sources with the schedules
-    /// `below`. Records the chosen offset or a collision.
+    /// `below`. Records the chosen offset or a collision. Only the choice relies on the `likely` sources.
     fn schedule_updater(
         &mut self,
         group: &Name,
         updater: &Updater,
         below: &BTreeSet<Ticks>,
+        likely: &BTreeSet<Ticks>,
         above: &BTreeSet<Ticks>,
         level: Level,
     ) -> BTreeSet<Ticks> {
@@ -236,7 +246,7 @@ impl OffsetPass {
         };
         let is_chosen = updater.offset.is_none();
         if is_chosen {
-            ticks = choice::schedule(below, above, ticks.interval_us, level);
+            ticks = choice::schedule(likely, above, ticks.interval_us, level);
             self.offsets.insert(updater.name.clone(), ticks);
         }
         if let Some(after_us) = below.iter().find_map(|below| collision_delay_us(ticks, *below)) {

@@ -65,6 +65,18 @@ pub(super) fn for_unhinted_sets(updater: &Updater, below: &BTreeSet<Ticks>, hint
     Some(delayed(Ticks { offset_us: latest_us, interval_us }, hint_delay))
 }
 
+/// Returns the schedules of an updater's sources: those that are `known`, or else those that are `assumed` for the level
+/// below. Without either, the sources are taken to sample at the updater's interval, with ldmsd's default offset.
+pub(super) fn likely_sources(updater: &Updater, known: &BTreeSet<Ticks>, assumed: BTreeSet<Ticks>) -> BTreeSet<Ticks> {
+    if !known.is_empty() {
+        known.clone()
+    } else if !assumed.is_empty() {
+        assumed
+    } else {
+        Ticks::of(Some(&updater.interval), None).into_iter().collect()
+    }
+}
+
 fn earlier(ticks: Ticks, by_us: u64) -> Ticks {
     let Ticks { offset_us, interval_us } = ticks;
     Ticks { offset_us: (offset_us + interval_us - by_us % interval_us) % interval_us, interval_us }
