@@ -40,6 +40,9 @@ pub struct NotificationState {
     /// When the rate limit allows a full burst of warnings again. After a restart, it does so at once.
     #[serde(skip)]
     refilled_at_ms: u64,
+    /// When the last warning was delivered.
+    #[serde(skip)]
+    spent_at_ms: u64,
 }
 
 /// A notification that is due. Pass it to [`NotificationState::record_delivery`] or
@@ -49,6 +52,8 @@ pub struct Pending {
     pub notification: Notification,
     /// The state of the problem after the delivery.
     delivered: Problem,
+    /// Critical notifications neither wait for the rate limit, nor count towards it.
+    is_limited: bool,
 }
 
 impl NotificationState {
@@ -64,22 +69,30 @@ impl NotificationState {
             }
         }
         due.sort();
-        let spent = self.refilled_at_ms.saturating_sub(now_ms).div_ceil(REFILL_INTERVAL_MS);
+        // The clock may have been set back.
+        self.refilled_at_ms -= self.spent_at_ms.saturating_sub(now_ms);
+        self.spent_at_ms = self.spent_at_ms.min(now_ms);
+        let mut spent = self.refilled_at_ms.saturating_sub(now_ms).div_ceil(REFILL_INTERVAL_MS);
         let mut pending = Vec::new();
         for (severity, key) in due {
+            let is_limited = severity != Severity::Critical;
             // A delayed warning loses nothing: the next notification names all daemons that were left out.
-            if severity != Severity::Critical && spent + pending.len() as u64 >= WARNING_BURST_SIZE {
+            if is_limited && spent >= WARNING_BURST_SIZE {
                 break;
             }
+            spent += u64::from(is_limited);
             let mut delivered = self.problems[key].clone();
             let notification = delivered.notify(key, &current[key], delay_ms, now_ms);
-            pending.push(Pending { notification, delivered });
+            pending.push(Pending { notification, delivered, is_limited });
         }
         pending
     }
 
     pub fn record_delivery(&mut self, pending: Pending, now_ms: u64) {
-        self.refilled_at_ms = self.refilled_at_ms.max(now_ms) + REFILL_INTERVAL_MS;
+        if pending.is_limited {
+            self.refilled_at_ms = self.refilled_at_ms.max(now_ms) + REFILL_INTERVAL_MS;
+            self.spent_at_ms = now_ms;
+        }
         self.problems.insert(pending.notification.key, pending.delivered);
     }
 

@@ -130,6 +130,20 @@ impl Problem {
             case.needs_reminder |= snapshot.drained.contains(name);
             true
         });
+        self.limit_times(now_ms);
+    }
+
+    /// Keeps every wait within its usual length, although the clock may have been set back.
+    fn limit_times(&mut self, now_ms: u64) {
+        self.notified_ms = self.notified_ms.min(now_ms);
+        self.retry_at_ms = self.retry_at_ms.min(now_ms + millis(RETRY_BACKOFF.max));
+        for case in self.cases.values_mut() {
+            case.since_ms = case.since_ms.min(now_ms);
+            case.first_seen_ms = case.first_seen_ms.min(now_ms);
+            case.resumed_ms = case.resumed_ms.min(now_ms);
+            case.recovered_ms = case.recovered_ms.min(Some(now_ms));
+            case.awaited_until_ms = case.awaited_until_ms.min(Some(now_ms + REDISCOVERY_TIMEOUT_MS));
+        }
     }
 
     /// Copies the identity and the texts of the problem's most severe condition.

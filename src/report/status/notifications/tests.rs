@@ -451,6 +451,30 @@ fn warnings_are_rate_limited_and_critical_problems_are_not() {
 }
 
 #[test]
+fn critical_notification_every_minute_delays_no_warning() {
+    let mut site = Site::new();
+    for minute in 0..120 {
+        site.conditions.push(unreachable(&format!("critical-{minute}"), Severity::Critical));
+        let has_warning = minute % 6 == 5;
+        site.conditions.extend(has_warning.then(|| unreachable(&format!("warning-{minute}"), Severity::Warning)));
+        assert_eq!(site.run(60).len(), 1 + usize::from(has_warning), "minute {minute}");
+    }
+}
+
+#[test]
+fn clock_that_is_set_back_silences_nothing() {
+    let mut site = Site::new();
+    site.now_s += 7_200;
+    site.conditions = vec![unreachable("notified", Severity::Warning)];
+    assert_eq!(site.run(60).len(), 1);
+    site.conditions = vec![unreachable("waiting", Severity::Warning)];
+    assert_eq!(site.run(10).len(), 0);
+    site.now_s -= 7_200;
+    site.conditions.push(unreachable("later", Severity::Warning));
+    assert_eq!(Vec::from_iter(site.run(60).iter().map(|one| one.event)), [Begins, Ends, Begins]);
+}
+
+#[test]
 fn since_is_the_start_for_the_new_daemons_or_else_of_the_problem() {
     let mut site = Site::new();
     let first = down(names("n1"), "refused", 60_000);
