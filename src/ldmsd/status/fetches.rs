@@ -6,18 +6,19 @@ use std::marker::PhantomData;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
+use super::field::counter;
 use crate::util::Name;
 
 /// How the fetches of one metric set have ended since its lookup. All updaters of the set share these counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 pub struct FetchCounts {
-    #[serde(rename = "cnt")]
+    #[serde(rename = "cnt", deserialize_with = "counter")]
     pub completed: u32,
     /// The fetches that were not made, because the previous one was outstanding.
-    #[serde(rename = "skipped_cnt")]
+    #[serde(rename = "skipped_cnt", deserialize_with = "counter")]
     pub skipped: u32,
     /// The completed fetches that found no new sample.
-    #[serde(rename = "oversampled_cnt")]
+    #[serde(rename = "oversampled_cnt", deserialize_with = "counter")]
     pub oversampled: u32,
 }
 
@@ -90,6 +91,14 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for EntriesVisitor<T> {
 mod tests {
     use super::*;
     use crate::ldmsd::status::parse;
+
+    #[test]
+    fn counts_keep_growing_when_ldmsd_prints_them_as_negative() {
+        let counts = |n: i32| {
+            parse::<FetchCounts>(&format!(r#"{{"cnt":{n},"skipped_cnt":{n},"oversampled_cnt":{n}}}"#)).unwrap()
+        };
+        assert_eq!(counts(i32::MIN).since(counts(i32::MAX)), Some(counts(1)));
+    }
 
     #[test]
     fn producer_that_is_listed_for_each_expression_keeps_all_its_sets() {

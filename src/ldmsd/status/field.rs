@@ -4,7 +4,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::de::{Deserialize, Deserializer, Visitor};
+use serde::de::{Deserialize, Deserializer, Error, Visitor};
 
 /// Any JSON scalar, converted to text; `None` for `null`.
 struct Scalar(Option<String>);
@@ -62,6 +62,16 @@ where
     T: FromStr + Default,
 {
     number(deserializer).map(Option::unwrap_or_default)
+}
+
+/// Returns the value of a counter. ldmsd prints most of them as 32-bit signed numbers, which turn negative after 2³¹ steps.
+pub(super) fn unsigned(printed: i64) -> u64 {
+    i32::try_from(printed).map_or(printed.cast_unsigned(), |short| short.cast_unsigned().into())
+}
+
+/// Deserializes a counter ([`unsigned`]).
+pub(super) fn counter<'de, D: Deserializer<'de>, T: TryFrom<u64>>(deserializer: D) -> Result<T, D::Error> {
+    unsigned(i64::deserialize(deserializer)?).try_into().map_err(|_| D::Error::custom("the counter is too large"))
 }
 
 /// Deserializes an optional string. ldmsd writes an unset value as an empty string, `-` or `(null)`.

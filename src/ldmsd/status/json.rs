@@ -28,7 +28,7 @@ impl Response {
 
     /// Parses the result of `cfg_cntr`: the number of commands that have changed the daemon since it started.
     pub fn config_counter(&self) -> Option<u64> {
-        if self.is_ok() { self.text().trim().parse().ok() } else { None }
+        if self.is_ok() { self.text().trim().parse().ok().map(super::field::unsigned) } else { None }
     }
 }
 

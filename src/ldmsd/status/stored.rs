@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use super::field::counter;
+
 /// A commit that takes less time than this has dropped its sample, because writing a row takes longer.
 const MIN_WRITE_TIME_US: f64 = 2.0;
 const MIN_COMMITS_TO_DETECT_DROPS: u64 = 4;
@@ -43,6 +45,7 @@ pub struct SenderStats {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct PolicyEntry {
+    #[serde(deserialize_with = "counter")]
     cnt: u64,
     sets: Option<BTreeMap<String, SetEntry>>,
 }
@@ -64,6 +67,7 @@ struct Stages {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct StageTimes {
+    #[serde(deserialize_with = "counter")]
     count: u64,
     min: f64,
 }
@@ -92,6 +96,14 @@ mod tests {
 
     fn read(json: &str) -> PolicyStats {
         serde_json::from_str(json).unwrap()
+    }
+
+    #[test]
+    fn counts_keep_growing_when_ldmsd_prints_them_as_negative() {
+        for json in [r#"{"cnt":N}"#, r#"{"sets":{"a":{"stage_stats":{"commit":{"count":N}}}}}"#] {
+            let samples = |printed: &str| read(&json.replace('N', printed)).samples;
+            assert_eq!(samples("-2147483648"), samples("2147483647") + 1);
+        }
     }
 
     #[test]
