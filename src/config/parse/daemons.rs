@@ -17,6 +17,7 @@ use crate::config::yaml::node::{Node, Value};
 use crate::config::yaml::places::ClusterPart;
 use crate::config::yaml::record::Record;
 use crate::config::yaml::suggestions::{abbreviated, suggestion};
+use crate::util::address::{is_localhost, is_loopback};
 use crate::util::{Name, Permission, hostlist};
 
 /// The approximate memory of a daemon, excluding its names and endpoints.
@@ -136,11 +137,24 @@ impl Daemons {
     pub(super) fn check_shared_addresses(&self, groups: &BTreeMap<Name, AggregatorGroup>, report: &Report) {
         let producers = || groups.values().flat_map(|group| group.producers.values());
         let collected = LazyCell::new(|| producers().map(|producer| &producer.daemon).collect::<HashSet<&Name>>());
-        let mut users: HashMap<(&str, u16, &str), (&Daemon, &Endpoint)> = HashMap::with_capacity(self.endpoints.len());
+        let connected = LazyCell::new(|| producers().map(|producer| &producer.endpoint).collect::<HashSet<&Name>>());
+        // Each host has its own `localhost`, but whatever connects to that name reaches only one.
+        let is_private = |daemon: &Daemon, endpoint: &Endpoint| {
+            !is_loopback(&format!("{}:1", daemon.host)) && !endpoint.maestro_comm && !connected.contains(&endpoint.name)
+        };
+        let mut local_users = HashMap::new();
+        let mut users: HashMap<_, (&Daemon, &Endpoint)> = HashMap::with_capacity(self.endpoints.len());
         for daemon in self.by_name.values().filter(|daemon| !daemon.host.is_empty()) {
             for endpoint in &daemon.endpoints {
                 let address = (daemon.host_of(endpoint), endpoint.port, endpoint.xprt.as_str());
-                let (other, first) = *users.entry(address).or_insert((daemon, endpoint));
+                let is_fatal = |other: &Daemon, first: &Endpoint| {
+                    (collected.contains(&other.name) && collected.contains(&daemon.name))
+                        || (first.maestro_comm && endpoint.maestro_comm)
+                };
+                let anywhere = *users.entry(address).or_insert((daemon, endpoint));
+                let on_host = is_localhost(address.0)
+                    .then(|| *local_users.entry((address, &daemon.host)).or_insert((daemon, endpoint)));
+                let (other, first) = on_host.filter(|_| is_private(daemon, endpoint)).unwrap_or(anywhere);
                 if other.name == daemon.name {
                     continue;
                 }
@@ -155,8 +169,7 @@ impl Daemons {
                     "give daemons `{}` and `{}` different ports, for example with a range in `ports`",
                     other.name, daemon.name
                 );
-                let are_collected = collected.contains(&other.name) && collected.contains(&daemon.name);
-                let is_error = are_collected || (first.maestro_comm && endpoint.maestro_comm);
+                let is_error = is_fatal(other, first) && is_fatal(anywhere.0, anywhere.1);
                 report.add(
                     if is_error { DiagnosticLevel::Error } else { DiagnosticLevel::Warning },
                     position,

@@ -43,6 +43,14 @@ impl DaemonParser<'_> {
         let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.has_variable());
         let host = host.filter(|host| !self.reject_substitution(host));
         let xprt = if xprt.has_variable() { "sock" } else { xprt };
+        let first = self.parsed.listens.iter().find(|first| first.port == port && first.xprt == xprt);
+        if let Some(kept) = first.and_then(|first| first.host.as_ref()).filter(|kept| Some(*kept) != host.as_ref()) {
+            self.omit(format!(
+                "only the first listener on port {port} is imported, so producers connect to `{kept}`. Add an endpoint \
+                 for `{}`",
+                host.as_deref().unwrap_or("0.0.0.0")
+            ));
+        }
         let bind_all = host.is_none();
         self.parsed.listens.push(Endpoint { xprt: xprt.to_owned(), port, host, bind_all, ..endpoint });
     }

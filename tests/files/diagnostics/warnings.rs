@@ -220,3 +220,25 @@ plugins: {{ p: {{ {plugin} }} }}"
         assert!(expected.is_none_or(|text| messages[0].contains(text)), "{plugin}: {messages:?}");
     }
 }
+
+#[test]
+fn localhost_ports_clash_only_on_one_host_or_if_something_connects() {
+    let clashes = |before: &str, endpoint: &str| {
+        let found = diagnostics(before, &format!("      - {{ hosts: localhost, ports: 412, {endpoint} }}\n{before}"));
+        found.iter().any(|diagnostic| diagnostic.message.contains("both listen"))
+    };
+    assert!(!clashes("  - names: &aggs", "names: 'own-[1-4]'"));
+    assert!(clashes("  - names: &aggs", "names: 'own-[1-4]', maestro_comm: true"));
+    assert!(clashes("aggregators:", "names: 'own-[1-2]'"));
+}
+
+#[test]
+fn misspelled_schema_gets_a_note_beside_a_plugin_with_unknown_schemas() {
+    let cluster = CLUSTER.replace("[ meminfo1 ]", "[ meminfo1, { name: power_meter, interval: 1s } ]");
+    let about = |schema: &str| {
+        let found = diagnostics_of(&cluster.replace("schema: meminfo", &format!("schema: {schema}")));
+        found.into_iter().find(|diagnostic| diagnostic.message.contains(schema))
+    };
+    super::assert_diagnostic(&about("meminfoo").unwrap(), "29:45: note", &["did you mean `meminfo`"]);
+    assert_eq!(about("watts"), None);
+}

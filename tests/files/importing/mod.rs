@@ -502,3 +502,13 @@ fn listener_on_all_addresses_belongs_to_the_host_of_its_daemon() {
     let (yaml, _) = imported(&[("node.conf", sampler), ("agg.conf", aggregator)]);
     assert_eq!(read("imported.yaml", &yaml).daemons.len(), 2, "{yaml}");
 }
+
+#[test]
+fn listener_on_a_second_network_is_marked_as_omitted() {
+    let omissions = |first: &str| {
+        let file = format!("listen xprt=sock port=411 {first}\nlisten xprt=sock port=411 host=fast\n");
+        Vec::from_iter(imported(&[("node.conf", &file)]).1.into_iter().filter(Remark::is_missing))
+    };
+    assert_remarks(&omissions("host=slow"), &[("node.conf:2", RemarkKind::Omitted, &["`fast`"])]);
+    assert_eq!(omissions(""), []);
+}

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::data::SampledData;
 use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy};
-use crate::config::yaml::diagnostic::Report;
+use crate::config::yaml::diagnostic::{Report, nearest};
 use crate::config::yaml::places::ClusterPart;
 use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
 use crate::util::HasVariable;
@@ -72,7 +72,11 @@ impl PolicyCheck<'_> {
     }
 
     fn warn(&self, message: impl Into<String>, help: impl Into<String>) {
-        self.report.warn_at(&ClusterPart::Selection(self.group_name.clone(), self.policy.name.clone()), message, help);
+        self.report.warn_at(&self.part(), message, help);
+    }
+
+    fn part(&self) -> ClusterPart {
+        ClusterPart::Selection(self.group_name.clone(), self.policy.name.clone())
     }
 
     fn has(&self, property: PluginProperty) -> bool {
@@ -258,6 +262,12 @@ impl PolicyCheck<'_> {
             let message = format!("no sampler plugin produces schema `{schema}`, so this store will receive no data");
             self.warn(message, data.unknown_schema_help(schema));
             return;
+        }
+        if !data.schemas.contains(schema)
+            && let Some(close) = nearest(schema, data.schemas.iter().map(String::as_str))
+        {
+            let message = format!("no sampler plugin is known to produce schema `{schema}`");
+            self.report.note_at(&self.part(), message, format!("did you mean `{close}`?"));
         }
         let stores_schema = |other: &&StoragePolicy| other.schema.as_deref() == Some(schema);
         let mut upstream = self.relations.all_upstream_groups(self.group_name).into_iter();
