@@ -50,7 +50,10 @@ pub enum QueryError {
         found: String,
     },
     /// The instance has no data, because it is a spare and cannot reach the working one.
-    #[error("the maestro at {address} is a spare, and cannot reach the working instance. Check its --listen option")]
+    #[error(
+        "the maestro at {address} is a spare, and cannot reach the working instance. Check that the spare reaches \
+         etcd, and then the --listen option of the working instance"
+    )]
     Waiting { address: String },
     /// The response is not from maestro, or is from an incompatible version.
     #[error("{address} is not a maestro of a compatible version: {reason}")]

@@ -124,21 +124,26 @@ impl ClusterEvent {
     }
 
     /// Adds the samples that were lost in the outage that this event ends.
-    pub fn with(mut self, gap: Option<Gap>) -> ClusterEvent {
-        let Some(gap) = gap else { return self };
+    pub fn with(self, gap: Option<Gap>) -> ClusterEvent {
+        self.with_loss(gap, false)
+    }
+
+    /// Like [`Self::with`]. The count is partial if the loss `began_unseen` by this maestro instance.
+    pub(crate) fn with_loss(mut self, gap: Option<Gap>, began_unseen: bool) -> ClusterEvent {
+        let Some(gap) = gap else {
+            let text =
+                "The number of samples that were lost is unknown, because maestro has not seen when the loss began.";
+            return if began_unseen { self.with_uncounted_loss(text) } else { self };
+        };
         if !self.advice.is_empty() {
             self.advice.push(' ');
         }
+        self.is_loss_unknown |= began_unseen;
+        let bound = if self.is_loss_unknown { "At least" } else { "About" };
         let verb = if gap.samples == 1 { "was" } else { "were" };
         let samplers = pluralize(gap.samplers.len(), "sampler");
-        self.advice += &format!("About {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
+        self.advice += &format!("{bound} {} from {samplers} {verb} lost.", pluralize(gap.samples, "sample"));
         ClusterEvent { gap: Some(Box::new(gap)), ..self }
-    }
-
-    /// Adds, if `is_unknown`, that this maestro instance has not seen the last samples before the outage.
-    pub(crate) fn with_unknown_loss(self, is_unknown: bool) -> ClusterEvent {
-        let text = "The number of samples that were lost is unknown, because maestro has not seen when the loss began.";
-        if is_unknown { self.with_uncounted_loss(text) } else { self }
     }
 
     /// Adds, if `is_possible`, that an aggregator may have stood still while it did not respond.

@@ -80,10 +80,10 @@ pub(super) fn etcd_origin(store: &EtcdStore, prefix: &str) -> ConfigOrigin {
 /// The error for a cluster that does not exist in etcd.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
-pub(super) struct NoCluster {
+pub(crate) struct NoCluster {
     message: String,
     /// Whether etcd has no other cluster either.
-    pub(super) is_etcd_empty: bool,
+    pub(crate) is_etcd_empty: bool,
 }
 
 impl NoCluster {

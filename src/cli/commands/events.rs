@@ -209,7 +209,8 @@ pub(super) fn format_event(event: &LoggedEvent, time: &str) -> String {
     if let Some(Gap { samples, from_ms, until_ms, samplers }) = event.gap.as_deref() {
         let (from, until) = (utc(*from_ms), utc(*until_ms));
         lines.push(format!(
-            "  lost: about {} from {}, between {from} and {until}",
+            "  lost: {} {} from {}, between {from} and {until}",
+            if event.is_loss_unknown { "at least" } else { "about" },
             pluralize(*samples, "sample"),
             list(samplers)
         ));

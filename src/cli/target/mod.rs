@@ -23,10 +23,10 @@ use self::selection::{LocalCluster, LocalSource, Selection, SeveralClusters};
 use crate::cli;
 use crate::cli::output::errln;
 use crate::config::model::Cluster;
-use crate::config_store::{EtcdStore, LocalCopies, Tree, layout};
+use crate::config_store::{EtcdStore, LocalCopies, StoreError, Tree, layout};
 use crate::http::QueryError;
 use crate::runtime::is_outage;
-use crate::runtime::{ExemptionStore, cluster_name, read_from_etcd, state_file_stem};
+use crate::runtime::{ExemptionStore, NoCluster, cluster_name, read_from_etcd, state_file_stem};
 
 pub(in crate::cli) enum Target {
     Etcd(EtcdTarget),
@@ -267,18 +267,27 @@ async fn prefix_in_etcd(selection: &Selection, store: &EtcdStore) -> anyhow::Res
     cluster_name(store, None).await
 }
 
-/// Adds advice to the error of a command that needs etcd, if etcd is unreachable and the local maestro explains why.
+/// Adds advice to the error of a command that needs etcd, if etcd is unreachable or empty, and the local maestro
+/// explains why.
 pub(crate) async fn explain_missing_etcd(selection: &Selection, error: anyhow::Error) -> anyhow::Error {
-    if !is_outage(&error) || selection.etcd_file.is_some() {
+    let is_empty =
+        !selection.specifies_etcd() && error.downcast_ref().is_some_and(|none: &NoCluster| none.is_etcd_empty);
+    if !(is_outage(&error) || is_empty) || selection.etcd_file.is_some() {
         return error;
     }
+    let has_another_etcd = |local| match (error.downcast_ref(), selection.finder_with(Some(local)).store()) {
+        (Some(StoreError::Unreachable { members, .. }), Ok(store)) => *members != store.endpoints().join(", "),
+        _ => false,
+    };
     match (RunningMaestro::find(&selection.finder()).await, selection.discovered()) {
         (Ok(running), _) if running.reads_file() => anyhow!(
             "this command requires etcd, but maestro is reading {} directly. Edit that file to change the \
              configuration, and use version control to track it",
             running.cluster().unwrap_or_default()
         ),
-        (_, Ok(Some(local @ LocalCluster { source: LocalSource::Etcd { etcd_file: Some(_), .. }, .. }))) => {
+        (_, Ok(Some(local @ LocalCluster { source: LocalSource::Etcd { etcd_file: Some(_), .. }, .. })))
+            if has_another_etcd(local) =>
+        {
             anyhow!("{error:#}. To use the etcd cluster of the maestro on this host, add {local}")
         }
         _ => error,

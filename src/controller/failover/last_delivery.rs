@@ -168,7 +168,7 @@ pub(in crate::controller) fn end_of_blockage(
     }
     let producers = interruptions.iter().map(|each| each.producer.clone()).collect();
     let event = ClusterEvent::from(BlockedProducersDelivered { group: group.clone(), producers });
-    Some(event.with(estimate.gap()).with_unknown_loss(is_unknown))
+    Some(event.with_loss(estimate.gap(), is_unknown))
 }
 
 /// Returns the metric sets that a producer offers to the aggregators of a group that are up.

@@ -167,7 +167,7 @@ impl Arrival {
         if self.takeover.may_have_worked && before.is_some_and(|before| !before.is_observed()) {
             return event.with_possible_loss_in_silence(gap.is_some());
         }
-        event.with(gap).with_unknown_loss(before.is_none())
+        event.with_loss(gap, before.is_none())
     }
 
     fn tracers_missing_on(&self, state: &ClusterState, aggregator: &Name) -> impl Iterator<Item = &Tracer> {

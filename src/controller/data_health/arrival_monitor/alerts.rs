@@ -84,7 +84,7 @@ impl ArrivalMonitor {
             }
             let gap = previous.lost.gap();
             let condition = &previous.problem.condition;
-            let with_loss = |event: ClusterEvent| event.with(gap.clone()).with_unknown_loss(previous.began_unseen);
+            let with_loss = |event: ClusterEvent| event.with_loss(gap.clone(), previous.began_unseen);
             if let Some(plugin) = idle_plugin {
                 losses.extend(gap.is_some().then(|| with_loss(PluginSamplesLost { plugin }.into())));
             } else {

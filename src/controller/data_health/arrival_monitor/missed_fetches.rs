@@ -347,7 +347,7 @@ impl Account {
 impl Loss {
     fn end(self) -> (ConditionId, ClusterEvent) {
         let condition = self.alert.condition;
-        (condition.id(), condition.resolved().with(Some(self.gap)).with_unknown_loss(self.began_unseen))
+        (condition.id(), condition.resolved().with_loss(Some(self.gap), self.began_unseen))
     }
 }
 

@@ -79,7 +79,7 @@ impl UnfetchedSets {
                 }
                 if let Some(gap) = lost.gap() {
                     let event = ClusterEvent::from(SamplesNotFetched { aggregator: aggregator.clone() });
-                    events.push(event.with(Some(gap)).with_unknown_loss(began_unseen));
+                    events.push(event.with_loss(Some(gap), began_unseen));
                 }
             }
         }

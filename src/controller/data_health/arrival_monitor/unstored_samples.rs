@@ -73,7 +73,7 @@ impl UnstoredSamples {
                 (ongoing.lost, ongoing.began_unseen) = (previous.lost, previous.began_unseen);
             } else if let Some(gap) = previous.lost.gap() {
                 let event = ClusterEvent::from(SamplesNotStored { aggregator, policies: previous.policies });
-                events.push(event.with(Some(gap)).with_unknown_loss(previous.began_unseen));
+                events.push(event.with_loss(Some(gap), previous.began_unseen));
             }
         }
         events

@@ -191,7 +191,7 @@ pub(crate) fn service(status: &Status) -> Vec<String> {
         let samples = match (gaps.samples, gaps.uncounted) {
             (samples, 0) => format!("about {}", pluralize(samples, "sample")),
             (0, _) => "an unknown number of samples".to_owned(),
-            (samples, _) => format!("about {} and an unknown number of others", pluralize(samples, "sample")),
+            (samples, _) => format!("at least {}", pluralize(samples, "sample")),
         };
         lines.push(format!(
             "lost in the last 24 h: {samples} in {} (latest {} ago). For details, run `maestro_ctrl events --since 1day`.",
