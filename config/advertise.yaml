@@ -19,7 +19,6 @@ aggregators:
   - daemons: *aggregators
     prdcr_listen:
       - name: samplers                # The name of the listener
-        reconnect: 1s
         # regex: node-.*              # Accept only samplers whose host name matches
         # ip: 10.0.0.0/8              # Accept only samplers in this address range
         updaters:
@@ -30,7 +29,6 @@ samplers:
     advertise:
       - names: *sampler-endpoints     # The endpoints that the samplers advertise
         to: *aggregator-endpoints     # The aggregator endpoints that the samplers connect to
-        reconnect: 1s
     plugins:
       - name: meminfo
         interval: 1s

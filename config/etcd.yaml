@@ -6,7 +6,7 @@ members:                    # List all etcd members. maestro uses any member tha
   - host: 127.0.0.1
     port: 2379
 
-# maestro_members:          # For high availability: one maestro instance per host. A majority must be running.
+# maestro_members:          # Only to share the work among instances, of which a majority must run. Omit it for a spare.
 #   - host: maestro-1
 #     port: 4411
 #   - host: maestro-2

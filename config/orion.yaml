@@ -52,7 +52,6 @@ aggregators:
   - daemons: *first-level
     peers:
       - endpoints: *sampler-endpoints
-        reconnect: 500ms             # Time between connection attempts. At most half of the interval
         type: active                 # The aggregator connects to the producer.
         updaters:
           - mode: pull               # pull, auto (use each metric set's own interval), push or onchange
@@ -65,7 +64,6 @@ aggregators:
   - daemons: *second-level
     peers:
       - endpoints: *first-level-endpoints
-        reconnect: 500ms
         type: active
         updaters:
           - mode: pull

@@ -1,4 +1,7 @@
 //! Selects the events that explain a period. An incident may have begun before it, and its loss is reported after it.
+//!
+//! The time without maestro is an incident from its last event to `MAESTRO_STARTING`. After a crash, that event can be
+//! much older than the crash. A problem that clears meanwhile also ends with `MAESTRO_STARTING`.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

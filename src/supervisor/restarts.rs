@@ -1,4 +1,8 @@
 //! Supervises local daemons: starts each daemon, waits for it to exit, and restarts it with backoff.
+//!
+//! Two early exits in a row lead to the fallback file. The cause may pass, like a late munged, so the full file gets one
+//! more try unless maestro has loaded a plugin. The fallback then stays until the file changes or the service restarts.
+//! Only a daemon that delivers nothing without plugins keeps trying the full file.
 
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};

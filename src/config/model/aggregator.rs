@@ -245,7 +245,7 @@ record! {
         /// Path of the decomposition file, which maps metric sets to rows.
         /// Type: string. Required with `regex`.
         decomposition: Option<String> = "decomposition" | "decomp", "strgp_add decomposition=";
-        /// Time between two flushes of the store.
+        /// Time between two flushes of the store. LDMS 4.5.3 ignores it with a `decomposition`.
         /// Type: duration. Default: No periodic flush.
         flush: Option<Interval> = "flush", "strgp_add flush=";
         /// Access permissions of the storage policy in ldmsd.

@@ -10,6 +10,32 @@
 //! gets one. On a storing aggregator it starts at the missed tick, or at once if that is in doubt, because a duplicate
 //! is better than a loss.
 //!
+//! # When a sample is stored twice
+//!
+//! The first fetch does not wait for the missed tick, and may store a sample twice, in these cases:
+//!
+//! - The set's own interval is below 2 s or above 60 s.
+//! - An aggregator fails while a tick is being stored. maestro allows 250 ms for that, plus 1 s for every 25,000 metric sets,
+//!   or until the storing aggregator has responded after its tick.
+//! - A storing aggregator hangs. When it wakes up, it also stores again until maestro has stopped its producers.
+//! - maestro cannot reach a storing aggregator that is still running, and fails over.
+//! - An aggregator fails while the first samples of an earlier move, or of a restarted sampler, are on their way. The same
+//!   holds for a few seconds after a brief stall ([`late_ticks`]).
+//! - A downstream aggregator restarts during a handover.
+//! - maestro exits during a move, or another instance takes over.
+//! - A metric set is sampled less often than it is fetched. For example, a set that is sampled every 5 s and fetched every
+//!   second has a sample stored twice in most drains. To avoid that, give its updaters the same interval.
+//! - An updater's `offset` is less than 100 ms after that of the samplers or of any upstream level, or less than 1.3 s
+//!   before their next tick. `check` notes such offsets.
+//! - The updater is a `push` updater, or an `auto_interval` updater whose `interval` is not that of both the set and its
+//!   fastest hint, or it collects directly from samplers that the YAML file does not describe.
+//! - A planned move takes place between storing aggregators that subscribe to streams or messages, or whose fastest updater
+//!   is of one of the kinds above.
+//!
+//! If maestro is killed, loses its quorum or is paused between a move and the next sample, the moved metric sets lose that
+//! sample unless an instance acts before the sample after it. The exposure lasts for up to one interval. On SIGTERM, maestro
+//! fetches the pending samples before it exits, which takes up to 5 s.
+//!
 //! # What triggers a boost
 //!
 //! | Trigger | Request |

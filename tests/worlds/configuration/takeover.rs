@@ -29,7 +29,7 @@ fn taken_over(version: LdmsVersion, running: &str, yaml: &str) -> (World, u64) {
     (world, begin_us)
 }
 
-/// At 1 s, the takeover of advertising samplers costs a sample (`failover.md`).
+/// At 1 s, the takeover of advertising samplers costs a sample (`takeover.md`).
 fn lossless_tree() -> String {
     TREE.replace("interval: 1s", "interval: 5s")
 }

@@ -26,7 +26,7 @@ const RESUMING_US: u64 = 5 * SECOND_US;
 pub(crate) const RETURN_DELAY_US: u64 = 5 * SECOND_US;
 const LONGEST_RETURN_DELAY_US: u64 = 300 * SECOND_US;
 const FLAPPING_US: u64 = 600 * SECOND_US;
-/// "Busy aggregators" in failover.md: how long silences are remembered, how long a single one of more than an
+/// "Failure detection" in failover.md: how long silences are remembered, how long a single one of more than an
 /// interval is, and the least cap of the resulting wait on the last level.
 const SILENCES_COUNT_US: u64 = 600 * SECOND_US;
 const SINGLE_SILENCE_COUNTS_US: u64 = 45 * SECOND_US;
@@ -116,7 +116,7 @@ impl World {
             };
             others.iter().any(|other| overlap(other, &(outage.start..outage.end + RESUMING_US)))
         });
-        // failover.md lists a handover that coincides with another move, or with a change of metric sets.
+        // "Rarer losses" lists a handover that coincides with another move, or with a change of metric sets.
         let elsewhere: Vec<_> = causes.extract_if(.., |cause| !cause.is_on_route).collect();
         for cause in causes.iter_mut().filter(|cause| cause.is_move()) {
             if elsewhere.iter().any(|other| overlap(&other.during_us, &cause.during_us)) {
@@ -196,7 +196,7 @@ impl World {
         if is_remembered { cap_us } else { 0 }
     }
 
-    /// Returns the longest return delay by failover.md, for an aggregator that has failed at `at_us`.
+    /// Returns the longest return delay, which doubles with repeated failures, for an aggregator that has failed at `at_us`.
     fn return_delay_us(&self, aggregator: &Name, at_us: u64) -> u64 {
         let own = self.history.fault_periods.iter().filter(|fault| fault.daemon.as_ref() == Some(aggregator));
         let recent = own.filter(|fault| (at_us - FLAPPING_US..=at_us).contains(&fault.since_us));

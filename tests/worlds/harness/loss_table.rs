@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::world::SECOND_US;
 
 const PAGE: &str = include_str!("../../../src/guide/failover.md");
+const RARER_LOSSES: &str = include_str!("../../../src/guide/contributing.md");
 
 /// The rows of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,7 +87,7 @@ impl RareLoss {
             RareLoss::ReturnAfterPartition => ("| An aggregator that was only cut off", "| "),
             RareLoss::AdvertisersTakenOver => ("| maestro takes over advertising samplers", "–"),
         };
-        let rest = PAGE.lines().find_map(|line| line.strip_prefix(row)?.split_once(before_figure));
+        let rest = RARER_LOSSES.lines().find_map(|line| line.strip_prefix(row)?.split_once(before_figure));
         let figure = rest.and_then(|(_, rest)| rest.split([' ', ',']).next()?.parse::<u64>().ok());
         figure.unwrap_or_else(|| panic!("no figure for {self:?}")) * SECOND_US
     }

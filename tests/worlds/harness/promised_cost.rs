@@ -1,5 +1,5 @@
 //! Holds the lost and doubled samples of each episode against the manual: the table in failover.md for one event on
-//! prompt daemons, and its "Rarer losses" for the cases that they list. Other episodes have no limit here.
+//! prompt daemons, and "Rarer losses" in contributing.md for the cases that it lists. Other episodes have no limit here.
 
 use super::bystanders::is_bystander;
 use super::episodes::Cause;
@@ -10,7 +10,7 @@ use super::loss_table::{Cost, Event, RareLoss};
 use super::routes::Route;
 use super::world::{MS_US, SECOND_US, World};
 
-/// failover.md permits a duplicate after a failure within this time of the storing tick.
+/// first_fetch/mod.rs permits a duplicate after a failure within this time of the storing tick.
 const STORING_US: u64 = 250 * MS_US;
 
 /// How many aggregator failures have happened, and how many of them had a loss limit for most of their sets.
@@ -129,10 +129,16 @@ impl World {
             let cell = event.promised(route.step_us).filter(|_| route.fits_table);
             is_in_table &= cell.is_some();
             let cell = cell.or_else(|| scaled_cell(route, event))?;
-            sum = Cost { lost: sum.lost + cell.lost, doubled: sum.doubled + cell.doubled };
+            // The further duplicates in these cells need one of the two causes below.
+            let doubled = match event {
+                Event::Crash => 0,
+                Event::Hang { .. } => cell.doubled.min(1),
+                _ => cell.doubled,
+            };
+            sum = Cost { lost: sum.lost + cell.lost, doubled: sum.doubled + doubled };
         }
 
-        // "When a sample is stored twice" in failover.md.
+        // "When a sample is stored twice" in src/controller/first_fetch/mod.rs.
         let fault = faults[0];
         let is_last = level_of(route, fault) == Some(route.levels.len() - 1);
         let may_store_again =

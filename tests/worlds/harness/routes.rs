@@ -12,7 +12,7 @@ use super::world::{MS_US, SECOND_US, World};
 
 /// The longest transit time of a sample, in addition to the updater intervals.
 const TRANSIT_US: u64 = 500 * MS_US;
-/// By failover.md, a move is exact only if each level fetches at least this long after the one before it, and at
+/// By first_fetch/mod.rs, a move is exact only if each level fetches at least this long after the one before it, and at
 /// least [`BEFORE_NEXT_SAMPLE_US`] before the next sample.
 const AFTER_UPSTREAM_US: u64 = 100 * MS_US;
 const BEFORE_NEXT_SAMPLE_US: u64 = 1_300 * MS_US;

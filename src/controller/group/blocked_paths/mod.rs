@@ -2,6 +2,12 @@
 //!
 //! A reconnection comes first ([`crate::controller::repairs::connection_repair`]).
 //!
+//! Nothing moves for a hung or idle plugin, full set memory, duplicate set names, a paused daemon or an overloaded
+//! maestro, or while no member delivers. A drained member is the last resort, and not for single samplers.
+//!
+//! A sampler without `maestro_comm` may be off, so it gets only one try. If maestro has not seen it connected, it counts
+//! as off, unless its aggregator reaches no other either.
+//!
 //! | File | Responsibility |
 //! |---|---|
 //! | [`paths`] | Judges whether samples pass a connection |

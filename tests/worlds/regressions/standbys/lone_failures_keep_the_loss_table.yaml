@@ -1,4 +1,5 @@
 # failover.md names this file as the method for its figures of `--standby`.
+# With `tests/real.sh --keep DIR`, the file `trace` lists the gaps.
 judge: timeline
 cluster:
   Shape:
