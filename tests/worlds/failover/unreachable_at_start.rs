@@ -1,7 +1,6 @@
 //! A new maestro disconnects no aggregator that has the only path of a metric set. [`crate::pairs`] has the other case.
 
 use super::blocked_paths::{CUT, settled};
-use crate::harness::judgement::Rule;
 use crate::harness::scenarios::name;
 use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
@@ -15,8 +14,6 @@ fn assert_restart_loses_nothing(mut world: World, out_of_reach: &[&str]) {
     world.start_maestro();
     world.run_for(300 * SECOND_US);
     assert_eq!(world.samples_missing(begin_us), [""; 0]);
-    // The status cannot know what these aggregators deliver.
-    world.history.violations.retain(|violation| violation.rule != Rule::FalseAlarm);
     world.skip_convergence_check();
 }
 

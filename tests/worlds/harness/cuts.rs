@@ -77,6 +77,16 @@ impl World {
             || self.cuts.iter().any(|cut| cut.daemon == *daemon && cut.category() == category)
     }
 
+    pub(super) fn is_data_cut_between(&self, one: &Name, other: &Name) -> bool {
+        let cuts = |from: &Name, to: &Name| {
+            self.cuts.iter().any(|cut| {
+                cut.daemon == *from
+                    && matches!(&cut.towards, Towards::Daemons(peers) if peers.is_empty() || peers.contains(to))
+            })
+        };
+        cuts(one, other) || cuts(other, one)
+    }
+
     /// Returns whether packets between the current instance and `daemon` are dropped in one direction.
     pub(super) fn drops_management(&self, daemon: &Name, direction: Direction) -> bool {
         let applies = |cut: &Cut| {

@@ -147,6 +147,7 @@ impl World {
                 && !is_changing
                 && !is_withheld
                 && self.is_healthy(to)
+                && source.is_none_or(|source| !self.is_data_cut_between(to, source))
                 && source.is_none_or(|source| self.is_healthy(source) && has_settled(source))
                 && !self.slow.contains_key(to)
                 && self.history.undisturbed_since(to, recently_us);
