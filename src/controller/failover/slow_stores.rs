@@ -21,6 +21,7 @@ struct Rest {
     /// Zero for a store whose first trial is running.
     count: u32,
     until: MonoTime,
+    is_end_requested: bool,
 }
 
 impl SlowStores {
@@ -34,14 +35,15 @@ impl SlowStores {
         let rest = self.0.entry(store.clone()).or_default();
         if now >= rest.until {
             rest.count += 1;
+            rest.is_end_requested = false;
             rest.until = now + REST.delay(rest.count);
         }
     }
 
-    /// Begins the next trial now. If that fails, the rest is as long as it would have been.
+    /// Begins the next trial as soon as the skipped fetches of the last one no longer count. The backoff continues.
     pub(super) fn end_rest(&mut self, store: &Name, now: MonoTime) {
         if let Some(rest) = self.0.get_mut(store) {
-            rest.until = rest.until.min(now);
+            rest.is_end_requested = now < rest.until;
         }
     }
 
@@ -54,6 +56,9 @@ impl SlowStores {
         now: MonoTime,
     ) -> Vec<&'n Name> {
         self.0.retain(|_, rest| now < rest.until + TRIAL);
+        for (_, rest) in self.0.iter_mut().filter(|(store, rest)| rest.is_end_requested && !skipping.contains(store)) {
+            rest.until = rest.until.min(now);
+        }
         let has_rested = |store: &Name| self.0.get(store).is_some_and(|rest| rest.count > 0);
         let is_any_replaced = members.iter().any(has_rested);
         let has_prompt_member = able.iter().any(|store| !skipping.contains(store));
@@ -99,10 +104,12 @@ mod tests {
         let mut stores = SlowStores::default();
         stores.begin_rest(slow, at(0).mono);
         stores.end_rest(slow, at(60).mono);
-        let rests = [(60, None), (100, Some(slow)), (1_299, None), (1_300, None)].map(|(second, skipping)| {
-            stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono) == [slow]
-        });
-        assert_eq!(rests, [false, true, true, false]);
+        let rests = [(60, Some(slow)), (70, None), (100, Some(slow)), (1_299, None), (1_300, None)].map(
+            |(second, skipping)| {
+                stores.resting(&members, &[slow, substitute], &BTreeSet::from_iter(skipping), at(second).mono) == [slow]
+            },
+        );
+        assert_eq!(rests, [true, false, true, true, false]);
     }
 
     #[test]

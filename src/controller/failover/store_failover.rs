@@ -52,7 +52,7 @@ impl StoreFailover {
         }
     }
 
-    /// Ends the rest of a slow store. The next check drains it again if it still skips fetches, or has another fault.
+    /// Ends the rest of a slow store. It stays drained if it has another fault.
     pub(in crate::controller) fn on_undrained(&mut self, state: &ClusterState, store: &Name, now: MonoTime) {
         if state.drains.cannot_store(store) {
             self.slow_stores.end_rest(store, now);

@@ -165,7 +165,8 @@ fn stop_disconnected(assignments: &mut Assignments, context: PlanContext<'_>) {
 /// While the connection exists, `collector` keeps its stale copies of the metric sets and rejects the copies from the
 /// aggregators that have taken over. That holds for the previous owner in a handover, too. A producer with ready sets
 /// is stopped only when its fetch is confirmed to be stuck, or when it only doubles rows. A stopped producer stays
-/// stopped, because a new connection to an unresponsive host can be neither used nor closed.
+/// stopped, because a new connection to an unresponsive host can be neither used nor closed. That risk is taken only
+/// if no other path is left.
 pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, collector: &Name) -> bool {
     if context.replaced.is_empty() {
         return false;
@@ -173,6 +174,9 @@ pub(super) fn is_stopped_until_back(context: PlanContext<'_>, producer: &Name, c
     let Some(source) = context.daemon_of(producer).filter(|daemon| context.replaced.contains(*daemon)) else {
         return false;
     };
+    if surplus_sources::may_be_only_path(context, producer) {
+        return false;
+    }
     context.views.running(collector, producer).is_none_or(|view| match view.state() {
         CollectionState::Stuck { is_confirmed } => is_confirmed,
         // A lookup that hangs also holds the name of its set. At maestro's start, nothing suggests a hang yet.

@@ -5,16 +5,32 @@
 
 use std::collections::HashSet;
 
+use super::blocked_paths::paths;
 use super::plan::PlanContext;
 use super::state::GroupState;
 use crate::controller::facts::view::CollectionState;
 use crate::util::Name;
 
-pub(super) fn exist(state: &GroupState, context: PlanContext<'_>) -> bool {
+/// Returns whether a connection to a replaced aggregator must be closed, or opened again.
+pub(super) fn need_plan(state: &GroupState, context: PlanContext<'_>) -> bool {
     let producers = context.replaced.iter().flat_map(|source| context.site.relations.collected_by(source));
     let own = producers.filter(|(group, _)| group == context.name);
     let mut owned = own.filter_map(|(_, producer)| state.owners().get_key_value(producer));
-    owned.any(|(producer, owner)| is_surplus(context, owner, producer))
+    owned.any(|(producer, owner)| {
+        let is_stopped = context.views.is_up(owner) && context.views.running(owner, producer).is_none();
+        if is_stopped { may_be_only_path(context, producer) } else { is_surplus(context, owner, producer) }
+    })
+}
+
+/// Returns whether an aggregator that this instance has never reached may still deliver, while all its partners have failed.
+pub(super) fn may_be_only_path(context: PlanContext<'_>, producer: &Name) -> bool {
+    let is_unseen = |source: &&Name| {
+        context.views.contact(source).is_hung()
+            && context.views.observed(source).is_some_and(|observed| observed.producers.is_empty())
+    };
+    let upstream = context.daemon_of(producer).filter(is_unseen).and_then(|source| context.site.group_of(source));
+    let has_failed = |member: &Name| context.views.contact(member).is_down() || paths::has_lost_all(context, member);
+    upstream.is_some_and(|group| group.aggregators.iter().all(has_failed))
 }
 
 /// Returns whether the partners of an unreachable aggregator offer this group all sets that `collector` gets from it,

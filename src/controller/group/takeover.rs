@@ -155,7 +155,11 @@ impl Takeovers {
     /// Returns whether a takeover is trying the members in turn for a producer, or has done so.
     pub(super) fn retries(&self, producer: &Name, context: PlanContext<'_>) -> bool {
         self.0.iter().any(|takeover| {
-            matches!(takeover.owed.get(producer), Some(Owed::Pending { tried, .. }) if !tried.is_empty() || takeover.may_retry(context))
+            let Some(Owed::Pending { owner, tried }) = takeover.owed.get(producer) else { return false };
+            // A takeover that has given up does not try a member that has come back since.
+            let has_missed_member = tried.contains(owner)
+                && context.up().any(|(member, _)| !tried.contains(member) && !context.drains.is_drained(member));
+            !has_missed_member && (!tried.is_empty() || takeover.may_retry(context))
         })
     }
 

@@ -6,7 +6,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use super::blocked_paths::{CUT, SITE, UNPLUGGED, settled, warnings};
 use crate::harness::clusters::read;
 use crate::harness::scenarios::name;
-use crate::harness::shape::Shape;
+use crate::harness::shape::{Shape, names};
 use crate::harness::variants::Variant;
 use crate::harness::waiting_commands::Progress;
 use crate::harness::world::{SECOND_US, World};
@@ -122,5 +122,23 @@ fn undrain_names_a_node_that_no_member_reaches_and_succeeds() {
         world.run_for(20 * SECOND_US);
         let progress = world.poll_undrain(&member);
         assert!(matches!(&progress, Progress::Succeeds(warning) if warning.contains("node-1")), "{progress:?}");
+    }
+}
+
+#[test]
+fn last_resort_without_a_route_gives_its_own_nodes_to_the_member_that_returns() {
+    for is_drained in [false, true] {
+        let mut world = two_members(true);
+        if is_drained {
+            world.drain(&name("agg-1"));
+            world.run_for(20 * SECOND_US);
+        }
+        world.inject(CUT, &[vec![name("agg-1")], names("node", SITE.nodes)].concat());
+        world.run_for(45 * SECOND_US);
+        world.kill(&name("agg-2"));
+        world.run_for(30 * SECOND_US);
+        world.undrain(&name("agg-1"));
+        world.restart(&name("agg-2"));
+        assert_all_rows_after(&mut world, 70);
     }
 }

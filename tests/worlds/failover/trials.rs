@@ -6,21 +6,15 @@ use maestro::report::catalog::events::failover::BlockedProducersMoved;
 use maestro::report::status::Verdict;
 
 use super::blocked_paths::{CUT, UNPLUGGED, settled, warnings};
-use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::name;
 use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
 
 /// Returns a world in which the network of the nodes of `agg-1` has returned just in time for their substitutes.
-fn wrongly_blamed(has_rebooted: bool) -> World {
+fn wrongly_blamed() -> World {
     let (mut world, nodes) = (settled(Variant::Peers), ["node-1", "node-2"].map(name));
-    if has_rebooted {
-        world.inject(FaultKind::Dead.into(), &nodes);
-        world.run_for(SECOND_US);
-    }
     world.inject(UNPLUGGED, &nodes);
     world.run_for(15 * SECOND_US);
-    world.revert(FaultKind::Dead.into(), &nodes);
     let has_moved = (0..600).any(|_| {
         world.run_for(SECOND_US / 10);
         world.history.count::<BlockedProducersMoved>() > 0
@@ -33,16 +27,8 @@ fn wrongly_blamed(has_rebooted: bool) -> World {
 }
 
 #[test]
-fn blame_for_booting_nodes_ends_after_their_probation() {
-    let mut world = wrongly_blamed(true);
-    world.run_for(60 * SECOND_US);
-    assert_eq!((world.sets_on(&name("agg-1")).len(), world.verdict().0), (2, Verdict::Ok));
-    world.assert_converges();
-}
-
-#[test]
 fn trial_that_is_requested_during_the_probation_follows_it() {
-    let mut world = wrongly_blamed(false);
+    let mut world = wrongly_blamed();
     world.request_trial(&name("agg-1"));
     world.run_for(40 * SECOND_US);
     assert_eq!((world.sets_on(&name("agg-1")).len(), world.verdict().0), (2, Verdict::Ok));

@@ -30,3 +30,17 @@ fn node_to_which_no_substitute_has_a_route_keeps_delivering() {
         assert_restart_loses_nothing(world, &["agg-1"]);
     }
 }
+
+#[test]
+fn disconnected_aggregator_is_used_again_when_its_partners_fail() {
+    let mut world = settled(Variant::Peers);
+    world.cut(&name("agg-1"), false);
+    world.start_maestro();
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.samples_doubled(world.now_us() - 20 * SECOND_US), [""; 0]);
+    world.kill(&name("agg-2"));
+    world.kill(&name("agg-3"));
+    world.run_for(60 * SECOND_US);
+    assert_eq!(world.flow().stored.len(), 2);
+    world.skip_convergence_check();
+}

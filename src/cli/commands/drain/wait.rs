@@ -78,6 +78,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long `--wait` continues without a leader. That covers a restart of maestro and an election.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// maestro moves the producers of an aggregator that is cut off within this time.
+const BYPASS_TIME: Duration = Duration::from_secs(40);
 /// A store that has not begun to work in this time needs an operator.
 const STORE_PATIENCE: Duration = Duration::from_secs(60);
 
@@ -211,8 +213,8 @@ pub fn pending_return(
             elsewhere.partition(|producer| group.pinned.contains(*producer));
         if delivers_nothing && is_bypassed(status, name) {
             staying.extend(unreached);
-        } else if delivers_nothing && group.level > 1 {
-            // Its sources are not merely off, so the aggregator itself may be cut off.
+        } else if delivers_nothing && (group.level > 1 || is_loss_recent(status, group, name)) {
+            // Its sources may not be merely off, so the aggregator itself may be cut off.
             awaited.extend(unreached);
         }
         let coming = group.moving.iter().filter(|moving| moving.to == *name).map(|moving| moving.producers.len());
@@ -237,6 +239,12 @@ pub fn pending_return(
         );
     }
     Ok(None)
+}
+
+/// Returns whether an aggregator has lost producers so recently that maestro may yet bypass it.
+fn is_loss_recent(status: &Status, group: &Group, aggregator: &Name) -> bool {
+    let mut own = group.uncollected.iter().filter(|each| each.aggregator.as_ref() == Some(aggregator));
+    own.any(|each| Duration::from_millis(status.at_ms.saturating_sub(each.since_ms)) < BYPASS_TIME)
 }
 
 /// Returns the warning about the producers of `names` that [`pending_return`] does not wait for.

@@ -122,12 +122,6 @@ impl Blockage {
         self.was_stuck || !self.failed.is_empty()
     }
 
-    /// Returns whether the producer's daemon has come up, and had not delivered since.
-    pub(super) fn follows_boot(&self, context: PlanContext<'_>) -> bool {
-        let up_since = context.source(&self.producer).and_then(|view| view.since);
-        up_since.is_some() && self.delivered_until <= up_since
-    }
-
     /// Notes a change of owner that had another cause, such as a failover.
     pub(super) fn follow_owner(&mut self, context: PlanContext<'_>, owner: &Name) {
         if self.owner == *owner {
@@ -203,7 +197,7 @@ impl Blockage {
     }
 }
 
-pub(super) fn probation(context: PlanContext<'_>) -> Duration {
+fn probation(context: PlanContext<'_>) -> Duration {
     PROBATION + 2 * context.intervals().leading_interval()
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use tracing::debug;
 
-use super::blockage::{Blockage, PeerState, SEARCH_TIME, probation};
+use super::blockage::{Blockage, PeerState, SEARCH_TIME};
 use super::detours::TRIAL_PAUSE;
 use super::paths::{self, Outlets, Passage, Path};
 use crate::controller::group::plan::{Interruption, PlanContext};
@@ -38,7 +38,10 @@ impl Blockages {
         for (producer, owner) in state.owners() {
             let known = previous.remove(producer);
             let Some(path) = Path::of(context, &outlets, producer, owner) else { continue };
-            let is_followed = known.is_some() || (path.passage == Passage::Blocked && path.view.is_some());
+            // On a member that is cut off, an earlier attempt to connect can keep the producer from starting.
+            let is_known_cut = || state.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
+            let is_followed =
+                known.is_some() || (path.passage == Passage::Blocked && (path.view.is_some() || is_known_cut()));
             if !is_followed {
                 continue;
             }
@@ -62,11 +65,7 @@ impl Blockages {
                 at_fault.retain(|owner, peer| {
                     blockage.was_stuck || context.views.is_up(peer) || !connected.contains(owner)
                 });
-                // A booting node may have got its data network just then. After any other fault, an early trial would
-                // expose the producer to each outage of a flapping link.
-                let is_doubtful = blockage.follows_boot(context)
-                    && at_fault.values().all(|peer| context.site.group_of(peer).is_none());
-                cured.push((producer.clone(), at_fault, if is_doubtful { probation(context) } else { TRIAL_PAUSE }));
+                cured.push((producer.clone(), at_fault));
             }
             if blockage.record(&path, context) {
                 self.current.insert(producer.clone(), blockage);
@@ -74,9 +73,9 @@ impl Blockages {
                 self.end(blockage, state, context);
             }
         }
-        for (producer, failed, pause) in cured {
+        for (producer, failed) in cured {
             for (aggregator, peer) in failed {
-                state.detours.add(&aggregator, &producer, &peer, context.now.mono + pause);
+                state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
             }
         }
         self.current.values().filter(|blockage| blockage.holds_producer()).count() < held

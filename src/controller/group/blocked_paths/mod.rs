@@ -38,7 +38,7 @@ impl GroupPlanner {
     /// Records which paths are blocked, which can change without a plan. Returns whether the group needs one.
     pub(in crate::controller) fn check_paths(&mut self, context: PlanContext<'_>) -> bool {
         let has_blockages = self.blockages.update(&mut self.state, context);
-        trials::update(&mut self.state, context) || has_blockages || surplus_sources::exist(&self.state, context)
+        trials::update(&mut self.state, context) || has_blockages || surplus_sources::need_plan(&self.state, context)
     }
 
     pub(in crate::controller) fn take_interruptions(&mut self) -> Vec<Interruption> {

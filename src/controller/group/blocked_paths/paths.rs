@@ -112,12 +112,19 @@ pub(super) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name)
 
 /// Returns whether no sample of a member can reach a store, because all its collectors keep failing to connect.
 pub(in crate::controller::group) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
-    let has_failed = |view: &ProducerView| {
-        !view.is_connected && view.seen_at >= Some(view.readiness_since.max(connected_at(view)) + ISOLATION_TIME)
-    };
     let views = collectors(context.site, member).filter_map(|(name, producer)| context.views.running(name, producer));
     let mut views = views.filter(|view| !view.is_idle).peekable();
-    context.group.stores.is_empty() && views.peek().is_some() && views.all(has_failed)
+    context.group.stores.is_empty() && views.peek().is_some() && views.all(fails_to_connect)
+}
+
+/// Returns whether an aggregator reaches none of its producers, and is not merely starting.
+pub(in crate::controller::group) fn has_lost_all(context: PlanContext<'_>, aggregator: &Name) -> bool {
+    let mut producers = context.views.up(aggregator).into_iter().flat_map(|view| view.producers.values());
+    !reaches_any(context, aggregator) && producers.any(fails_to_connect)
+}
+
+fn fails_to_connect(view: &ProducerView) -> bool {
+    !view.is_connected && view.seen_at >= Some(view.readiness_since.max(connected_at(view)) + ISOLATION_TIME)
 }
 
 /// Returns whether an aggregator with a working path could get samples from a producer, as far as is known.
