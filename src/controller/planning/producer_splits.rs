@@ -246,8 +246,16 @@ fn can_have_shares(group: &AggregatorGroup) -> bool {
 /// Each share copies all updaters, and an `auto` updater has a timer for each hint. Many timers with different intervals
 /// make ldmsd skip ticks ([`crate::ldmsd::operations::ticks`]).
 fn can_begin_splits(group: &AggregatorGroup) -> bool {
-    let schedules: BTreeSet<_> = group.updaters.iter().map(ticks_of).collect();
-    schedules.len() == 1 && group.updaters.iter().all(|updater| updater.mode != UpdaterMode::Auto)
+    let Some((first, others)) = group.updaters.split_first() else { return false };
+    // The timer of a producer that is down counts too, unless it is short or keeps in step.
+    let is_harmless = |producer: &Producer| {
+        let times_us = producer.reconnect.us().zip(first.interval.us());
+        times_us.is_some_and(|(reconnect, interval)| {
+            reconnect <= interval / 2 || reconnect.checked_rem(interval) == Some(0)
+        })
+    };
+    group.updaters.iter().all(|updater| updater.mode != UpdaterMode::Auto && ticks_of(updater) == ticks_of(first))
+        && (others.is_empty() || group.producers.values().all(is_harmless))
 }
 
 /// Returns the weight of each set of a producer, or `None` if the producer cannot be split.

@@ -10,8 +10,8 @@ conditions! {
     SAMPLER_TOO_HEAVY = SamplerTooHeavy { group: Name, samplers: NameSet } => {
         Condition::new(Impact::None, format!("the weight of {} keeps group {group} out of balance", list(samplers)))
             .advice(
-                "maestro splits a heavy sampler only if all updaters of its group have the same interval and offset, \
-                 and none is `auto_interval`. If an aggregator cannot keep up, use such updaters, \
+                "maestro splits a heavy sampler only if its group has no `auto_interval` updater, and all updaters and \
+                 reconnections keep one schedule. If an aggregator cannot keep up, use one plain updater, \
                  or spread the plugins over several ldmsds.",
             )
             .resolution(format!("no sampler is too heavy for group {group} any more"))

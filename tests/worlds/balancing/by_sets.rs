@@ -120,9 +120,15 @@ fn updaters_with_one_schedule_permit_a_split() {
     let updaters = &mut cluster.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().updaters;
     updaters.push(Updater { name: "updtr_9".into(), producers: vec!["^[^b].*".into()], ..updaters[0].clone() });
     updaters[0].producers = vec!["^big.*".into()];
-    let world = converged_by_sets(1, cluster);
+    let world = converged_by_sets(1, cluster.clone());
     assert_ne!(split_producers(&world), BTreeSet::new());
     world.assert_converges();
+
+    let producers = &mut cluster.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().producers;
+    producers.values_mut().for_each(|producer| producer.reconnect = Interval::from_us(2_500_000));
+    let mut world = converged_by_sets(1, cluster);
+    assert_eq!(split_producers(&world), BTreeSet::new(), "this `reconnect` is a second schedule");
+    world.skip_convergence_check();
 }
 
 #[test]

@@ -100,6 +100,12 @@ impl World {
             let first = &group.updaters[0];
             each.mode != UpdaterMode::Auto && each.interval == first.interval && each.offset == first.offset
         });
+        let has_odd_reconnect = |interval_us: i64| {
+            let mut all_us = group.producers.values().filter_map(|each| each.reconnect.us());
+            all_us.any(|us| 2 * us > interval_us && us % interval_us != 0)
+        };
+        let has_splits =
+            has_splits && !group.updaters.get(1).and_then(|each| each.interval.us()).is_some_and(has_odd_reconnect);
         let unsplit =
             group.producers.values().filter(|each| each.is_advertised() || (!has_splits && each.share.is_none()));
         let whole = |producer: &Producer| {

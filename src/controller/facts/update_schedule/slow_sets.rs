@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::{IndexedCluster, MAX_FAST_INTERVAL};
 use crate::config::model::{AggregatorGroup, Plugin, SetIdentity, Ticks};
 
-/// The longest hint for which a handover waits in a group without stores. There, the wait doubles no row.
-const MAX_AWAITED_HINT: Duration = Duration::from_secs(20);
+/// The longest hint for which a handover waits if that doubles no row. It is half of the timeout of a handover.
+const MAX_AWAITED_HINT: Duration = Duration::from_secs(30);
 
 /// The sets of the slow plugins that the configuration describes.
 #[derive(Debug, Default)]
@@ -23,9 +23,10 @@ pub(super) struct SlowSets {
 impl SlowSets {
     /// `own` is the schedule of an updater of `group`, and `hinted` has those that it follows.
     pub(super) fn of(site: &IndexedCluster, group: &AggregatorGroup, own: Ticks, hinted: &[Ticks]) -> SlowSets {
+        let Some(fastest) = hinted.iter().map(|ticks| ticks.interval()).min() else { return SlowSets::default() };
+        let free_wait = if can_overlap_double(site, group) { fastest.min(MAX_AWAITED_HINT) } else { MAX_AWAITED_HINT };
         // A wait for one more tick doubles no more rows than a boost.
-        let limit =
-            (own.interval() * 2).max(if group.stores.is_empty() { MAX_AWAITED_HINT } else { MAX_FAST_INTERVAL });
+        let limit = free_wait.max(own.interval() * 2).max(MAX_FAST_INTERVAL);
         if hinted.iter().all(|ticks| ticks.interval() <= limit) {
             return SlowSets::default();
         }
@@ -49,6 +50,13 @@ impl SlowSets {
     pub(super) fn contains(&self, set: SetIdentity<'_>) -> bool {
         self.schemas.contains(set.schema) || self.names.contains(set.name)
     }
+}
+
+/// Returns whether rows can be stored twice while two members collect a producer. One collector takes only one copy.
+fn can_overlap_double(site: &IndexedCluster, group: &AggregatorGroup) -> bool {
+    let downstream = group.aggregators.iter().flat_map(|member| site.relations.groups_above(member));
+    let mut downstream = downstream.filter_map(|name| site.cluster.groups.get(name));
+    !group.stores.is_empty() || downstream.any(|collectors| collectors.aggregators.len() > 1)
 }
 
 fn likely_schemas(plugins: &[&Plugin]) -> HashSet<String> {
