@@ -335,10 +335,10 @@ mod tests {
         let mut seen = String::new();
         for replacements in [
             &[][..],
-            &[("name: meminfo, interval: 1s", "name: meminfo, interval: 2s")],
+            &[("name: meminfo, interval: 200ms", "name: meminfo, interval: 2s")],
             &[("agg-[1-3]", "agg-[1-4]"), ("[21-23]", "[21-24]")],
             &[("sampler-[1-8]", "sampler-[1-2]"), ("NETWORK.[1-8]", "NETWORK.[1-2]")],
-            &[("mode: pull, interval: 1s", "mode: pull, interval: 2s")],
+            &[("mode: pull, interval: 200ms", "mode: pull, interval: 1s")],
             &[("[ meminfo, loadavg ]", "[ meminfo ]")],
             &[("container: all, schema: meminfo", "container: x, schema: meminfo")],
             &[("container: all", "container: x")],
@@ -396,7 +396,7 @@ mod tests {
             &[("meminfo:", "memory:"), ("[ meminfo, ", "[ memory, ")],
             &[("[ meminfo, loadavg ]", "[ meminfo ]")],
             &[("  load: { daemons: *second-level, plugin: csv, container: all, schema: loadavg }\n", "")],
-            &[("interval: 1s", "interval: 2s")],
+            &[("interval: 200ms", "interval: 1s")],
         ] {
             assert_eq!(removed(replacements).removed, [0; 4], "{replacements:?}");
         }

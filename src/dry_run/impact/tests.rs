@@ -274,7 +274,7 @@ fn values_of_variables_addresses_and_offsets_are_shown() {
         &[("NETWORK.31", "NETWORK.32")],
         &[(AddressChanged, "top", Loss::Nothing, &[OldAddressInUse])],
     );
-    let at_zero = edited(PROGRAMS, &[("pull, interval: 1s", "pull, interval: 1s, offset: 0")]);
+    let at_zero = edited(PROGRAMS, &[("pull, interval: 200ms", "pull, interval: 200ms, offset: 0")]);
     let changes = predict_changes(read(&at_zero), read(PROGRAMS), None);
     assert_eq!(changes[0].options[0].values.as_ref().unwrap().old.as_deref(), Some("0s"));
     seen.compare("values");

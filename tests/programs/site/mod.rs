@@ -101,7 +101,8 @@ impl Site {
 
     /// Returns the cluster configuration with text replacements applied.
     pub(crate) fn yaml(&self, replacements: &[(&str, &str)]) -> String {
-        let mut text = include_str!("../../fixtures/programs/cluster.yaml").to_owned();
+        // A busy host misses samples at the interval that the unit tests need.
+        let mut text = include_str!("../../fixtures/programs/cluster.yaml").replace("interval: 200ms", "interval: 1s");
         for (old, new) in replacements {
             assert!(text.contains(old), "there is no {old:?} to replace");
             text = text.replace(old, new);
