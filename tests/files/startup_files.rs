@@ -242,7 +242,10 @@ fn guide_lists_every_difference_in_meaning() {
     let guide = text_of("src/guide/takeover.md");
     for (description, _) in DIFFERENCES {
         let (topic, _) = description.split_once(": ").unwrap();
-        assert!(topic == "Spelling" || guide.contains(&format!("\n| {topic} | ")), "the guide has no row `{topic}`");
+        // A difference that needs no action is emphasized in the list below the table.
+        let is_listed = guide.contains(&format!("\n| {topic} | "))
+            || guide.to_lowercase().contains(&format!(" *{}* ", topic.to_lowercase()));
+        assert!(topic == "Spelling" || is_listed, "the guide lacks `{topic}`");
     }
 }
 

@@ -390,7 +390,7 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         assert_eq!(offsets_ms("interval: 20s, offset: 8s", slow, slow), [Some(8_000), Some(9_000), Some(10_000)]);
         assert_eq!(offsets_ms("interval: 1s, offset: 400ms", second, second), [Some(400), Some(0), Some(150)]);
         assert_eq!(offsets_ms("interval: 1s", "interval: 1s, mode: auto", second), [Some(0), Some(100), Some(250)]);
-        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(0)]);
+        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(150)]);
     }
 
     #[test]

@@ -8,6 +8,8 @@ use crate::simulation::testbed::golden;
 
 const PROGRAMS: &str = include_str!("../../../tests/fixtures/programs/cluster.yaml");
 const ORION: &str = include_str!("../../../config/orion.yaml");
+/// An edit of [`ORION`] after which the `reconnect` of the second level does not follow its interval.
+const FIXED_RECONNECT: (&str, &str) = ("type: active\n", "reconnect: 500ms\n");
 
 fn read(yaml: &str) -> Cluster {
     parse::parse_valid(&yaml.replace("NETWORK", "127.1.1"))
@@ -144,7 +146,7 @@ fn no_part_of_a_quoted_secret_is_shown() {
 #[test]
 fn producers_and_updaters() {
     let mut seen = Transcript::default();
-    let reconnect = [("reconnect: 500ms             #", "reconnect: 5s #")];
+    let reconnect = [("type: active                 #", "reconnect: 5s #")];
     let changed = seen.check(ORION, &reconnect, &[(ProducerChanged, "orion-[1-8]-10001", Loss::Nothing, &[])]);
     assert_eq!(changed[0].options, [option("reconnect", "500ms", "5s")]);
     assert_eq!((changed[0].daemons.len(), changed[0].producers.len()), (0, 8));
@@ -162,7 +164,11 @@ fn producers_and_updaters() {
     assert_eq!(changed[1].options, [option("offset", "300ms", "350ms")]);
 
     let interval = [("interval: 1s             # Some", "interval: 10s # Some")];
-    let slower = seen.check(ORION, &interval, &[(ObjectChanged, "orion-top", Loss::Data, &[SamplesSkipped])]);
+    let slower = seen.check(
+        &edited(ORION, &[FIXED_RECONNECT]),
+        &interval,
+        &[(ObjectChanged, "orion-top", Loss::Data, &[SamplesSkipped])],
+    );
     assert_eq!(slower[0].object, object(ObjectKind::Updater, "updtr_1"));
     seen.compare("producers");
 }
@@ -170,6 +176,7 @@ fn producers_and_updaters() {
 #[test]
 fn slower_updater_misses_no_buffered_samples() {
     let cards = [
+        FIXED_RECONNECT,
         ("schema: meminfo ", "set_array_card: 12\n        schema: meminfo "),
         ("{ schema: loadavg,", "{ set_array_card: 20, schema: loadavg,"),
     ];

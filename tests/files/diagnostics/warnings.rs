@@ -239,6 +239,6 @@ fn misspelled_schema_gets_a_note_beside_a_plugin_with_unknown_schemas() {
         let found = diagnostics_of(&cluster.replace("schema: meminfo", &format!("schema: {schema}")));
         found.into_iter().find(|diagnostic| diagnostic.message.contains(schema))
     };
-    super::assert_diagnostic(&about("meminfoo").unwrap(), "29:45: note", &["did you mean `meminfo`"]);
+    super::assert_diagnostic(&about("meminfoo").unwrap(), "28:45: note", &["did you mean `meminfo`"]);
     assert_eq!(about("watts"), None);
 }
