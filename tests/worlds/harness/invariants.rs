@@ -251,7 +251,10 @@ impl World {
         }
         let has_been_healthy =
             |daemon: &Name| self.is_healthy(daemon) && self.history.undisturbed_since(daemon, hung_us);
-        let could_run = config.producers.values().filter(|producer| has_been_healthy(&producer.daemon));
+        let could_run = config.producers.values().filter(|producer| {
+            has_been_healthy(&producer.daemon)
+                && !others.iter().all(|other| self.is_data_cut_between(other, &producer.daemon))
+        });
         let missing: Vec<&Name> =
             could_run.map(|producer| &producer.name).filter(|name| !running.contains(*name)).collect();
         if !missing.is_empty() {

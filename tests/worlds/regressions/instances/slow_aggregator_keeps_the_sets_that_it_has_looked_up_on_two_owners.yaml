@@ -3,7 +3,7 @@ judge: timeline
 cluster: { Fixture: basic-current }
 version: V45
 variant: Sets
-latencies: 24
+latencies: 9
 three_instances: true
 max_daemons_per_step: 3
 max_handovers: 2

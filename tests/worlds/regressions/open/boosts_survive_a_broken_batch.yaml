@@ -1,5 +1,6 @@
 # The store's connection to maestro breaks in the batch that adds its boosts, and they are deleted. The sets of the
 # restarted agg-b-2 then wait for two regular ticks, so FAILOVER_COMPLETE comes after the cluster seemed to be at rest.
+# breaks: NoRest
 judge: timeline
 cluster: { Fixture: two-groups-current }
 stretch: 20

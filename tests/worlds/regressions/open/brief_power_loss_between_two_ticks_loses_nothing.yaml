@@ -1,5 +1,6 @@
 # The host is back before a response is late, so its reset counts as a crash at that moment. `served_ticks::at_failure`
 # then takes the tick at 42 s for stored, and the store's temporary updater waits for the next sample.
+# breaks: LostBeyondTable
 judge: two_faults
 cluster:
   Shape:

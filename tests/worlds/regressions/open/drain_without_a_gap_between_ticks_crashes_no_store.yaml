@@ -1,4 +1,5 @@
 # At 250 ms, the ticks of three levels leave no gap. The stop then avoids only one of them, and the development branch crashes.
+# breaks: DaemonCrashed
 judge: lone_events
 cluster:
   Shape:

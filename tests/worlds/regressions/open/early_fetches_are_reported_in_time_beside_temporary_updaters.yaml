@@ -1,9 +1,10 @@
 # The store runs temporary updaters at 151 s. `missed_fetches` discards the readings that they disturb, so the alarm
 # comes 5 s after its deadline.
+# breaks: MissedAlarm
 judge: steady_loss
 version: V45
 variant: Sets
-latencies: 75471782
+latencies: 5
 interval_s: 10
 strain: TightOffset
 jobs:

@@ -1,5 +1,6 @@
 # ldmsd does not report the `perm` of a policy. The new store library re-creates the policy with the new value,
 # and the preview names only the plugin.
+# breaks: WrongPreview
 judge: takeover
 version: V45
 variant: Peers

@@ -1,5 +1,6 @@
 # Both aggregators reject the policy. Their grace periods end 1 ms apart and a check falls between the two, so one is
 # drained as the worse until the next check. The preview does not have that move.
+# breaks: WrongPreview
 judge: takeover
 version: V44
 variant: Peers

@@ -1,5 +1,6 @@
 # Each stop for l1-agg-3 expires behind another request, because the development branch may crash at a late one. The
 # handover takes two minutes, so its cost comes long after its cause.
+# breaks: LostWithoutCause
 judge: timeline
 cluster: { Fixture: basic-current }
 version: Main

@@ -1,5 +1,6 @@
 # Each stop of the stuck producer expires behind another request, because the development branch may crash at
 # a late one. The store keeps its dead connection for 45 s.
+# breaks: LostBeyondTable
 judge: timeline
 cluster: { Fixture: basic-current }
 bystanders: [RejectedPlugin, BrokenTree]

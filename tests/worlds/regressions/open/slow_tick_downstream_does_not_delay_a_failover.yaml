@@ -1,5 +1,6 @@
 # The slow store finishes fetching a sample from before the hang only after it. `evidence` takes that for a proof of
 # life, so the failover waits until the next tick, at 360 s.
+# breaks: LateFailover
 judge: timeline
 cluster:
   Shape:

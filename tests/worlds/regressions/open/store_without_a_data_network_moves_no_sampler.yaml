@@ -1,5 +1,6 @@
 # At 60 s, the first level bypasses a store without a data network before the last level does. Its producers leave a
 # healthy aggregator until the repair, and others collect their samples.
+# breaks: LostWithoutCause NeedlessStop
 judge: timeline
 cluster:
   Shape:

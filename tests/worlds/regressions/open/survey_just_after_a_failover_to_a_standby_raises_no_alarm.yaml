@@ -1,5 +1,6 @@
 # A survey falls between the failover and the standby's first lookup. `diagnose_unready` counts the time for which the
 # sets were on standby, so SETS_NOT_READY is raised for 2 s.
+# breaks: FalseAlarm
 judge: standbys
 cluster: { Generated: [12, 4, 2] }
 stretch: 20

@@ -1,3 +1,4 @@
+# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
 # The silence begins before the middle level's own tick, so `patience` waits for the next tick downstream. That loses no
 # sample, but the failover comes 0.7 s after the oracle's deadline.
 judge: timeline

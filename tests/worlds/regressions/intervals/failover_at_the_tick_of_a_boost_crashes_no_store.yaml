@@ -1,3 +1,4 @@
+# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
 # The stop of a stuck producer waits for no tick. A boost of the same failover is just fetching on the third level, and the
 # development branch crashes.
 judge: timeline

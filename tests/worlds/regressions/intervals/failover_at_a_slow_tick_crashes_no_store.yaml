@@ -1,3 +1,4 @@
+# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
 # The stop of a stuck producer waits for no tick. The third level is just fetching a slow set that the second had received
 # before the hang, and the development branch crashes.
 judge: timeline

@@ -1,3 +1,4 @@
+# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
 # The removed sampler still advertises itself to the restarted aggregator. `match_part` rejects an updater that lists a
 # producer to be deleted, but each replacement selects `.*` and lists it again.
 judge: timeline
