@@ -12,7 +12,7 @@ const AS_LDMSD_CALLS_IT: &str = "ldmsd_yaml_parser --ldms_config c.yaml --daemon
 fn with_parser(yaml: &str) -> Sandbox {
     let sandbox = Sandbox::new();
     sandbox.write("c.yaml", yaml);
-    sandbox.run("mkdir bin && ln -s $(command -v maestro_ctrl) bin/ldmsd_yaml_parser").assert(0, &[]);
+    sandbox.run(r#"mkdir bin && ln -s "$(command -v maestro_ctrl)" bin/ldmsd_yaml_parser"#).assert(0, &[]);
     sandbox
 }
 
