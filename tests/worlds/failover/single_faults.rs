@@ -383,9 +383,9 @@ fn aggregators_that_start_in_turn_share_the_producers_at_once() {
     }
     // One producer moves twice. The moves are slow because the downstream aggregator fetches its sets at a short
     // interval at first.
-    world.run_for(13 * SECOND_US);
+    world.run_for(10 * SECOND_US);
     world.assert_spread("l1-agg-[1-3]", &[6, 6, 4]);
-    world.run_for(17 * SECOND_US);
+    world.run_for(20 * SECOND_US);
     assert_eq!(world.faults_of_state(), [""; 0]);
     world.assert_converges();
 }

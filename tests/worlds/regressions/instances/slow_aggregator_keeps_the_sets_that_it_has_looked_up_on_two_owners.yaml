@@ -3,7 +3,7 @@ judge: timeline
 cluster: { Fixture: basic-current }
 version: V45
 variant: Sets
-latencies: 9
+latencies: 24
 three_instances: true
 max_daemons_per_step: 3
 max_handovers: 2

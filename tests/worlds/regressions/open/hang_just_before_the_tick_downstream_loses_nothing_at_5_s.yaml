@@ -1,6 +1,6 @@
-# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
 # The hang leaves 4 s to fetch the sample again. If the next probe and the connection each take their full second, the
 # first fetch comes 0.1 s after the sampler has replaced it.
+# breaks: LostBeyondTable
 judge: timeline
 cluster:
   Shape:
