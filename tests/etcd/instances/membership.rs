@@ -168,8 +168,11 @@ async fn etcd_quorum_is_required() {
     until_roles(&[(0, &membership)], &[SUSPENDED]).await;
 }
 
-/// Gives a round trip of 9 s with `LEASE`, which corresponds to 1.8 s with the default lease.
-const DELAY_EACH_WAY: Duration = Duration::from_millis(4500);
+/// The latencies below scale with this lease, and must stay within the fixed timeouts of a request.
+const SHORT_LEASE: Duration = Duration::from_secs(6);
+
+/// Gives a round trip of 3.6 s with `SHORT_LEASE`, which corresponds to 1.8 s with the default lease.
+const DELAY_EACH_WAY: Duration = Duration::from_millis(1800);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -177,7 +180,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// wall-clock time, because a busy machine delays the polls too.
 async fn longest_lease_gap(membership: &Membership) -> Duration {
     let (begin, mut invalid_polls, mut longest) = (Instant::now(), 0, 0);
-    while begin.elapsed() < 2 * LEASE {
+    while begin.elapsed() < 2 * SHORT_LEASE {
         invalid_polls = if membership.live.presence().borrow().is_valid() { 0 } else { invalid_polls + 1 };
         longest = longest.max(invalid_polls);
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -190,11 +193,11 @@ async fn member_joins_and_stays_alive_with_latency_over_half_a_lease() {
     let etcd = Etcd::start().await;
     let proxy = Proxy::to(etcd.endpoint()).await;
     proxy.delay_each_way(DELAY_EACH_WAY);
-    let membership = join(&[proxy.endpoint()], 0);
+    let membership = store(&[proxy.endpoint()]).join("orion", &members()[0], SHORT_LEASE).unwrap();
     let since = join_revision(&membership).await;
-    // Sending each renewal only after the previous response would leave the lease invalid for more than 5 s.
+    // Sending each renewal only after the previous response would leave the lease invalid for more than 2 s.
     let gap = longest_lease_gap(&membership).await;
-    assert!(gap < LEASE / 6, "{gap:?}");
+    assert!(gap < Duration::from_secs(1), "{gap:?}");
     assert_eq!(join_revision(&membership).await, since);
 }
 
@@ -206,14 +209,14 @@ async fn hung_etcd_member_is_skipped_while_others_are_slow() {
         proxies.push(Proxy::to(member.endpoint()).await);
     }
     let endpoints: Vec<String> = proxies.iter().map(Proxy::endpoint).collect();
-    let membership = join(&endpoints, 0);
+    let membership = store(&endpoints).join("orion", &members()[0], SHORT_LEASE).unwrap();
     let since = join_revision(&membership).await;
     for proxy in &proxies {
         proxy.delay_each_way(DELAY_EACH_WAY / 2);
     }
     proxies[0].freeze();
     let gap = longest_lease_gap(&membership).await;
-    assert!(gap < LEASE / 6, "{gap:?}");
+    assert!(gap < Duration::from_secs(1), "{gap:?}");
     assert_eq!(join_revision(&membership).await, since);
 }
 
