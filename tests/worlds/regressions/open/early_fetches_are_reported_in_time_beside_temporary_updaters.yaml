@@ -4,7 +4,7 @@
 judge: steady_loss
 version: V45
 variant: Sets
-latencies: 5
+latencies: 14
 interval_s: 10
 strain: TightOffset
 jobs:

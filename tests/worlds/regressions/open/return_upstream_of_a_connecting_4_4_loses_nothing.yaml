@@ -1,7 +1,7 @@
 # The next level connects to the returned aggregator while that still has its old producers. Their stop at 56.2 s does
 # not wait for the disconnection, which is itself waiting for a gap between ticks. The sets arrive again only with the
 # handover.
-# breaks: LostBeyondTable
+# breaks: LostBeyondTable NeedlessStop
 judge: timeline
 cluster: { StaggeredFixture: three-levels-current }
 version: V44
