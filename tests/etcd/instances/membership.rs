@@ -189,6 +189,7 @@ async fn longest_lease_gap(membership: &Membership) -> Duration {
 }
 
 #[tokio::test]
+#[ignore = "a stall of the host ends its lease; `tests/run.sh --all` runs it"]
 async fn member_joins_and_stays_alive_with_latency_over_half_a_lease() {
     let etcd = Etcd::start().await;
     let proxy = Proxy::to(etcd.endpoint()).await;
@@ -202,6 +203,7 @@ async fn member_joins_and_stays_alive_with_latency_over_half_a_lease() {
 }
 
 #[tokio::test]
+#[ignore = "a stall of the host ends its lease; `tests/run.sh --all` runs it"]
 async fn hung_etcd_member_is_skipped_while_others_are_slow() {
     let etcd = Etcd::start_cluster().await;
     let mut proxies = Vec::new();
