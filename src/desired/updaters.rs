@@ -48,7 +48,7 @@ pub(super) fn changes(
 ) {
     // Temporary updaters come first: after an aggregator failure, each millisecond counts.
     let boosts = boosts::wanted(config, observed, to_delete);
-    boosts::start(&boosts, observed, changes);
+    boosts::start(&boosts, config, observed, changes);
     let mut parts_by_name: BTreeMap<&Name, Vec<&UpdaterWanted>> = BTreeMap::new();
     for wanted in &config.updaters {
         parts_by_name.entry(&wanted.name).or_default().push(wanted);

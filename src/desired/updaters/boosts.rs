@@ -12,6 +12,9 @@ use crate::ldmsd::{Attribute, Command, Observation, Verb};
 use crate::util::Name;
 use crate::util::alternation::alternations;
 
+/// `updtr_prdcr_del` searches the updater's producers again after each match, which takes too long for more than these.
+const FEW_PRODUCERS: usize = 64;
+
 /// Returns the temporary updaters that a daemon has.
 pub(crate) fn boosts_in(observed: &Observation) -> impl Iterator<Item = &ObservedUpdater> {
     observed.updaters.values().filter(|updater| updater.name.starts_with(BoostConfig::PREFIX))
@@ -32,14 +35,14 @@ pub(super) fn wanted<'a>(
     config.boosts.iter().filter(|boost| !boost.producers.iter().any(is_being_recreated)).collect()
 }
 
-pub(super) fn start(wanted: &[&BoostConfig], observed: &Observation, changes: &mut Vec<Change>) {
+pub(super) fn start(wanted: &[&BoostConfig], config: &DaemonConfig, observed: &Observation, changes: &mut Vec<Change>) {
     for boost in wanted {
         let steps: Vec<Step> = match observed.updaters.get(&boost.name) {
-            None => add_and_start_steps(boost),
+            None => add_and_start_steps(boost, config, observed),
             // An interruption may have left it without its producers, or without the list that limits its sets.
             Some(found) if !found.running => {
                 let delete = Command::new(Verb::UpdtrDel).with(Attribute::Name, &boost.name);
-                [delete.into()].into_iter().chain(add_and_start_steps(boost)).collect()
+                [delete.into()].into_iter().chain(add_and_start_steps(boost, config, observed)).collect()
             }
             Some(_) => continue,
         };
@@ -56,15 +59,38 @@ pub(super) fn remove_unwanted(wanted: &[&BoostConfig], observed: &Observation, c
     }
 }
 
-fn add_and_start_steps(boost: &BoostConfig) -> Vec<Step> {
+fn add_and_start_steps(boost: &BoostConfig, config: &DaemonConfig, observed: &Observation) -> Vec<Step> {
     let add = Command::new(Verb::UpdtrAdd)
         .with(Attribute::Name, &boost.name)
         .with(Attribute::Interval, boost.interval_us)
         .with_some(Attribute::AutoInterval, boost.follows_hints.then_some(true));
-    let producers = alternations(boost.producers.iter().map(Name::as_str)).into_iter().map(|regex| {
-        Command::new(Verb::UpdtrPrdcrAdd).with(Attribute::Name, &boost.name).with(Attribute::Regex, regex)
-    });
-    let sets = boost.sets.iter().map(|set| match_add(&boost.name, set));
+    let command =
+        |verb| move |regex: String| Command::new(verb).with(Attribute::Name, &boost.name).with(Attribute::Regex, regex);
+    // ldmsd never frees the expression of `updtr_prdcr_add`: over 20 kB for each name, but under 2 kB for `.*`.
+    let others = if boost.saves_memory { other_producers(boost, config, observed) } else { None };
+    let (added, removed) = match others {
+        Some(others) => (vec![".*".to_owned()], alternations(others.into_iter().map(Name::as_str))),
+        None => (alternations(boost.producers.iter().map(Name::as_str)), Vec::new()),
+    };
     let start = Command::new(Verb::UpdtrStart).with(Attribute::Name, &boost.name);
-    std::iter::once(add).chain(producers).chain(sets).chain([start]).map(Step::from).collect()
+    let start = Step { needs_earlier: !removed.is_empty(), ..start.into() };
+    let added = added.into_iter().map(command(Verb::UpdtrPrdcrAdd));
+    let removed = removed.into_iter().map(command(Verb::UpdtrPrdcrDel));
+    let sets = boost.sets.iter().map(|set| match_add(&boost.name, set));
+    std::iter::once(add).chain(added).chain(removed).chain(sets).map(Step::from).chain([start]).collect()
+}
+
+/// Returns the producers of a daemon that a boost must not have. Returns `None` if the daemon has many, or if an
+/// advertised one could join the boost later.
+fn other_producers<'a>(
+    boost: &BoostConfig,
+    config: &'a DaemonConfig,
+    observed: &'a Observation,
+) -> Option<BTreeSet<&'a Name>> {
+    let has_listeners = !config.listeners.is_empty() || !observed.listeners.is_empty();
+    if has_listeners || config.producers.len().max(observed.producers.len()) > FEW_PRODUCERS {
+        return None;
+    }
+    let all = config.producers.keys().chain(observed.producers.keys());
+    Some(all.filter(|producer| !boost.producers.contains(*producer)).collect())
 }

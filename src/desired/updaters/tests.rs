@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::config::model::UpdaterMode;
 use crate::config::parse;
+use crate::desired::config::BoostConfig;
 use crate::ldmsd::observation::{ObservedProducer, ObservedUpdater};
 use crate::util::Interval;
 
@@ -192,4 +193,33 @@ fn updater_is_removed_after_the_stops_of_the_producers_that_only_it_fetches() {
     assert_eq!(removals([outdated.clone(), found(&["node-2"], &[])]), [[stop.clone()]]);
     assert_eq!(removals([found(&["node-2"], &["^a$"]), found(&["node-2"], &[])]), [[]]);
     assert!(removals([outdated.clone(), outdated]).is_empty(), "the addition of the successor does not wait");
+}
+
+#[test]
+fn boost_among_few_producers_names_only_the_others_and_starts_once_they_are_removed() {
+    let steps_among = |count: usize| {
+        let producers = names(&["agg-1"]);
+        let boost = BoostConfig {
+            name: "b".into(),
+            producers,
+            sets: Vec::new(),
+            interval_us: 1,
+            follows_hints: false,
+            saves_memory: true,
+        };
+        let config = DaemonConfig { boosts: vec![boost], ..DaemonConfig::default() };
+        let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
+        let producers = (1..=count).map(|number| (format!("agg-{number}").into(), producer.clone())).collect();
+        let observed = Observation { producers, ..Observation::default() };
+        let mut all = Vec::new();
+        changes(&config, &observed, &LastApplied::default(), &BTreeSet::new(), &mut all);
+        all.remove(0).steps
+    };
+    let few = steps_among(3);
+    assert_eq!(
+        Vec::from_iter(few[1..].iter().map(|step| step.command.to_string())),
+        ["updtr_prdcr_add name=b regex=.*", "updtr_prdcr_del name=b regex=^(agg-2|agg-3)$", "updtr_start name=b"]
+    );
+    assert!(few[3].needs_earlier);
+    assert_eq!(steps_among(1_000)[1].command.to_string(), "updtr_prdcr_add name=b regex=^(agg-1)$");
 }

@@ -115,12 +115,21 @@ impl Boost {
         if sets.is_empty() && !request.sets.is_empty() {
             return None;
         }
+        // The restarts of all nodes add up on the later levels. Moves are rarer, and a delay would cost them samples.
+        let saves_memory = request.kind == BoostKind::Return && !sets.is_empty();
         let mut boost = Boost {
             offered: sets.len(),
             pace: Pace::new(updaters.iter().map(|each| &each.updater), request, timing),
             issued: None,
             has_fetched_all: false,
-            config: BoostConfig { name, producers, sets: Vec::new(), interval_us: 0, follows_hints: false },
+            config: BoostConfig {
+                name,
+                producers,
+                sets: Vec::new(),
+                interval_us: 0,
+                follows_hints: false,
+                saves_memory,
+            },
             kind: request.kind,
             updaters,
             sets,

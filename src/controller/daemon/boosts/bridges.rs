@@ -90,6 +90,7 @@ impl Bridges {
                     sets: match_list(other),
                     interval_us,
                     follows_hints: false,
+                    saves_memory: false,
                 };
                 self.all.push(Bridge { config, phase: Phase::BeforeStop(stopped.name.clone(), now) });
             }
