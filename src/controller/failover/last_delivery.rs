@@ -22,8 +22,6 @@ use crate::util::{MonoTime, Name, Now, WallTime};
 /// A daemon does not update a set during its first second ([`crate::ldmsd::operations::ticks`]), and maestro sees the
 /// set about 0.2 s late. The downstream levels look the set up in the meantime.
 pub(in crate::controller) const FIRST_FETCH_DELAY: Duration = SETTLING_TIME.saturating_sub(Duration::from_millis(100));
-/// The maximum spread between the timestamps of samplers that sample on the same tick.
-const SAMPLING_JITTER: Duration = Duration::from_millis(50);
 
 /// The metric sets that a failed aggregator held, and the time up to which their samples were delivered.
 #[derive(Debug, Clone)]
@@ -195,19 +193,23 @@ fn observed_delivery(state: &ClusterState, aggregator: &Name, now: Now) -> Optio
             let copies = state.daemons.get(&connection.aggregator)?.copies().watched(&connection.producer);
             copies
                 .filter_map(|(set, copy)| {
-                    newest_sample_time(copy, &fetch_schedules(state, group, copy.identity(set), interval), now)
+                    newest_fetch_time(copy, &fetch_schedules(state, group, copy.identity(set), interval), now)
                 })
                 .max()
         })
         .max()
 }
 
-/// Returns when the newest sample in an aggregator's copy of a set was taken, or `None` if maestro has not seen a
-/// sample arrive. The sampler's clock may be wrong, so the timestamp is limited to what the time of the arrival allows.
-fn newest_sample_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<WallTime> {
+/// Returns when the first of `schedules` fetched the newest sample in a copy, and with it those of slower samplers;
+/// `None` if maestro has not seen a sample arrive. The sampler's clock may be wrong, so the result is limited to what
+/// the time of the arrival allows.
+fn newest_fetch_time(copy: &SetCopy, schedules: &[Ticks], now: Now) -> Option<WallTime> {
     let earliest = newest_arrived(schedules, now.wall_at(copy.fetched_after?));
     let latest = now.wall_at(copy.since);
-    Some((copy.sampled_at? + SAMPLING_JITTER).max(earliest).min(latest))
+    let sampled_at = copy.sampled_at?;
+    // A pushed sample waits for no tick, so the next tick may belong to the next sample.
+    let wait = schedules.first().map(|ticks| ticks.until_next(sampled_at).min(ticks.interval() / 2));
+    Some((sampled_at + wait.unwrap_or_default()).max(earliest).min(latest))
 }
 
 /// Returns when a group fetches a set, followed by the same for each downstream level.
@@ -249,11 +251,31 @@ mod tests {
                 since: at(5_001).mono,
                 ..SetCopy::default()
             };
-            newest_sample_time(&copy, &schedules, at(5_003))
+            newest_fetch_time(&copy, &schedules, at(5_003))
         };
-        assert_eq!(time_for(5_000), Some(at(5_000).wall + SAMPLING_JITTER));
+        assert_eq!(time_for(5_000), Some(at(5_000).wall + Duration::from_millis(500)));
         assert_eq!(time_for(1), Some(at(4_999).wall));
         assert_eq!(time_for(9_000), Some(at(5_001).wall));
+    }
+
+    #[test]
+    fn sampler_that_is_later_than_the_watched_one_loses_no_delivered_sample() {
+        let every_20_s = |offset_ms: u64| Ticks { interval_us: 20_000_000, offset_us: offset_ms * 1_000 };
+        let schedules = [every_20_s(2_000), every_20_s(8_000)];
+        let watched = SetCopy {
+            sampled_at: Some(at(100).wall),
+            fetched_after: Some(at(107).mono),
+            since: at(109).mono,
+            ..SetCopy::default()
+        };
+        let delivered_until = newest_fetch_time(&watched, &schedules, at(130)).unwrap();
+        let lost_until = |resumed_s| {
+            let mut estimate = GapEstimate::default();
+            estimate.add(&name("late"), every_20_s(700), schedules[0], delivered_until..at(resumed_s).wall);
+            estimate.gap().map_or(0, |gap| gap.samples)
+        };
+        assert_eq!(lost_until(137), 0, "the sample of second 120 is still on offer");
+        assert_eq!(lost_until(141), 1);
     }
 
     #[test]
