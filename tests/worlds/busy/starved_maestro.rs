@@ -14,7 +14,8 @@ fn drain_ends_although_maestro_never_runs_between_two_ticks() {
     let shape = Shape { interval_us: 200 * MS_US, ..SHAPE };
     let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&shape.yaml()));
     world.start_instances(3);
-    shape.settle(&mut world, 0);
+    // maestro runs from 80 to 100 ms of each interval, which is too close to a tick for a stop.
+    shape.settle(&mut world, 80 * MS_US);
     world.drain(&name("agg-1"));
     for _ in 0..300 {
         world.run_for(20 * MS_US);
