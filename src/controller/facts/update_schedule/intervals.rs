@@ -170,16 +170,16 @@ impl Intervals {
         !self.0.iter().any(|updater| updater.is_trailing && updater.name == *name)
     }
 
-    /// Returns whether a set trails in each updater that fetches it. [`SlowSets`] do so only if `is_boost_safe`.
+    /// Returns whether a set trails in each updater that fetches it. [`SlowSets`] do so only if `slow_sets_may_trail`.
     pub(in crate::controller) fn is_trailing(
         &self,
         producer: &Name,
         set: SetIdentity<'_>,
-        is_boost_safe: bool,
+        slow_sets_may_trail: bool,
     ) -> bool {
         let mut selecting = self.selecting(Some(producer), set).peekable();
         selecting.peek().is_some()
-            && selecting.all(|updater| updater.is_trailing || (is_boost_safe && updater.slow_sets.contains(set)))
+            && selecting.all(|updater| updater.is_trailing || (slow_sets_may_trail && updater.slow_sets.contains(set)))
     }
 
     /// An only updater is taken without a test, which saves most clusters two matches for each set of a survey.

@@ -76,7 +76,7 @@ impl PendingHandover<'_> {
             }
             Some(share) => {
                 let own = self.sets_on(owner, successor).filter(|set| share.sets.contains_key(&set.instance));
-                let trailing = own.filter(|set| !set.state.is_ready() && self.may_trail(successor, set)).count();
+                let trailing = own.filter(|set| !set.state.is_ready() && self.may_trail(successor, owner, set)).count();
                 (view.ready + trailing >= load_of(context, [successor]).unwrap_or_default().sets).then_some(ready_since)
             }
             None => self.has_moving_sets(successor, owner, view).then_some(ready_since),
@@ -101,10 +101,12 @@ impl PendingHandover<'_> {
     /// Returns whether the new owner may look a set up after the stop ([`Intervals`]).
     ///
     /// [`Intervals`]: crate::controller::facts::update_schedule::Intervals
-    fn may_trail(&self, successor: &Name, set: &ObservedProducerSet) -> bool {
+    fn may_trail(&self, successor: &Name, owner: &Name, set: &ObservedProducerSet) -> bool {
         let context = self.context;
+        // If set memory is scarce, only a lookup shows whether a set fits.
+        let is_safe = || context.views.is_boost_safe(context.group) && !context.producer_limits.contains_key(owner);
         context.intervals().has_trailing()
-            && context.intervals().is_trailing(successor, set.into(), context.views.is_boost_safe(context.group))
+            && context.intervals().is_trailing(successor, set.into(), is_safe())
             && !begins_with_boost(context)
     }
 
@@ -113,7 +115,7 @@ impl PendingHandover<'_> {
         let (moving, left_behind) = self.ready_sets();
         // The numbers alone do not show whether the owner has other sets instead.
         let unready = self.sets_on(owner, successor).filter(|set| !set.state.is_ready());
-        let (trailing, unready): (Vec<_>, Vec<_>) = unready.partition(|set| self.may_trail(successor, set));
+        let (trailing, unready): (Vec<_>, Vec<_>) = unready.partition(|set| self.may_trail(successor, owner, set));
         let unready: HashSet<&str> = unready.iter().map(|set| &*set.instance).collect();
         view.ready + trailing.len() + left_behind.len() >= self.previous.ready
             && moving.iter().all(|set| !unready.contains(&*set.instance))

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use maestro::ldmsd::LdmsVersion;
+use maestro::simulation::daemon::Conditions;
 
 use crate::harness::clusters::read;
 use crate::harness::seeds::run_seeds;
@@ -12,6 +13,13 @@ use crate::harness::world::{SECOND_US, World};
 
 const SLOW_US: u64 = 120 * SECOND_US;
 
+fn with_slow_plugin(shape: Shape) -> String {
+    shape.yaml().replace("[ meminfo ]", "[ meminfo, { name: vmstat, interval: 2m } ]").replace(
+        "stores: {",
+        "stores: { vmstat: { daemons: 'top-[1-2]', plugin: store_csv, container: c, schema: vmstat },",
+    )
+}
+
 #[test]
 fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
     use_variants(&[Variant::Peers, Variant::Advertise]);
@@ -19,10 +27,7 @@ fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
         let (levels, drained) = [(1, "top-1"), (2, "top-1"), (2, "agg-1")][seed as usize % 3];
         let phase_s = [5, 116, 119][seed as usize / 3 % 3];
         let shape = Shape { tops: 2, levels, is_auto: true, interval_us: 2 * SECOND_US, ..SHAPE };
-        let yaml = shape.yaml().replace("[ meminfo ]", "[ meminfo, { name: vmstat, interval: 2m } ]").replace(
-            "stores: {",
-            "stores: { vmstat: { daemons: 'top-[1-2]', plugin: store_csv, container: c, schema: vmstat },",
-        );
+        let yaml = with_slow_plugin(shape);
         let mut world = World::new(seed, [LdmsVersion::V45, LdmsVersion::V44][usize::from(seed % 4 == 3)], read(&yaml));
         world.start_maestro();
         let since_us = (world.now_us() + 3 * SLOW_US).next_multiple_of(SLOW_US);
@@ -46,4 +51,21 @@ fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
         failures.extend(world.end());
         failures
     });
+}
+
+#[test]
+fn drain_loses_no_slow_set_that_does_not_fit_into_the_new_owner() {
+    let shape = Shape { tops: 2, levels: 1, is_auto: true, interval_us: 2 * SECOND_US, ..SHAPE };
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&with_slow_plugin(shape)));
+    // `top-2` has room for all fast sets, but not for all slow ones.
+    for (top, bytes) in [("top-1", 1_000_000), ("top-2", 60_000)] {
+        world.set_conditions(&top.into(), Conditions { set_memory_bytes: Some(bytes), ..Conditions::default() });
+    }
+    world.start_maestro();
+    world.run_for(3 * SLOW_US);
+    world.drain(&"top-1".into());
+    world.run_for(3 * SLOW_US);
+    let collected = BTreeSet::from_iter(["top-1", "top-2"].into_iter().flat_map(|top| world.sets_on(&top.into())));
+    assert_eq!(collected.len(), 2 * shape.nodes);
+    world.skip_convergence_check();
 }
