@@ -29,7 +29,11 @@ pub(super) fn may_be_only_path(context: PlanContext<'_>, producer: &Name) -> boo
             && context.views.observed(source).is_some_and(|observed| observed.producers.is_empty())
     };
     let upstream = context.daemon_of(producer).filter(is_unseen).and_then(|source| context.site.group_of(source));
-    let has_failed = |member: &Name| context.views.contact(member).is_down() || paths::has_lost_all(context, member);
+    let has_failed = |member: &Name| {
+        context.views.contact(member).is_down()
+            || paths::has_lost_all(context, member)
+            || paths::has_lost_collectors(context, member)
+    };
     upstream.is_some_and(|group| group.aggregators.iter().all(has_failed))
 }
 

@@ -142,3 +142,34 @@ fn last_resort_without_a_route_gives_its_own_nodes_to_the_member_that_returns() 
         assert_all_rows_after(&mut world, 70);
     }
 }
+
+#[test]
+fn undrain_awaits_the_trial_of_a_store_whose_substitute_has_failed_too() {
+    for is_repaired in [true, false] {
+        let (mut world, store) = (two_members(true), name("top-1"));
+        for each in ["top-1", "top-2"] {
+            world.inject(UNPLUGGED, &[name(each)]);
+            world.run_for(90 * SECOND_US);
+        }
+        world.request_trial(&store);
+        let result = (0..60).find_map(|second| {
+            if is_repaired && second == 2 {
+                world.revert(UNPLUGGED, &[name("top-1")]);
+            }
+            world.run_for(SECOND_US);
+            Some(world.poll_undrain(&store)).filter(|progress| !matches!(progress, Progress::Waits(_)))
+        });
+        assert_eq!(result.map(|result| matches!(result, Progress::Succeeds(_))), Some(is_repaired));
+    }
+}
+
+#[test]
+fn search_is_repeated_after_an_hour_although_a_member_is_down() {
+    let mut world = settled(Variant::Peers);
+    world.kill(&name("agg-3"));
+    world.run_for(30 * SECOND_US);
+    world.inject(CUT, &["agg-1", "node-1"].map(name));
+    interrupt_link(&mut world, "node-1", 200);
+    assert_all_rows_after(&mut world, 3_600);
+    world.skip_convergence_check();
+}

@@ -33,14 +33,21 @@ fn node_to_which_no_substitute_has_a_route_keeps_delivering() {
 
 #[test]
 fn disconnected_aggregator_is_used_again_when_its_partners_fail() {
-    let mut world = settled(Variant::Peers);
-    world.cut(&name("agg-1"), false);
-    world.start_maestro();
-    world.run_for(60 * SECOND_US);
-    assert_eq!(world.samples_doubled(world.now_us() - 20 * SECOND_US), [""; 0]);
-    world.kill(&name("agg-2"));
-    world.kill(&name("agg-3"));
-    world.run_for(60 * SECOND_US);
-    assert_eq!(world.flow().stored.len(), 2);
-    world.skip_convergence_check();
+    for is_crash in [true, false] {
+        let mut world = settled(Variant::Peers);
+        world.cut(&name("agg-1"), false);
+        world.start_maestro();
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.samples_doubled(world.now_us() - 20 * SECOND_US), [""; 0]);
+        for partner in ["agg-2", "agg-3"] {
+            if is_crash {
+                world.kill(&name(partner));
+            } else {
+                world.inject(CUT, &[partner, "top-1", "top-2"].map(name));
+            }
+        }
+        world.run_for(60 * SECOND_US);
+        assert_eq!(world.flow().stored.len(), 2);
+        world.skip_convergence_check();
+    }
 }

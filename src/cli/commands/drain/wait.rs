@@ -212,7 +212,11 @@ pub fn pending_return(
         let (mut staying, mut awaited): (Vec<&Name>, Vec<&Name>) =
             elsewhere.partition(|producer| group.pinned.contains(*producer));
         if delivers_nothing && is_bypassed(status, name) {
-            staying.extend(unreached);
+            if is_on_trial(status, group, aggregator) {
+                awaited.extend(unreached);
+            } else {
+                staying.extend(unreached);
+            }
         } else if delivers_nothing && (group.level > 1 || is_loss_recent(status, group, name)) {
             // Its sources may not be merely off, so the aggregator itself may be cut off.
             awaited.extend(unreached);
@@ -239,6 +243,16 @@ pub fn pending_return(
         );
     }
     Ok(None)
+}
+
+/// Returns whether a bypassed aggregator has producers that maestro soon takes away again, unless they deliver.
+fn is_on_trial(status: &Status, group: &Group, aggregator: &Aggregator) -> bool {
+    let can_take_over = |other: &Aggregator| {
+        status.readiness(group, other).is_spare()
+            && !group.disconnected.contains(&other.name)
+            && !is_bypassed(status, &other.name)
+    };
+    !aggregator.producers.is_empty() && group.aggregators.iter().any(can_take_over)
 }
 
 /// Returns whether an aggregator has lost producers so recently that maestro may yet bypass it.

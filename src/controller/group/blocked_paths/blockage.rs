@@ -187,9 +187,12 @@ impl Blockage {
         }
         self.last_blocked_at = now;
         self.was_stuck |= path.view.is_some_and(ProducerView::is_dead);
+        let is_untried = |member: &Name| {
+            *member != self.owner && !self.failed.contains_key(member) && !context.drains.is_drained(member)
+        };
         if now >= self.turn_since + FAILURE_MEMORY
             && context.views.is_up(&self.peer)
-            && self.failed.len() + 1 >= context.group.aggregators.len()
+            && !context.up().any(|(member, _)| is_untried(member))
         {
             self.failed.clear();
         }

@@ -112,9 +112,14 @@ pub(super) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name)
 
 /// Returns whether no sample of a member can reach a store, because all its collectors keep failing to connect.
 pub(in crate::controller::group) fn is_isolated(context: PlanContext<'_>, member: &Name) -> bool {
+    context.group.stores.is_empty() && has_lost_collectors(context, member)
+}
+
+/// Returns whether all collectors of a member of any group keep failing to connect.
+pub(in crate::controller::group) fn has_lost_collectors(context: PlanContext<'_>, member: &Name) -> bool {
     let views = collectors(context.site, member).filter_map(|(name, producer)| context.views.running(name, producer));
     let mut views = views.filter(|view| !view.is_idle).peekable();
-    context.group.stores.is_empty() && views.peek().is_some() && views.all(fails_to_connect)
+    views.peek().is_some() && views.all(fails_to_connect)
 }
 
 /// Returns whether an aggregator reaches none of its producers, and is not merely starting.
