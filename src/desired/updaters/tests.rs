@@ -221,5 +221,5 @@ fn boost_among_few_producers_names_only_the_others_and_starts_once_they_are_remo
         ["updtr_prdcr_add name=b regex=.*", "updtr_prdcr_del name=b regex=^(agg-2|agg-3)$", "updtr_start name=b"]
     );
     assert!(few[3].needs_earlier);
-    assert_eq!(steps_among(1_000)[1].command.to_string(), "updtr_prdcr_add name=b regex=^(agg-1)$");
+    assert_eq!(steps_among(1_000)[1].command.to_string(), "updtr_prdcr_add name=b regex=^agg-1$");
 }
