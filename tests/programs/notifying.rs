@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use maestro::simulation::testbed::{Proxy, eventually};
 use serde_json::Value;
 
-use crate::site::{DEFAULT_PLACEMENT, Maestro, REACTION_TIME, Site, TIMEOUT, WITH_ETCD, WITH_FILE, numbers_in};
+use crate::site::{
+    DEFAULT_PLACEMENT, Maestro, REACTION_TIME, Site, TIMEOUT, WITH_ETCD, WITH_FILE, condition, numbers_in,
+};
 
 /// A notification script that appends its input to the file `told`.
 pub(crate) const RECORDING_SCRIPT: &str = "cat >> told";
@@ -167,10 +169,15 @@ async fn missing_or_failing_command_is_reported_until_it_works() {
     let mut maestro = site.notifying_maestro().await;
     assert!(maestro.until_condition("NOTIFICATION_FAILED").await.advice.contains("./notify.sh"));
     site.write_command("exit 7");
-    maestro.until_cleared("NOTIFICATION_FAILED").await;
+    // On a busy host, another notification can fail before the status shows that the command was found.
+    maestro.until_resolved("NOTIFICATION_FAILED").await;
     site.sim_command("kill", &["agg-2"]);
-    let failure = maestro.until_condition("NOTIFICATION_FAILED").await;
-    assert!(failure.advice.contains("./notify.sh") && numbers_in(&failure.advice) == [7], "{failure:?}");
+    let names_exit_status = |advice: &str| advice.contains("./notify.sh") && numbers_in(advice) == [7];
+    maestro
+        .until("the exit status is reported", |status| {
+            condition(status, "NOTIFICATION_FAILED").is_some_and(|failure| names_exit_status(&failure.advice))
+        })
+        .await;
     site.write_command(RECORDING_SCRIPT);
     maestro.until_cleared("NOTIFICATION_FAILED").await;
     site.until_loss_notified(&["begins"]).await;

@@ -95,7 +95,7 @@ impl EtcdStore {
     /// # Errors
     ///
     /// The errors of [`EtcdStore::new`].
-    pub(crate) fn for_command(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
+    pub fn for_command(options: &EtcdOptions) -> Result<EtcdStore, StoreError> {
         let store = EtcdStore::new(options)?;
         Ok(EtcdStore { shared: Some(Session::new(&store.etcd, Timeouts::FOR_COMMANDS)), ..store })
     }

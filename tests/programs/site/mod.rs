@@ -240,7 +240,7 @@ pub(crate) fn list(members: &[String]) -> String {
 }
 
 pub(crate) fn store(etcd: &Etcd) -> EtcdStore {
-    EtcdStore::new(&EtcdOptions { endpoints: vec![etcd.endpoint()], ..EtcdOptions::default() }).unwrap()
+    EtcdStore::for_command(&EtcdOptions { endpoints: vec![etcd.endpoint()], ..EtcdOptions::default() }).unwrap()
 }
 
 /// Returns whether one line of a text contains all of these names, paths or options.
