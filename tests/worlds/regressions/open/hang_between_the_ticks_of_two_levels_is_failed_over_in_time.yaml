@@ -1,6 +1,6 @@
-# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
 # The silence begins before the middle level's own tick, so `patience` waits for the next tick downstream. That loses no
 # sample, but the failover comes 0.7 s after the oracle's deadline.
+# breaks: LateFailover
 judge: timeline
 cluster: { Fixture: three-levels-current }
 stretch: 10
@@ -8,7 +8,7 @@ bystanders:
   - { NodesAreOff: { are_managed: false } }
   - BrokenTree
 version: V44
-variant: Advertise
+variant: Sets
 latencies: 12364676
 max_handovers: 2
 faults:

@@ -1,0 +1,22 @@
+# maestro restarts the advertiser to the owner 12 s after the link of the node is back, and judges the path before it
+# has connected. The owner is bypassed for five minutes, although its path works.
+# breaks: NeedlessStop
+# pairs: agg-drained+node-link
+judge: pair
+cluster:
+  Shape:
+    nodes: 6
+    aggregators: 3
+    tops: 2
+    levels: 2
+    is_auto: false
+    interval_us: 5000000
+    reconnect_s: 1
+    advertises: false
+version: V45
+variant: Advertise
+latencies: 2015
+faults:
+  - { at: 63.036497, fault: Drained, on: [agg-1] }
+  - { at: 143.036497, until: 208.036497, fault: WithoutDataNetwork, on: [node-4] }
+healed: 688.036497
