@@ -144,9 +144,10 @@ mod tests {
         fs::remove_file(&path).unwrap();
         fs::write(&path, "").unwrap();
         // Only root can change the owner of a file.
-        if std::os::unix::fs::chown(&path, Some(65534), None).is_ok() {
+        let other = geteuid().as_raw() + 1;
+        if std::os::unix::fs::chown(&path, Some(other), None).is_ok() {
             let error = append(&path).unwrap_err().to_string();
-            assert!(error.contains("uid 65534"), "{error}");
+            assert!(error.contains(&format!("(uid {other})")), "{error}");
         }
     }
 
