@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::paths::{self, Passage, blocked_collector};
 use crate::controller::group::plan::PlanContext;
-use crate::ldmsd::observation::ProducerState;
 use crate::util::{MonoTime, Name};
 
 /// The pause between two attempts to give an aggregator its producers back.
@@ -61,11 +60,9 @@ impl Detours {
         aggregator: &Name,
         producer: &Name,
     ) -> bool {
-        // A producer cannot stop, or start again, while an attempt to connect hangs.
-        let found = context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
-        let is_stopping = found.is_some_and(|found| found.state == ProducerState::Stopping);
         let source = context.daemon_of(producer).filter(|source| {
-            is_stopping || paths::judge(context, aggregator, producer, source) == Some(Passage::Blocked)
+            paths::is_stopping(context, aggregator, producer)
+                || paths::judge(context, aggregator, producer, source) == Some(Passage::Blocked)
         });
         let known = self.0.get(aggregator).and_then(|detour| detour.peers.get(producer));
         let Some(peer) = source.or(blocked_collector(context, aggregator)).or(known).cloned() else { return false };
@@ -105,7 +102,9 @@ impl Detours {
             if paths::is_isolated(context, aggregator) {
                 detour.downstream = Downstream::Isolated;
             } else if detour.downstream == Downstream::Isolated
-                && paths::outlet(context, aggregator).is_some_and(|outlet| outlet.view.is_connected)
+                && paths::outlet(context, aggregator)
+                    .and_then(|outlet| outlet.view)
+                    .is_some_and(|view| view.is_connected)
             {
                 (detour.trial_at, detour.downstream, is_due) = (MonoTime::ORIGIN, Downstream::Restored, true);
             }

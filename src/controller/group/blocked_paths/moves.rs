@@ -161,7 +161,7 @@ impl Blockages {
             (is_ready && works && !cut_off.contains(&candidate.name)).then(|| Witness {
                 candidate,
                 connected_at: upstream_at
-                    .max(outlet.map(|outlet| paths::connected_at(outlet.view)))
+                    .max(outlet.and_then(|outlet| outlet.view).map(paths::connected_at))
                     .unwrap_or_default(),
                 fetched_after: own().filter_map(|(_, view)| view.flow.fetched_after).max(),
             })

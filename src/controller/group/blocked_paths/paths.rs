@@ -9,6 +9,7 @@ use crate::config::model::ProducerKind;
 use crate::controller::cluster::downstream::collectors;
 use crate::controller::facts::view::{CollectionState, ProducerView};
 use crate::controller::group::plan::PlanContext;
+use crate::ldmsd::observation::ProducerState;
 use crate::ldmsd::status::SetState;
 use crate::util::{MonoTime, Name};
 
@@ -30,7 +31,8 @@ pub(super) enum Passage {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Outlet<'a> {
     pub(super) collector: &'a Name,
-    pub(super) view: &'a ProducerView,
+    /// `None` while an earlier attempt to connect keeps the collector from starting the producer.
+    pub(super) view: Option<&'a ProducerView>,
     pub(super) passage: Passage,
 }
 
@@ -59,7 +61,7 @@ impl<'a> Path<'a> {
         let passage = judge(context, owner, producer, source).unwrap_or(unstarted);
         let has_samples = passage == Passage::Open && view.is_some_and(|view| view.ready > 0 && !view.flow.is_late);
         Some(match outlets.get(owner).filter(|outlet| has_samples && outlet.passage != Passage::Open) {
-            Some(outlet) => Path { passage: outlet.passage, peer: outlet.collector, view: Some(outlet.view) },
+            Some(outlet) => Path { passage: outlet.passage, peer: outlet.collector, view: outlet.view },
             None => Path { passage, peer: source, view },
         })
     }
@@ -97,13 +99,23 @@ pub(super) fn judge(context: PlanContext<'_>, aggregator: &Name, producer: &Name
 pub(super) fn outlet<'a>(context: PlanContext<'a>, member: &Name) -> Option<Outlet<'a>> {
     let best_of_group = |(group, producer): &'a (Name, Name)| {
         let outlet = |collector: &'a Name| {
+            if is_stopping(context, collector, producer) && context.views.is_starting(collector, producer) {
+                let passage = if is_responsive(context, collector) { Passage::Blocked } else { Passage::Undecided };
+                return Some(Outlet { collector, view: None, passage });
+            }
             let passage = judge(context, collector, producer, member)?;
-            Some(Outlet { collector, view: context.views.running(collector, producer)?, passage })
+            Some(Outlet { collector, view: context.views.running(collector, producer), passage })
         };
         let collectors = &context.site.cluster.groups.get(group)?.aggregators;
         collectors.iter().filter_map(outlet).max_by_key(|outlet| outlet.passage)
     };
     context.site.relations.collected_by(member).iter().filter_map(best_of_group).min_by_key(|outlet| outlet.passage)
+}
+
+/// A producer cannot stop, or start again, while an attempt to connect hangs. That can take two minutes.
+pub(super) fn is_stopping(context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
+    let found = context.views.observed(aggregator).and_then(|observed| observed.producers.get(producer));
+    found.is_some_and(|found| found.state == ProducerState::Stopping)
 }
 
 pub(super) fn blocked_collector<'a>(context: PlanContext<'a>, aggregator: &Name) -> Option<&'a Name> {

@@ -46,7 +46,7 @@ fn passage_to(context: PlanContext<'_>, owner: &Name, producer: &Name, peer: &Na
     let found = if context.daemon_of(producer) == Some(peer) {
         paths::judge(context, owner, producer, peer).zip(context.views.running(owner, producer))
     } else {
-        paths::outlet(context, owner).map(|outlet| (outlet.passage, outlet.view))
+        paths::outlet(context, owner).and_then(|outlet| Some((outlet.passage, outlet.view?)))
     };
     match found {
         Some((Passage::Open, view)) if view.ready > 0 => Passage::Open,
