@@ -33,7 +33,10 @@ loaded() {
     command -v etcd >/dev/null || { echo "this test needs etcd (Debian: apt-get install etcd-server)" >&2; exit 1; }
     etcd --data-dir etcd >etcd.log 2>&1 &
     ldmsd_sim up --ldms_config orion.yaml --dir sim &
-    until [ -e sim/ready ] && etcd_is_well; do sleep 0.1; done
+    until [ -e sim/ready ] && etcd_is_well; do
+        kill -0 $! || { echo "ldmsd_sim has exited, or cannot be run" >&2; exit 1; }
+        sleep 0.1
+    done
     maestro_ctrl --cluster etcd.yaml --ldms_config orion.yaml
 }
 
