@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use maestro::ldmsd::LdmsVersion;
-use maestro::simulation::plugin_facts::{PluginFacts, Trial, TrialResult};
+use maestro::simulation::plugin_facts::{INPUT_FILES, PluginFacts, Trial, TrialResult};
 use maestro::simulation::testbed::{RealDaemon, eventually, plugin_libraries, real_ldmsd};
 use serde_json::{Value, json};
 
@@ -53,7 +53,13 @@ impl Subject {
     fn options(&self, variant: u32) -> String {
         let data = self.daemon.process.dir().join(format!("data{variant}"));
         std::fs::create_dir_all(&data).unwrap();
-        self.facts.options_with(variant, &data).replace("=node", &format!("={}", self.daemon.name))
+        // ldmsd splits options at spaces, which the path of the source tree may have.
+        let files = self.daemon.process.dir().join("files");
+        if !files.exists() {
+            std::os::unix::fs::symlink(INPUT_FILES, &files).unwrap();
+        }
+        let options = self.facts.options_with(variant, &data).replace(INPUT_FILES, files.to_str().unwrap());
+        options.replace("=node", &format!("={}", self.daemon.name))
     }
 
     /// Returns whether the daemon has accepted a command with this verb and ending for the plugin, in the current step.
