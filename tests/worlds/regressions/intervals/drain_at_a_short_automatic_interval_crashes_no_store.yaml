@@ -12,7 +12,7 @@ cluster:
     advertises: false
 version: Main
 variant: Aliased
-latencies: 4
+latencies: 5
 faults:
   - { at: 41.969022, until: 41.979022, fault: Dead, on: [node-1] }
   - { at: 116.462161, until: 129.462161, fault: Drained, on: [mid-1] }
