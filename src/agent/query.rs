@@ -235,7 +235,6 @@ struct Threads {
     storage: Option<Vec<IgnoredAny>>,
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "kilobytes of memory")]
 fn startup_resources(threads: Threads, memory: Option<SetMemory>) -> StartupSettings {
     StartupSettings {
         memory_kb: memory.map(|memory| memory.total_kb as i64),

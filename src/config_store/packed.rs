@@ -39,10 +39,6 @@ impl From<&Tree> for PackedTree {
             let shared = own.map_or(before.len().min(key.len()), |((at, _), _)| at);
             texts += &key[shared..];
             texts += value;
-            #[expect(
-                clippy::cast_possible_truncation,
-                reason = "etcd takes keys and values of some mebibytes at most"
-            )]
             entries.push([shared, key.len() - shared, value.len()].map(|length| length as u32));
             before = key;
         }

@@ -59,7 +59,6 @@ impl LimitFlags {
         }
     }
 
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "the signature is serde's")]
     fn is_none(&self) -> bool {
         *self == LimitFlags::default()
     }

@@ -284,7 +284,6 @@ pub struct ObservedPolicy {
 
 fn seconds_as_micros<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
     let seconds: Option<f64> = number(deserializer)?;
-    #[expect(clippy::cast_possible_truncation, reason = "a flush interval is some seconds, and `as` saturates")]
     let us = seconds.map(|seconds| (seconds * 1e6).round() as i64);
     Ok(us)
 }

@@ -160,7 +160,6 @@ impl PlacementInput {
     }
 
     /// Returns by how many percent the heaviest aggregator's load exceeds that of the best placement.
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and not large")]
     pub(crate) fn above_best_percent(&self) -> u64 {
         let units = &self.units;
         let best = heaviest_from_scratch(units.iter().map(|unit| unit.weight), &self.aggregators()).bytes_per_s();

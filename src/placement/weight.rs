@@ -22,7 +22,6 @@ impl Weight {
         Weight(1_000_000)
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "for people to read")]
     pub fn bytes_per_s(self) -> f64 {
         self.0 as f64 / 1e6
     }

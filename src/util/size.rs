@@ -15,7 +15,6 @@ pub fn parse(text: &str) -> Option<i64> {
     match number.split_once('.') {
         None => number.parse::<i64>().ok()?.checked_mul(1 << shift),
         Some(_) => {
-            #[expect(clippy::cast_possible_truncation, reason = "what is less than a byte does not count")]
             let bytes = (number.parse::<f64>().ok()? * (1_i64 << shift) as f64) as i64;
             Some(bytes)
         }

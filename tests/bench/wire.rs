@@ -63,7 +63,6 @@ fn report(what: &str, megabytes: f64, rate: f64) {
     println!("{what:<44} {:>10.0} MB/s", megabytes * rate);
 }
 
-#[expect(clippy::cast_precision_loss, reason = "figures for people")]
 fn megabytes(bytes: &[u8]) -> f64 {
     bytes.len() as f64 / 1e6
 }

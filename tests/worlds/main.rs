@@ -4,7 +4,6 @@
 //! - `MAESTRO_SIMULATION_SEEDS=5000 cargo test --profile long-run --test worlds random` runs more seeds.
 //! - `MAESTRO_SIMULATION_SEED=42 MAESTRO_SIMULATION_TRACE=1` runs one seed and prints a trace.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
-#![allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "small numbers")]
 
 mod balancing;
 mod busy;

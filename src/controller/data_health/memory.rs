@@ -51,7 +51,6 @@ pub(crate) fn producer_limits(aggregators: &[(&Name, &SetCopies)], producer_coun
     let mut limits = BTreeMap::new();
     if kb_per_producer > 0.0 {
         for usage in &usages {
-            #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "neither negative nor large")]
             let limit = (usage.usable_kb() / kb_per_producer) as u32;
             if (limit as usize) < producer_count {
                 limits.insert(usage.aggregator.clone(), limit);

@@ -50,7 +50,6 @@ pub(super) struct Trend {
 impl Trend {
     /// Takes in the fetches of a reading, and the misses with which gaps have begun in it. Misses far below `threshold` are
     /// no occasion: among many sets, they would make every single interruption look lasting.
-    #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     pub(super) fn add(&mut self, due: u64, suspected: u64, threshold: f64, now: MonoTime) {
         self.readings += 1;
         if due > 0 {
@@ -126,7 +125,6 @@ impl Trend {
     }
 
     /// Returns the share of the samples that were lost after the oldest recent occasion, up to the newest.
-    #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     pub(super) fn share(&self) -> f64 {
         let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return 0.0 };
         if self.is_lasting && newest.reading == oldest.reading {
@@ -136,7 +134,6 @@ impl Trend {
         (lost as f64 / (newest.due - oldest.due).max(1) as f64).min(1.0)
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     fn has_ended(&self) -> bool {
         let Some((newest, oldest)) = self.recent().next().zip(self.recent().last()) else { return true };
         // A blocked aggregator is read rarely, so the fetches between its readings do not show how often it loses one.
