@@ -174,9 +174,9 @@ else
         skip advisories "their database cannot be reached"
     fi
 fi
-# All ignored tests except those above, and two that are run manually.
+# All ignored tests except those above, and three that are run manually.
 run_tests --lib $(targets_except test 'worlds|real') -- --ignored \
-    --skip={lint::python,real,ldmsd_yaml_parser,other_users,lease_clock,record_transcripts}
+    --skip={lint::python,real,ldmsd_yaml_parser,other_users,lease_clock,record_transcripts,record_stored_state}
 check env RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --locked --document-private-items
 # tests/long_run.sh runs the scale benchmark, which needs an optimized build.
 run_tests $(targets_except bench scale) --example '*'

@@ -34,7 +34,7 @@ pub enum StateKind {
 }
 
 impl StateKind {
-    const ALL: [StateKind; 8] = [
+    pub(crate) const ALL: [StateKind; 8] = [
         StateKind::Daemons,
         StateKind::Producers,
         StateKind::Configuration,

@@ -50,6 +50,7 @@ mod setup_scripts;
 mod site;
 mod slurm;
 mod status_check;
+mod stored_state;
 mod systemd;
 mod two_clusters;
 mod two_maestros;
