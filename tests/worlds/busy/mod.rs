@@ -1,5 +1,6 @@
 //! Daemons that take time for their work, and the default offsets that leave them that time.
 
+mod batched_reports;
 mod heavy_samplers;
 mod large_site;
 pub(crate) mod moves;

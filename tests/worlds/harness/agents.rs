@@ -163,11 +163,11 @@ impl World {
             if matches!(event, Report::Down { .. }) {
                 self.schedule_reconnect(name);
             }
-            let event = controller::Event::Daemon { daemon: name.clone(), event };
             if self.report_delay_us > 0 && self.group_of(name).is_none() {
+                let event = controller::Event::Daemon { daemon: name.clone(), event };
                 self.at(self.now_us() + self.report_delay_us, SimEvent::LateReport(event));
             } else {
-                self.deliver_event(event);
+                self.report(name.clone(), event);
             }
         }
         self.poll_agent(name);

@@ -60,6 +60,8 @@ pub(crate) struct History {
     pub(crate) reply_delays_us: BTreeMap<Name, u64>,
     /// How often the instances have published something to each other.
     pub(crate) publications: usize,
+    /// The daemons whose agents have reported them as down, in the order in which the controller was told.
+    pub(crate) lost_daemons: Vec<Name>,
     pub(crate) routes: Vec<Route>,
     pub(crate) repetitions: Repetitions,
     /// The findings that the test causes on purpose, throughout the world.
@@ -153,6 +155,7 @@ impl Default for History {
             fault_periods: Vec::new(),
             reply_delays_us: BTreeMap::new(),
             publications: 0,
+            lost_daemons: Vec::new(),
             routes: Vec::new(),
             repetitions: Repetitions::default(),
             expected_findings: Vec::new(),

@@ -23,12 +23,16 @@ use super::variants::{CurrentTest, is_exhaustive};
 const SEEDS: &str = "MAESTRO_SIMULATION_SEEDS";
 const SEED: &str = "MAESTRO_SIMULATION_SEED";
 const SCENARIO: &str = "MAESTRO_SIMULATION_SCENARIO";
-/// The environment variable that selects the stored scenarios or interruptions whose names contain its value.
+/// The environment variable that selects the stored scenarios, stories or interruptions whose names contain its value.
 pub(crate) const CASE: &str = "MAESTRO_SIMULATION_CASE";
+/// The environment variable that selects a number or range of values for the `latencies` of stored scenarios.
+pub(crate) const LATENCIES: &str = "MAESTRO_SIMULATION_LATENCIES";
 /// The environment variable that turns shrinking off.
 const NO_SHRINKING: &str = "MAESTRO_SIMULATION_NO_SHRINKING";
 /// The step between the default seeds. Adjacent seeds use the same cluster.
 const SEED_STEP: usize = 7;
+/// All fixed seeds are smaller. `tests/long_run.py` draws its seeds from here on.
+pub(crate) const FIRST_NEW_SEED: u64 = 1_000_000;
 
 /// The generator from which a scenario is drawn. No world has access to it.
 pub(crate) struct Dice(StdRng);
@@ -136,13 +140,14 @@ pub(crate) fn run_seeds(seeds: &[u64], run_seed: impl Fn(u64) -> Vec<String> + S
     assert!(failures.is_empty(), "these seeds fail: {failures:#?}");
 }
 
-pub(crate) fn in_parallel<T: Send>(seeds: &[u64], run_seed: impl Fn(u64) -> T + Sync) -> Vec<T> {
-    let (waiting, results, test) = (Mutex::new(seeds.iter()), Mutex::new(Vec::new()), CurrentTest::get());
-    let next_seed = || waiting.lock().unwrap().next().copied();
+/// Returns the result for each item, in no particular order.
+pub(crate) fn in_parallel<I: Copy + Sync, T: Send>(items: &[I], run: impl Fn(I) -> T + Sync) -> Vec<T> {
+    let (waiting, results, test) = (Mutex::new(items.iter()), Mutex::new(Vec::new()), CurrentTest::get());
+    let next_item = || waiting.lock().unwrap().next().copied();
     let work = || {
         test.enter();
-        while let Some(seed) = next_seed() {
-            let result = run_seed(seed);
+        while let Some(item) = next_item() {
+            let result = run(item);
             results.lock().unwrap().push(result);
         }
     };
@@ -156,14 +161,27 @@ pub(crate) fn in_parallel<T: Send>(seeds: &[u64], run_seed: impl Fn(u64) -> T + 
 
 /// Returns the seed in [`SEED`], or the count or range (`5000..6000`) in [`SEEDS`]. A [`SCENARIO`] runs once.
 fn chosen_seeds() -> Option<Vec<u64>> {
-    let number = |text: &str| text.trim().parse::<u64>().unwrap();
     if std::env::var_os(SCENARIO).is_some() {
         return Some(vec![0]);
     }
     if let Ok(seed) = std::env::var(SEED) {
         return Some(vec![number(&seed)]);
     }
-    let text = std::env::var(SEEDS).ok()?;
+    numbers_in(SEEDS)
+}
+
+/// Returns the values that [`LATENCIES`] selects.
+pub(crate) fn chosen_latencies() -> Option<Vec<u64>> {
+    numbers_in(LATENCIES).inspect(|values| assert!(!values.is_empty(), "{LATENCIES} selects no value"))
+}
+
+/// Reads a count or a range from an environment variable.
+fn numbers_in(variable: &str) -> Option<Vec<u64>> {
+    let text = std::env::var(variable).ok()?;
     let (first, end) = text.split_once("..").unwrap_or(("0", &text));
     Some((number(first)..number(end)).collect())
+}
+
+fn number(text: &str) -> u64 {
+    text.trim().parse().unwrap()
 }

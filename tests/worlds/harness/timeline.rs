@@ -16,8 +16,9 @@ use super::final_checks::REST_US;
 use super::judgement::Judgement;
 use super::replay::{Scenario, changed, without_each};
 use super::scenario_text::is_default;
+use super::seeds::{Dice, FIRST_NEW_SEED};
 use super::variants::Variant;
-use super::world::{BEGIN_US, SECOND_US, World};
+use super::world::{BEGIN_US, MS_US, SECOND_US, Samplers, World};
 
 /// A duration, or a time on the clock of traces and messages. Its text is in seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -65,8 +66,14 @@ pub(crate) struct Timeline {
     #[serde(with = "VersionText")]
     pub(crate) version: LdmsVersion,
     pub(crate) variant: Variant,
+    /// Samplers that maestro does not configure exist only in [`Variant::Peers`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) samplers: Samplers,
     /// The seed of the latencies.
     pub(crate) latencies: u64,
+    /// How long a report waits for further ones, before the controller takes them together.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) batch: Time,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) three_instances: bool,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -137,7 +144,9 @@ impl Timeline {
             bystanders: Vec::new(),
             version,
             variant: Variant::choose(seed),
+            samplers: Samplers::default(),
             latencies: seed,
+            batch: draw_batch(seed),
             three_instances: false,
             standby: false,
             by_sets: false,
@@ -187,9 +196,11 @@ impl Timeline {
 
     /// Creates a world with the settings of this timeline, in which maestro is not running.
     pub(crate) fn world_of(&self, cluster: Cluster) -> World {
-        let variant = Variant::forced().unwrap_or(self.variant);
-        let mut world = World::in_variant(self.latencies, self.version, variant, cluster);
+        let variant = Variant::forced().filter(|_| self.samplers == Samplers::Managed).unwrap_or(self.variant);
+        let mut world = World::in_variant(self.latencies, self.version, variant, self.samplers.rewrite(cluster));
         world.begin_bystanders(&self.bystanders);
+        world.begin_samplers(self.samplers);
+        world.batch_reports(self.batch.us);
         let usual = world.settings.clone();
         world.settings = Settings {
             standby: self.standby,
@@ -254,6 +265,14 @@ impl Timeline {
     }
 }
 
+/// Makes the controller busy in a third of the long run's new worlds, and in none of the fixed ones.
+fn draw_batch(seed: u64) -> Time {
+    // A generator of its own leaves the other draws of a seed as they are.
+    let mut dice = Dice::new(seed.rotate_left(16));
+    let is_busy = seed >= FIRST_NEW_SEED && dice.one_in(3);
+    Time { us: if is_busy { dice.roll(MS_US..30 * MS_US) } else { 0 } }
+}
+
 impl Scenario for Timeline {
     fn smaller(&self) -> Vec<Timeline> {
         let mut smaller = without_each(self, |timeline| &mut timeline.faults);
@@ -270,6 +289,9 @@ impl Scenario for Timeline {
         }
         if self.max_daemons_per_step.is_some() || self.max_handovers.is_some() {
             smaller.push(Timeline { max_daemons_per_step: None, max_handovers: None, ..self.clone() });
+        }
+        if self.batch.us > 0 {
+            smaller.push(Timeline { batch: Time::default(), ..self.clone() });
         }
         if self.three_instances && !self.faults.iter().any(|incident| matches!(incident.fault, Fault::Peer(_))) {
             smaller.push(Timeline { three_instances: false, ..self.clone() });

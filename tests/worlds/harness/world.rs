@@ -3,11 +3,13 @@
 //!
 //! The seed of a world determines only its latencies. Events run in a fixed order, so every failure is reproducible.
 
+mod batches;
 mod control;
 mod disturbances;
 mod exchanges;
 mod files;
 mod interruptions;
+mod own_samplers;
 mod topology;
 mod wanted;
 
@@ -29,7 +31,9 @@ use maestro::util::Name;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
+use self::batches::Inbox;
 pub(crate) use self::interruptions::Interruption;
+pub(crate) use self::own_samplers::Samplers;
 use super::agents::{Agent, HostService};
 use super::bystanders::Bystander;
 use super::costs::Costs;
@@ -57,7 +61,8 @@ pub(crate) struct World {
     imitation: LdmsVersion,
     pub(crate) network: VirtualCluster,
     pub(crate) variant: Variant,
-    /// The cluster that maestro is given.
+    samplers: Samplers,
+    /// The cluster that the site runs. maestro is given [`World::described_cluster`].
     pub(crate) cluster: Arc<Cluster>,
     /// `cluster` with the producers under which its daemons advertise themselves. maestro has no part in it.
     pub(crate) topology: Arc<Cluster>,
@@ -111,6 +116,10 @@ pub(crate) struct World {
     pub(crate) missing_service: Option<HostService>,
     /// How long the report of a sampler waits for the controller.
     pub(crate) report_delay_us: u64,
+    /// How long a report waits for further ones. With 0, the controller steps after each report.
+    batch_us: u64,
+    /// The waiting reports, by instance.
+    inboxes: BTreeMap<usize, Inbox>,
     /// How far the clock of maestro's host is ahead of those of the daemons.
     pub(crate) clock_error_us: i64,
     at_this_moment: (u64, usize),
@@ -163,6 +172,8 @@ pub(crate) enum SimEvent {
     Bystander(Bystander),
     /// A report reaches a controller that is behind.
     LateReport(Event),
+    /// A busy controller takes the reports that have waited.
+    BatchDue,
     /// A request from an instance reaches etcd.
     Call(Call),
     /// An instance receives a message from etcd or from one of its own timers.
@@ -222,6 +233,7 @@ impl World {
             imitation,
             network,
             variant,
+            samplers: Samplers::default(),
             topology: Arc::default(),
             resolved: Arc::default(),
             processes: hosts.keys().map(|name| (name.clone(), 1)).collect(),
@@ -254,6 +266,8 @@ impl World {
             costs: Costs::new(),
             missing_service: None,
             report_delay_us: 0,
+            batch_us: 0,
+            inboxes: BTreeMap::new(),
             clock_error_us: 0,
             at_this_moment: (0, 0),
             has_ended: false,
@@ -389,7 +403,8 @@ impl World {
     fn next_wake(&self) -> Option<(u64, usize)> {
         let others = self.other_instances.iter().map(|(instance, other)| (*instance, &other.controller));
         let running = others.chain([(self.instance, &self.controller)]);
-        let running = running.filter(|(instance, _)| !self.is_paused(*instance));
+        let running =
+            running.filter(|(instance, _)| !self.is_paused(*instance) && !self.has_waiting_reports(*instance));
         running
             .filter_map(|(instance, controller)| {
                 Some((controller.as_ref()?.next_wake()?.as_micros() + BEGIN_US, instance))
@@ -469,6 +484,7 @@ impl World {
             SimEvent::ReplacementDue { group, hung, hung_us } => self.check_replacement(&group, &hung, hung_us),
             SimEvent::LookUp { daemon, set } => self.look_up(daemon, &set),
             SimEvent::LateReport(event) => self.deliver_event(event),
+            SimEvent::BatchDue => self.deliver_batch(),
             SimEvent::Bystander(bystander) => self.break_second_tree(bystander),
             SimEvent::Call(call) => self.take_call(call),
             SimEvent::Message(message) => self.take_message(message),

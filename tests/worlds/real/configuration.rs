@@ -10,6 +10,7 @@ use crate::harness::bystanders::{SLOW_PLUGIN, is_broken};
 use crate::harness::clusters::{Layout, read};
 use crate::harness::timeline::Timeline;
 use crate::harness::variants::Variant;
+use crate::harness::world::Samplers;
 
 pub(crate) const MANAGEMENT_PORT: u16 = 411;
 /// The worlds expect this port in the name of an advertised producer.
@@ -29,6 +30,8 @@ pub(crate) fn obstacle(timeline: &Timeline) -> Option<&'static str> {
     };
     if !timeline.costs.is_empty() {
         Some("has simulated costs")
+    } else if timeline.samplers != Samplers::Managed {
+        Some("has samplers with files of their own")
     } else if timeline.version == LdmsVersion::V44 && cluster.samplers.values().any(loads_twice) {
         Some("loads a plugin twice, which LDMS 4.4 cannot")
     } else {

@@ -136,6 +136,7 @@ impl World {
             SimEvent::AgentConnects { .. }
                 | SimEvent::AgentTimer { .. }
                 | SimEvent::Answer(_)
+                | SimEvent::BatchDue
                 | SimEvent::Broken { .. }
                 | SimEvent::Message(_)
         );
@@ -219,18 +220,20 @@ impl World {
 
     /// Passes the configuration to the coordinator. The controller has already received it.
     pub(crate) fn configure_peers(&mut self) {
-        let cluster = self.cluster.clone();
+        let cluster = self.described_cluster();
         if let Some(member) = self.member() {
             member.coordinator.configure(&cluster);
             self.review_peers();
         }
     }
 
-    /// Updates the coordinator before the controller receives `event`, so that the controller gets any shard change
+    /// Updates the coordinator before the controller receives `events`, so that the controller gets any shard change
     /// first.
-    pub(crate) fn update_coordinator(&mut self, event: &Event) {
+    pub(crate) fn update_coordinator<'e>(&mut self, events: impl IntoIterator<Item = &'e Event>) {
         if let Some(member) = self.member() {
-            member.coordinator.on_event(event);
+            for event in events {
+                member.coordinator.on_event(event);
+            }
             self.review_peers();
         }
     }

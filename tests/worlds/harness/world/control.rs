@@ -1,6 +1,6 @@
 //! Runs the real controller in a world and executes its actions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use maestro::agent;
@@ -9,6 +9,7 @@ use maestro::controller::{Action, Controller, Event};
 use maestro::ldmsd::LdmsVersion;
 use maestro::ldmsd::codec::MetricList;
 use maestro::report::{ClusterEvent, MetricUpdate};
+use maestro::runtime::batches::record_until_step;
 use maestro::util::Name;
 
 use super::super::agents::Agent;
@@ -35,13 +36,14 @@ impl World {
         }
         self.deliver_event(Event::CheckpointRead(self.entries.clone()));
         self.deliver_event(Event::Exempted(self.exemptions.clone()));
-        self.deliver_event(Event::Configured(Arc::clone(&self.cluster)));
+        self.deliver_event(Event::Configured(self.described_cluster()));
         self.configure_peers();
     }
 
     pub(crate) fn stop_maestro(&mut self) {
         self.controller = None;
         self.agents.clear();
+        self.inboxes.remove(&self.instance);
         self.record_management();
     }
 
@@ -75,7 +77,7 @@ impl World {
         self.history.repetitions.reset(self.network.now_us);
         for instance in self.instances() {
             self.switch_to(instance);
-            self.deliver_event(Event::Configured(Arc::clone(&self.cluster)));
+            self.deliver_event(Event::Configured(self.described_cluster()));
             self.configure_peers();
         }
     }
@@ -90,34 +92,53 @@ impl World {
 
     /// Passes an event to the controller and executes the resulting actions.
     pub(crate) fn deliver_event(&mut self, event: Event) {
-        self.update_coordinator(&event);
+        self.update_coordinator([&event]);
         self.handle(event);
     }
 
     /// Works like [`World::deliver_event`], but skips the bookkeeping for other instances.
     pub(crate) fn handle(&mut self, event: Event) {
+        self.handle_all(VecDeque::from([event]));
+    }
+
+    /// Passes events to the controller, and lets it step where the runtime would.
+    pub(super) fn handle_all(&mut self, mut waiting: VecDeque<Event>) {
         let now = self.now();
-        let mut lost = None;
-        match &event {
+        let mut lost: VecDeque<Option<Name>> = waiting.iter().map(|event| self.record_connection(event)).collect();
+        while !waiting.is_empty() {
+            let owners_before = if lost.iter().any(Option::is_some) { self.owners() } else { BTreeMap::new() };
+            let Some(controller) = &mut self.controller else { return };
+            record_until_step(controller, &mut waiting, || now);
+            let actions = controller.step(now);
+            if let Some(digest) = &mut self.digest {
+                digest.record_step(controller, &actions, now);
+            }
+            for daemon in lost.drain(..lost.len() - waiting.len()).flatten() {
+                self.expect_takeover(&daemon, &owners_before);
+            }
+            self.act_on_step(actions);
+        }
+    }
+
+    /// Records that a daemon is reported as up or down. Returns the daemon if it is down.
+    fn record_connection(&mut self, event: &Event) -> Option<Name> {
+        let now_us = self.now().wall.as_micros();
+        match event {
             Event::Daemon { daemon, event: agent::Report::Down { reason, .. } } => {
-                self.history.log(now.wall.as_micros(), || format!("{daemon} is down: {reason}"));
-                lost = Some(daemon.clone());
+                self.history.log(now_us, || format!("{daemon} is down: {reason}"));
+                self.history.lost_daemons.push(daemon.clone());
+                Some(daemon.clone())
             }
             Event::Daemon { daemon, event: agent::Report::Up { .. } } => {
-                self.history.log(now.wall.as_micros(), || format!("{daemon} is up"));
-                self.history.repetitions.reset(now.wall.as_micros());
+                self.history.log(now_us, || format!("{daemon} is up"));
+                self.history.repetitions.reset(now_us);
+                None
             }
-            _ => {}
+            _ => None,
         }
-        let owners_before = lost.is_some().then(|| self.owners());
-        let Some(controller) = &mut self.controller else { return };
-        let actions = controller.handle(event, now);
-        if let Some(digest) = &mut self.digest {
-            digest.record_step(controller, &actions, now);
-        }
-        if let (Some(lost), Some(before)) = (lost, owners_before) {
-            self.expect_takeover(&lost, &before);
-        }
+    }
+
+    fn act_on_step(&mut self, actions: Vec<Action>) {
         // A real agent may not run before all messages of a step are in its inbox.
         let mut receivers = Vec::new();
         for action in actions {
@@ -179,8 +200,7 @@ impl World {
         }
         let Some(found) = self.network.daemon(self.host(&daemon)).filter(|_| !self.is_cut(&daemon)) else { return };
         if let Some(set) = found.directory_sets(self.now_us()).iter().find(|listed| listed.instance == set) {
-            let event = agent::Report::Metrics(MetricList { digest: set.digest(), names: set.metric_names() });
-            self.deliver_event(Event::Daemon { daemon, event });
+            self.report(daemon, agent::Report::Metrics(MetricList { digest: set.digest(), names: set.metric_names() }));
         }
     }
 

@@ -55,7 +55,7 @@ impl World {
         }
     }
 
-    /// Starts a daemon that is down. The new process is unconfigured.
+    /// Starts a daemon that is down. The new process is unconfigured, unless it has a file of its own.
     pub(crate) fn restart(&mut self, daemon: &Name) {
         if self.is_up(daemon) || self.network.is_powered_off(self.host(daemon)) {
             return;
@@ -63,6 +63,7 @@ impl World {
         self.disturb(daemon, "is started");
         *self.processes.entry(daemon.clone()).or_default() += 1;
         self.network.start(&self.hosts[daemon]);
+        self.run_own_file(daemon);
         self.record_if_recovered(daemon);
     }
 
@@ -146,12 +147,13 @@ impl World {
         }
     }
 
-    /// Powers a host on, with an unconfigured daemon.
+    /// Powers a host on, which starts its daemon as [`World::restart`] does.
     pub(crate) fn power_on(&mut self, daemon: &Name) {
         if self.network.is_powered_off(self.host(daemon)) {
             self.disturb(daemon, "has power again");
             *self.processes.entry(daemon.clone()).or_default() += 1;
             self.network.power_on(&self.hosts[daemon]);
+            self.run_own_file(daemon);
             self.record_if_recovered(daemon);
         }
     }
