@@ -1,7 +1,8 @@
 """Runs the random tests with new seeds until the time is up, and then lists the failures by class and rule.
 
 First runs the checks that are too slow for CI: every scenario in every variant, the property tests outside the
-simulation with a new seed, a type check of the mutations, and the scale benchmark. These always run to their end.
+simulation with a new seed, a type check of the mutations, and the scale benchmark. Then plays each stored
+scenario with five new values of `latencies`, unless MINUTES is 0. Both parts always run to their end.
 """
 
 import argparse
@@ -24,6 +25,10 @@ VARIANTS = ["peers", "advertise", "aliased", "sets"]
 # The classes of tests/worlds/harness/judgement.rs, the worst first, and one for the failures of all other checks.
 CLASSES = ["Safety", "Recovery", "PromisedCost", "Other"]
 WORLD_TIMEOUT_S = 300
+# From FIRST_NEW_SEED in tests/worlds/harness/seeds.rs on.
+NEW_SEEDS = range(10**6, 10**8)
+STORED = Path("tests/worlds/regressions")
+NEW_LATENCIES = 5
 # A smaller sample says little about the share of failures that had a loss limit.
 MIN_COUNTED_FAILURES = 100
 
@@ -106,6 +111,20 @@ class LongRun:
         subprocess.run(["cargo", "build", *PROFILE, "--example", "ldmsd_sim"], check=True)
         self.cargo_test({}, [*PROFILE, "--bench", "scale"])
 
+    def stored_scenario(self, name, latencies):
+        variables = {"MAESTRO_SIMULATION_CASE": name, "MAESTRO_SIMULATION_LATENCIES": f"{latencies}..{latencies + 1}"}
+        test = "regressions::open_scenarios" if name.startswith("open/") else "regressions::stored_scenarios"
+        passed, output = self.run(variables, [self.program, "--exact", test], WORLD_TIMEOUT_S)
+        if not passed or " 1 passed" not in output:
+            self.fail(variables, ["cargo", "test", *PROFILE, "--test", "worlds", test], output)
+
+    def stored_scenarios(self, seeds, cores):
+        names = sorted(str(path.relative_to(STORED)) for path in STORED.rglob("*.y*ml"))
+        with ThreadPoolExecutor(cores) as pool:
+            for latencies in seeds.sample(NEW_SEEDS, NEW_LATENCIES):
+                print(f"long_run.sh: {len(names)} stored scenarios with the latencies {latencies}", flush=True)
+                list(pool.map(self.stored_scenario, names, itertools.repeat(latencies)))
+
     def world(self, test, seed):
         variables = {"MAESTRO_SIMULATION_SEED": str(seed)}
         passed, output = self.run(variables, [self.program, "--exact", test, "--show-output"], WORLD_TIMEOUT_S)
@@ -121,14 +140,15 @@ class LongRun:
         for test in itertools.islice(itertools.cycle(tests), most):
             if count >= len(tests) and time.monotonic() >= deadline:
                 break
-            self.world(test, seeds.randrange(10**6, 10**8))
+            self.world(test, seeds.choice(NEW_SEEDS))
             count += 1
         return count
 
     def report(self):
         """Prints the result, and returns the exit status."""
         limited, total = (sum(int(counts[column]) for counts in self.loss_limits) for column in (0, 1))
-        print(f"long_run.sh: {limited} of {total} aggregator failures had a loss limit")
+        if total:
+            print(f"long_run.sh: {limited} of {total} aggregator failures had a loss limit")
         if total >= MIN_COUNTED_FAILURES and 2 * limited < total:
             rule = ("Other", "fewer than half of the failures had a loss limit")
             self.failures.append((rule, "tests/long_run.sh --only ''"))
@@ -147,7 +167,9 @@ def main():
     parser = argparse.ArgumentParser(prog="tests/long_run.sh", description=__doc__)
     parser.add_argument("minutes", nargs="?", type=float, default=28, help="the time budget, with builds (default: 28)")
     parser.add_argument("seed", nargs="?", type=int, default=random.randrange(10**8), help="determines all other seeds")
-    parser.add_argument("--only", metavar="TEXT", help="run only the random worlds whose names contain TEXT; '' for all")
+    part = parser.add_mutually_exclusive_group()
+    part.add_argument("--stored", action="store_true", help="run only the stored scenarios, with new latencies")
+    part.add_argument("--only", metavar="TEXT", help="run only the random worlds whose names contain TEXT; '' for all")
     parser.add_argument("--worlds", metavar="COUNT", type=int, help="end after COUNT new worlds, if time is left")
     arguments = parser.parse_args()
     deadline = time.monotonic() + 60 * arguments.minutes
@@ -158,9 +180,14 @@ def main():
 
     print(f"long_run.sh: {arguments.minutes:g} minutes with the seed {arguments.seed}", flush=True)
     run = LongRun()
+    cores = len(os.sched_getaffinity(0))
+    if arguments.stored:
+        run.stored_scenarios(random.Random(arguments.seed), cores)
+        return run.report()
     if arguments.only is None:
         run.slow_checks(arguments.seed)
-    cores = len(os.sched_getaffinity(0))
+        if arguments.minutes > 0:
+            run.stored_scenarios(random.Random(arguments.seed), cores)
 
     def work(core):
         most = None if arguments.worlds is None else len(range(core, arguments.worlds, cores))

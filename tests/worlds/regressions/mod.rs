@@ -24,7 +24,7 @@
 //! | `takeovers` | Takeovers of running daemons that change between `peers` and `advertise`, or have objects of their own |
 //! | `updaters` | Changes of updaters and producers on running daemons |
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::busy::slow_daemons::judge_slow_site;
 use crate::busy::starts::judge_start;
@@ -40,7 +40,7 @@ use crate::harness::judgement::Judgement;
 use crate::harness::ldmsd_defects::LdmsdDefect;
 use crate::harness::replay::{split_file, try_judging};
 use crate::harness::scenario_text::from_text;
-use crate::harness::seeds::{CASE, in_parallel};
+use crate::harness::seeds::{CASE, LATENCIES, chosen_latencies, in_parallel};
 use crate::harness::stored::{self, read};
 use crate::harness::timeline::{Timeline, judge_timeline};
 use crate::harness::variants::Variant;
@@ -49,9 +49,11 @@ use crate::reporting::status::judge_status;
 use crate::reporting::truth::judge_truth;
 use crate::reporting::truth::steady_losses::judge_steady_loss;
 
-fn judge(name: &str) -> Judgement {
-    let file = read(name);
-    let (judge, text) = split_file(&file);
+/// An open scenario must show its defect with its own `latencies`, or with one of this many other values.
+const OPEN_LATENCIES: u64 = 20;
+
+fn judge(file: &str) -> Judgement {
+    let (judge, text) = split_file(file);
     match judge {
         "edit" => judge_edit(&from_text(text)),
         "generated_files" => judge_generated_files(&from_text(text)),
@@ -73,24 +75,89 @@ fn judge(name: &str) -> Judgement {
     }
 }
 
-/// Runs the wanted scenarios, or those of them that [`CASE`] selects. Only an open one breaks rules, exactly as it states.
+/// One play of a stored scenario, with its own `latencies` or with another value.
+#[derive(Clone, Copy)]
+struct Play<'n> {
+    name: &'n str,
+    latencies: Option<u64>,
+}
+
+impl Play<'_> {
+    fn judge(self) -> Judgement {
+        let file = read(self.name);
+        let file = self.latencies.map(|value| with_latencies(&file, value)).unwrap_or(file);
+        try_judging(&file, |file| judge(file))
+    }
+
+    /// Returns the variables that repeat this play.
+    fn selection(self) -> String {
+        let latencies = self.latencies.map(|value| format!(" {LATENCIES}={value}..{}", value + 1));
+        format!("{CASE}={}{}", self.name, latencies.unwrap_or_default())
+    }
+}
+
+fn with_latencies(file: &str, value: u64) -> String {
+    let (before, rest) = file.split_once("\nlatencies:").unwrap();
+    let (_, after) = rest.split_once('\n').unwrap_or_default();
+    format!("{before}\nlatencies: {value}\n{after}")
+}
+
+fn broken_rules(judgement: &Judgement) -> BTreeSet<String> {
+    judgement.failures.iter().map(|failure| format!("{:?}", failure.rule)).collect()
+}
+
+/// Returns the rules that an open scenario states, but breaks with none of its values of `latencies`.
+fn unbroken_rules(name: &str, mut rules: BTreeSet<String>) -> BTreeSet<String> {
+    for latencies in [None].into_iter().chain((0..OPEN_LATENCIES).map(Some)) {
+        if rules.is_empty() {
+            break;
+        }
+        rules = &rules - &broken_rules(&Play { name, latencies }.judge());
+    }
+    rules
+}
+
+/// Plays the wanted scenarios, or those of them that [`CASE`] selects. No play may break a rule that its file does not
+/// state. Only an open scenario states any, and it must break them with some value of `latencies`.
 fn run(is_wanted: impl Fn(&str) -> bool) {
     let chosen = std::env::var(CASE).unwrap_or_default();
     let mut names = stored::names();
     names.retain(|name| is_wanted(name) && name.contains(&chosen));
     assert!(!names.is_empty(), "no scenario of this test has `{chosen}` in its name");
-    let mut failures = in_parallel(&Vec::from_iter(0..names.len() as u64), |index| {
-        let name = &names[index as usize];
-        let judgement = try_judging(&name, |name| judge(name));
-        let broken: BTreeSet<String> = judgement.failures.iter().map(|failure| format!("{:?}", failure.rule)).collect();
-        let stated = stored::header(&read(name), "breaks");
-        let is_as_stated = broken == stated && stated.is_empty() != name.starts_with("open/");
-        (!is_as_stated)
-            .then(|| format!("{CASE}={name}\nbreaks {broken:?}, states {stated:?}\n{}\n", judgement.lines().join("\n")))
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let values = chosen_latencies().map_or(vec![None], |values| values.into_iter().map(Some).collect());
+    let plays = Vec::from_iter(names.iter().flat_map(|name| values.iter().map(|&latencies| Play { name, latencies })));
+
+    let (mut failures, mut broken) = (Vec::new(), BTreeMap::<&str, BTreeMap<String, usize>>::new());
+    for (play, mut judgement) in in_parallel(&plays, |play| (play, play.judge())) {
+        let counts = broken.entry(play.name).or_default();
+        for rule in broken_rules(&judgement) {
+            *counts.entry(rule).or_default() += 1;
+        }
+        let stated = stored::header(&read(play.name), "breaks");
+        judgement.failures.retain(|failure| !stated.contains(&format!("{:?}", failure.rule)));
+        if !judgement.failures.is_empty() {
+            failures.push(format!("{}\n{}\n", play.selection(), judgement.lines().join("\n")));
+        }
+    }
+    for (name, counts) in &broken {
+        for (rule, count) in counts {
+            println!("{name} breaks {rule} in {count} of {} plays", values.len());
+        }
+    }
+    let wrong_headers = in_parallel(&names, |name| {
+        let mut stated = stored::header(&read(name), "breaks");
+        if stated.is_empty() == name.starts_with("open/") {
+            return Some(format!("{CASE}={name}\nexactly the open scenarios must have a line `# breaks: RULE`\n"));
+        }
+        stated.retain(|rule| !broken[name].contains_key(rule));
+        let unbroken = unbroken_rules(name, stated);
+        (!unbroken.is_empty())
+            .then(|| format!("{CASE}={name}\nstates {unbroken:?}, but none of {OPEN_LATENCIES} latencies breaks it\n"))
     });
+    failures.extend(wrong_headers.into_iter().flatten());
     failures.sort();
-    let failures: Vec<String> = failures.into_iter().flatten().collect();
-    assert!(failures.is_empty(), "{} of {} scenarios fail:\n\n{}", failures.len(), names.len(), failures.join("\n"));
+    assert!(failures.is_empty(), "{} failures in {} plays:\n\n{}", failures.len(), plays.len(), failures.join("\n"));
     println!("{} scenarios pass", names.len());
 }
 
@@ -115,6 +182,6 @@ fn lookup_race_on_a_slow_aggregator_leads_to_a_disconnection() {
 
 #[test]
 fn removed_producer_that_was_started_by_name_is_counted() {
-    let judgement = judge("oracles/removed_producer_that_was_started_by_name_may_stay.yaml");
+    let judgement = judge(&read("oracles/removed_producer_that_was_started_by_name_may_stay.yaml"));
     assert!(judgement.ldmsd_defects.contains_key(&LdmsdDefect::UndeletableProducer));
 }

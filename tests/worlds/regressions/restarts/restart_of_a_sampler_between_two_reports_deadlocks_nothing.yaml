@@ -1,4 +1,4 @@
-# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
+# Few values of `latencies` show this defect, such as 70552978, and none from 0 to 19:
 # A sampler restarts between two reports of its aggregator, so `DeletionGuard` does not count the deleted
 # sets. The next move uses up the references of a connection, and the development branch deadlocks.
 judge: timeline

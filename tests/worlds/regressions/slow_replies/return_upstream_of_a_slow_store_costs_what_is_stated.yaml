@@ -1,3 +1,4 @@
+# With most other values of `latencies`, the hang of agg-a-1 loses more than the manual states.
 judge: standbys
 cluster: { Fixture: two-groups-current }
 version: Main
