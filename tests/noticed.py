@@ -24,8 +24,8 @@ from threading import Timer
 
 ROOT = Path(__file__).resolve().parent.parent
 COPY = ROOT / "target/noticed/source"
-# Test programs with their arguments, the largest worlds last. The totals and the golden files would notice any change,
-# whether or not it breaks a promise.
+# Test programs with their arguments, the largest worlds last. The totals, the costs of the pairs and the golden files
+# would notice any change, whether or not it breaks a promise.
 WORLDS = ["worlds --skip totals --skip golden --skip large_ --skip heavy_samplers", "lib", "worlds large_ heavy_samplers"]
 LONGEST_SECONDS = 900
 # The release profile would optimize the whole program again for each test binary.
@@ -142,7 +142,7 @@ def noticing(programs, change, tests):
     for target, *arguments in map(str.split, tests):
         # Worlds compute, and several changes are tried at once; the others wait for processes.
         command = ["nice", programs[target], *arguments, f"--test-threads={1 if target == 'worlds' else 8}"]
-        env = {**os.environ, "MAESTRO_CHANGE": change, "PROPTEST_RNG_SEED": "1"}
+        env = {**os.environ, "MAESTRO_CHANGE": change, "PROPTEST_RNG_SEED": "1", "MAESTRO_SIMULATION_NO_COSTS": "1"}
         test = subprocess.Popen(
             command, cwd=COPY, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, start_new_session=True
         )

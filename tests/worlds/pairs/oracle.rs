@@ -1,4 +1,4 @@
-//! Judges a timeline while its first fault lasts. What is right follows from the injected faults alone.
+//! Judges a timeline while its first faults last. What is right follows from the injected faults alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,6 +6,7 @@ use maestro::report::catalog::collection::DataPathBlocked;
 use maestro::report::status::Verdict;
 use maestro::util::Name;
 
+use super::costs::Cost;
 use crate::harness::faults::{Fault, FaultKind};
 use crate::harness::judgement::{Judgement, Rule};
 use crate::harness::routes::Route;
@@ -13,7 +14,7 @@ use crate::harness::timeline::{Incident, Timeline};
 use crate::harness::waiting_commands::Progress;
 use crate::harness::world::{SECOND_US, World};
 
-/// How long the first fault outlasts the event. That covers a pause of five minutes, and the trial after it.
+/// How long the first faults outlast the event. That covers a pause of five minutes, and the trial after it.
 pub(super) const WATCH_US: u64 = 480 * SECOND_US;
 /// The time after the event in which TCP and maestro recover.
 const RECOVERY_US: u64 = 100 * SECOND_US;
@@ -21,11 +22,24 @@ const RECOVERY_US: u64 = 100 * SECOND_US;
 const COMMAND_US: u64 = 118 * SECOND_US;
 
 pub(crate) fn judge_pair(timeline: &Timeline) -> Judgement {
-    let lasting = Lasting(&timeline.faults[0]);
+    play_pair(timeline).0
+}
+
+pub(super) fn play_pair(timeline: &Timeline) -> (Judgement, Cost) {
+    let is_lasting = |incident: &&Incident| incident.at == timeline.faults[0].at && incident.until.is_none();
+    let (lasting, event) = timeline.faults.split_at(1 + timeline.faults[1..].iter().take_while(is_lasting).count());
+    let lasting = Lasting(lasting);
     let recovered_us = timeline.healed.wall_us() - WATCH_US + RECOVERY_US;
-    let mut commands: Vec<Command<'_>> = timeline.faults[1..].iter().flat_map(Command::of).collect();
+    let mut commands: Vec<Command<'_>> = event.iter().flat_map(Command::of).collect();
+    let begin_us = timeline.faults.iter().map(|incident| incident.at.wall_us()).min().unwrap();
     let mut verdicts = BTreeMap::new();
+    let (mut owners, mut moves) = (BTreeMap::new(), 0);
     let mut world = timeline.play(|world| {
+        // Not every move has an event.
+        for (producer, owner) in world.owners() {
+            let has_moved = owners.insert(producer, owner.clone()).is_some_and(|previous| previous != owner);
+            moves += u64::from(has_moved && world.now_us() >= begin_us);
+        }
         commands.retain(|command| command.continues(world, &lasting));
         if world.now_us() >= recovered_us && (world.now_us() / SECOND_US).is_multiple_of(10) {
             verdicts.insert(world.now_us(), world.verdict());
@@ -34,23 +48,26 @@ pub(crate) fn judge_pair(timeline: &Timeline) -> Judgement {
     check_rows(&mut world, &lasting, recovered_us);
     check_verdicts(&mut world, &verdicts, recovered_us);
     check_blame(&mut world, &lasting);
-    world.judge_without_routes()
+    // A gap begins with the last sample before the fault.
+    let since_us = begin_us - world.flow_period_us();
+    let cost =
+        Cost { lost: world.count_missing(since_us).0, doubled: world.samples_doubled(since_us).len() as u64, moves };
+    (world.judge_without_routes(), cost)
 }
 
-/// The fault that lasts.
-struct Lasting<'t>(&'t Incident);
+/// The faults that last: the first of the timeline, and those that follow it at the same time and have no end.
+struct Lasting<'t>(&'t [Incident]);
 
 impl Lasting<'_> {
     /// Returns whether no sample can pass between two daemons.
     fn separates(&self, one: &Name, other: &Name) -> bool {
-        let on = &self.0.on;
-        match self.0.fault {
+        self.0.iter().any(|Incident { fault, on, .. }| match *fault {
             Fault::DataCut(_) => on.contains(one) && on.contains(other) && (on[0] == *one || on[0] == *other),
             Fault::Daemon(kind) if kind == FaultKind::WithoutDataNetwork || FaultKind::FAILURES.contains(&kind) => {
                 on.contains(one) || on.contains(other)
             }
             _ => false,
-        }
+        })
     }
 
     /// Returns whether a set can reach a store over the aggregators that `may_pass(level, aggregator)` admits.
@@ -144,7 +161,7 @@ impl<'t> Command<'t> {
 
     fn is_right(&self, progress: &Progress, world: &mut World, lasting: &Lasting<'_>) -> bool {
         let own = self.aggregator;
-        let culprit = lasting.0.on.first().filter(|daemon| world.group_of(daemon).is_some());
+        let culprit = lasting.0[0].on.first().filter(|daemon| world.group_of(daemon).is_some());
         let partners: BTreeSet<Name> =
             world.group_of(own).unwrap().1.aggregators.into_iter().filter(|each| each != own).collect();
         match progress {

@@ -1,7 +1,7 @@
 # maestro restarts the advertiser to the owner 12 s after the link of the node is back, and judges the path before it
 # has connected. The owner is bypassed for five minutes, although its path works.
 # breaks: NeedlessStop
-# pairs: agg-drained+node-link
+# pairs: agg-drained+node-link healthy+node-link.together/advertise healthy+node-link.together/aliased
 judge: pair
 cluster:
   Shape:
