@@ -1,4 +1,4 @@
-# This guards against a defect that no known value of `latencies` shows, but whose cause may remain:
+# Few values of `latencies` show this defect, such as 73668254:
 # Level 3 fetches before level 2, and so is a sample behind. A boost on level 2 lets it catch up, which skips that sample.
 # The slow daemons and the set without a sample keep the boost running for 18 s after the handover.
 judge: timeline

@@ -1,3 +1,4 @@
+# With about half of the other values of `latencies`, the last level loses metric sets permanently.
 judge: timeline
 cluster: { Fixture: three-levels-current }
 version: Main
