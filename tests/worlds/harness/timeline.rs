@@ -265,7 +265,7 @@ impl Timeline {
     }
 }
 
-/// Makes the controller busy in a third of the long run's new worlds, and in none of the fixed ones.
+/// Makes the controller busy in a third of the long run's new timelines, and in none of the fixed ones.
 fn draw_batch(seed: u64) -> Time {
     // A generator of its own leaves the other draws of a seed as they are.
     let mut dice = Dice::new(seed.rotate_left(16));

@@ -11,7 +11,7 @@ use maestro::simulation::testbed::golden;
 const FILE: &str = "tests/golden/worlds/pairs.txt";
 /// The first line of the file.
 const HEADING: &str = "# story, lost rows, doubled rows, moves";
-/// Other latencies change about seven of eight stories by no more than this. Most of the rest have two courses.
+/// Other latencies change about seven of eight stories by no more than this. The replays allow for the rest.
 const TOLERANCE: Cost = Cost { lost: 4, doubled: 2, moves: 2 };
 /// The most plays of one story, each with other latencies.
 const PLAYS: u64 = 5;

@@ -27,10 +27,11 @@ use crate::harness::timeline::Timeline;
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::Samplers;
 
-/// The environment variable that leaves only the rules, for `tests/noticed.py`.
+/// The environment variable that turns the comparison of costs off, for `tests/noticed.py`.
 const NO_COSTS: &str = "MAESTRO_SIMULATION_NO_COSTS";
 
-/// The pairs that have shown a defect, each in the variant of its seed, and such stories.
+/// The stories that have shown a defect, or that a careless fix would break. A title without `/` is played in the
+/// variant of its seed.
 const ALWAYS_PLAYED: &[&str] = &[
     "store-data+store-link",
     "store-data+store-crash",

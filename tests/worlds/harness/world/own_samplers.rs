@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 use super::World;
 use crate::harness::startup_files::commands_of_files;
 
-/// What maestro knows about the samplers.
+/// Whether maestro configures the samplers, and whether it can connect to them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Samplers {
-    /// maestro configures them.
+    /// maestro configures the samplers.
     #[default]
     Managed,
-    /// They have no `maestro_comm`.
+    /// The samplers have no `maestro_comm`.
     Unmanaged,
-    /// They have `maestro_comm`, but the YAML file has no `samplers`.
+    /// The samplers have `maestro_comm`, but the YAML file has no `samplers`.
     Undescribed,
 }
 
