@@ -200,7 +200,7 @@ impl OffsetPass {
                     pass.offsets.extend(ticks.map(|ticks| (updater.name.clone(), ticks)));
                 }
                 let passed_on = relations.groups_below(name).filter_map(|group| assumed.get(group)).flatten();
-                let likely = choice::likely_sources(updater, &below, passed_on.copied().collect());
+                let likely = choice::likely_sources(updater, &below, passed_on.copied().collect(), level);
                 if below.is_empty() && updater.mode != UpdaterMode::Pull {
                     let delay =
                         if updater.mode == UpdaterMode::Auto { cluster.hint_delay(group) } else { Duration::ZERO };
@@ -390,7 +390,21 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         assert_eq!(offsets_ms("interval: 20s, offset: 8s", slow, slow), [Some(8_000), Some(9_000), Some(10_000)]);
         assert_eq!(offsets_ms("interval: 1s, offset: 400ms", second, second), [Some(400), Some(0), Some(150)]);
         assert_eq!(offsets_ms("interval: 1s", "interval: 1s, mode: auto", second), [Some(0), Some(100), Some(250)]);
-        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(150)]);
+        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(225)]);
+    }
+
+    #[test]
+    fn default_above_undescribed_sources_avoids_the_defaults_of_another_maestro() {
+        for interval in ["1s", "2s", "5s", "1m"] {
+            let schedule = format!("interval: {interval}");
+            let mut upper = cluster(&schedule, &schedule, &schedule);
+            upper.samplers.clear();
+            upper.fill_in_omitted_offsets();
+            let own_us = upper.groups[&Name::from("a")].updaters[0].offset.as_ref().and_then(Interval::us).unwrap();
+            for other_ms in offsets_ms(&schedule, &schedule, &schedule) {
+                assert!(own_us.abs_diff(other_ms.unwrap() * 1000) >= 50_000, "{interval}: {own_us}, {other_ms:?}");
+            }
+        }
     }
 
     #[test]

@@ -66,14 +66,21 @@ pub(super) fn for_unhinted_sets(updater: &Updater, below: &BTreeSet<Ticks>, hint
 }
 
 /// Returns the schedules of an updater's sources: those that are `known`, or else those that are `assumed` for the level
-/// below. Without either, the sources are taken to sample at the updater's interval, with ldmsd's default offset.
-pub(super) fn likely_sources(updater: &Updater, known: &BTreeSet<Ticks>, assumed: BTreeSet<Ticks>) -> BTreeSet<Ticks> {
+/// below. Without either, the sources are taken to sample at the updater's interval, half a gap after its start. They
+/// may be the aggregators of another maestro, whose default offsets are whole gaps.
+pub(super) fn likely_sources(
+    updater: &Updater,
+    known: &BTreeSet<Ticks>,
+    assumed: BTreeSet<Ticks>,
+    level: Level,
+) -> BTreeSet<Ticks> {
     if !known.is_empty() {
         known.clone()
     } else if !assumed.is_empty() {
         assumed
     } else {
-        Ticks::of(Some(&updater.interval), None).into_iter().collect()
+        let later = |ticks: Ticks| Ticks { offset_us: level.gap_us(ticks.interval_us) / 2, ..ticks };
+        Ticks::of(Some(&updater.interval), None).map(later).into_iter().collect()
     }
 }
 
