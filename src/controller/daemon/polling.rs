@@ -5,7 +5,7 @@
 //! changed. An aggregator with 100,000 sets would do little else than respond (0.2 s and 10 MB per response), so it is
 //! polled in rounds, a few thousand sets at a time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +23,8 @@ use crate::util::{MonoTime, Name, Now};
 
 /// How often a producer is polled while it is stopping or reconnecting.
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A stop that takes longer waits for an attempt to connect, which can hang for two minutes.
+const PROMPT_STOP_TIME: Duration = Duration::from_secs(2);
 /// How often producers without a connection or a ready set are polled. No cheap query shows that they have recovered if
 /// others have failed meanwhile.
 const UNREADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,8 +59,13 @@ impl Reconciler {
         outcome: &mut ReconcileOutcome,
         now: Now,
     ) {
-        let mut awaited = self.stopping_or_reconnecting_producers();
-        let is_restarting = !awaited.is_empty() || self.advertisers.awaiting_poll(now.mono).next().is_some();
+        self.poller.record_stops(&self.observed, now.mono);
+        let mut awaited: BTreeSet<Name> =
+            self.reconnections.producers().chain(self.slow_reconnects.producers()).cloned().collect();
+        let is_restarting = !awaited.is_empty()
+            || self.poller.stopping_since.values().any(|since| now.mono < *since + PROMPT_STOP_TIME)
+            || self.advertisers.awaiting_poll(now.mono).next().is_some();
+        awaited.extend(self.poller.stopping_since.keys().cloned());
         awaited.extend(assignment.awaited.iter().cloned());
         let is_at_rest = awaited.is_empty();
         outcome.checkpoint = Some(if is_at_rest { Activity::AtRest } else { Activity::Busy });
@@ -78,7 +85,7 @@ impl Reconciler {
                 RESTART_POLL_INTERVAL
             } else if is_at_rest && !self.awaits_sets {
                 UNREADY_POLL_INTERVAL
-            } else if self.awaits_connection_or_report(assignment) {
+            } else if self.awaits_connection_or_report(assignment) || !self.poller.stopping_since.is_empty() {
                 self.handover_poll_interval(site, assignment, now).min(UNREADY_POLL_INTERVAL)
             } else {
                 self.handover_poll_interval(site, assignment, now)
@@ -105,16 +112,6 @@ impl Reconciler {
             view.seen_at < Some(self.assigned_at)
                 || matches!(view.state(), CollectionState::Connecting | CollectionState::NoSets)
         })
-    }
-
-    fn stopping_or_reconnecting_producers(&self) -> BTreeSet<Name> {
-        let stopping = self.observed.producers.iter().filter(|(_, producer)| producer.state == ProducerState::Stopping);
-        stopping
-            .map(|(name, _)| name)
-            .chain(self.reconnections.producers())
-            .chain(self.slow_reconnects.producers())
-            .cloned()
-            .collect()
     }
 
     /// Returns the producers to poll because they have no ready set. Of too many, selects those polled longest ago.
@@ -188,9 +185,17 @@ pub(super) struct ProducerPoller {
     round_started_at: MonoTime,
     /// When the last complete round started. Before the first round, this is the origin of the clock.
     all_polled_since: MonoTime,
+    /// The producers that are stopping, and since when.
+    stopping_since: BTreeMap<Name, MonoTime>,
 }
 
 impl ProducerPoller {
+    fn record_stops(&mut self, observed: &Observation, now: MonoTime) {
+        let stopping = observed.producers.iter().filter(|(_, producer)| producer.state == ProducerState::Stopping);
+        let since = |name: &Name| self.stopping_since.get(name).copied().unwrap_or(now);
+        self.stopping_since = stopping.map(|(name, _)| (name.clone(), since(name))).collect();
+    }
+
     /// Returns the time since which every awaited producer has been polled.
     pub(super) fn all_polled_since(&self) -> MonoTime {
         self.all_polled_since
