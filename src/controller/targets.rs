@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::agent::{Sections, Target};
 use crate::config::model::AggregatorGroup;
 use crate::controller::checkpoint::Checkpoint;
-use crate::controller::planning::set_weights::is_weighed;
 use crate::controller::state::ClusterState;
 use crate::util::{Name, Shared};
 
@@ -52,7 +51,8 @@ fn target_of(state: &ClusterState, checkpoint: &Checkpoint, name: &Name) -> Opti
     let sections = Sections {
         aggregates: group.is_some() || !to_prune.producers.is_empty() || !to_prune.policies.is_empty(),
         samples: !to_prune.plugins.is_empty()
-            || is_weighed(state, name)
+            // A sampler may get its plugins from its own files.
+            || group.is_none()
             || !site.relations.sampler_groups_of(name).is_empty()
             || group.is_some_and(|group| !group.plugins.is_empty()),
         advertises: site.advertisers.contains_key(name) || !to_prune.advertisers.is_empty(),

@@ -108,7 +108,9 @@ impl LastDelivery {
                 }
                 let sampler = if upstream.is_some() { samplers.get(&**set).copied() } else { Some(source) };
                 if let Some(sampler) = sampler
-                    && let Some(interval) = state.sampling_interval(sampler, set, &copy.schema)
+                    && let Some(interval) = state
+                        .sampling_interval(sampler, set, &copy.schema)
+                        .or_else(|| assumed_interval(state, sampler, copy.identity(set)))
                     && !interval.is_zero()
                 {
                     let ticks_in = |group, producer| {
@@ -138,6 +140,15 @@ impl LastDelivery {
             }
         }
     }
+}
+
+/// Returns the interval at which a set is fetched from its sampler, if neither the file nor a report describes the set.
+fn assumed_interval(state: &ClusterState, sampler: &Name, set: SetIdentity<'_>) -> Option<Duration> {
+    let relations = &state.site.relations;
+    let is_described =
+        relations.plugins_of(&state.site.cluster, sampler).next().is_some() || state.daemons.report(sampler).is_some();
+    let (group, producer) = relations.collected_by(sampler).first().filter(|_| !is_described)?;
+    state.schedule.intervals(group).due(Some(producer), set, None)?.fetch_interval()
 }
 
 /// Returns the event for producers whose samples pass again, with their loss. The blocked connections have taken their
