@@ -34,6 +34,11 @@ impl AggregatorGroup {
         !self.producers.is_empty() && self.collected_producers().next().is_none() && self.listeners.is_empty()
     }
 
+    /// Returns whether an updater of the group has `mode: push` or `onchange`.
+    pub(crate) fn has_push_updater(&self) -> bool {
+        self.updaters.iter().any(|updater| updater.mode.push().is_some())
+    }
+
     /// Returns the names of the producers that are distributed over the group, which are all except the bridges.
     pub fn collected_producers(&self) -> impl Iterator<Item = &Name> {
         self.producers.iter().filter(|(_, producer)| producer.kind != ProducerKind::Bridge).map(|(name, _)| name)

@@ -103,7 +103,11 @@ impl Reconciler {
         now: Now,
     ) {
         let Some(group) = site.group_of(self.name()) else { return };
-        if !self.returns.expected.is_empty() && !schedule.is_fetched_slowly(&site.relations, self.name()) {
+        let may_be_slow = || {
+            schedule.is_fetched_slowly(&site.relations, self.name())
+                || site.relations.group_of(self.name()).is_some_and(|name| schedule.intervals(name).has_unknown_hints())
+        };
+        if !self.returns.expected.is_empty() && !may_be_slow() {
             // The regular updaters are fast enough, except to shorten the gap of a daemon that has restarted.
             self.returns.expected.retain(|_, expected| expected.returned_at.is_some());
         }

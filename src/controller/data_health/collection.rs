@@ -56,8 +56,10 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
         };
         let Some(sampler) = check.sampler_of(newest.copy) else { continue };
         // Every set is behind between the ticks of two levels, which must not interrupt the check of a third.
-        let awaits_tick =
-            || newest.copy.fetched_after.is_some() && Some(newest.unchanged_for()) < level.due_within(set, newest.copy);
+        let awaits_tick = || {
+            (newest.copy.fetched_after.is_some() && Some(newest.unchanged_for()) < level.due_within(set, newest.copy))
+                || check.awaits_first_hinted_tick(newest.copy)
+        };
         if check.is_behind_upstream(newest.copy) && !awaits_tick() && !(level.is_unchecked)(newest.aggregator) {
             missing.extend(check.diagnose_stale(newest));
             continue;
@@ -65,7 +67,12 @@ pub(super) fn check_collection(level: &Level<'_>) -> (Vec<Missing>, BTreeMap<Arc
         let previous_sampled_at = if newest.copy.is_known { newest.copy.previous_sampled_at } else { None };
         arrived.push((
             Arc::clone(set),
-            Arrived { sampler: sampler.clone(), previous_sampled_at, is_by_set_group: is_unselected },
+            Arrived {
+                sampler: sampler.clone(),
+                previous_sampled_at,
+                since: newest.copy.since,
+                is_by_set_group: is_unselected,
+            },
         ));
     }
     (missing, arrived.into_iter().collect())
@@ -180,6 +187,13 @@ impl SetCheck<'_> {
 
     fn is_behind_upstream(&self, copy: &SetCopy) -> bool {
         self.upstream.is_some_and(|upstream| copy.sampled_at < upstream.previous_sampled_at)
+    }
+
+    /// Returns whether a copy has been looked up at the tick of an unknown hint, and upstream shows no later one.
+    fn awaits_first_hinted_tick(&self, copy: &SetCopy) -> bool {
+        copy.sampled_at.is_none()
+            && self.upstream.is_some_and(|upstream| upstream.since <= copy.since + SET_LOOKUP_TIMEOUT)
+            && (self.level.follows_unknown_hint)(self.set, copy)
     }
 
     /// Reports a set that is behind the upstream group, if it will be overdue after one more fetch. Only that fetch

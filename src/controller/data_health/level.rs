@@ -33,6 +33,8 @@ pub(crate) struct Level<'a> {
     pub upstream_sets: &'a BTreeMap<Arc<str>, Arrived>,
     /// Takes a set name and a copy, and returns when the group fetches it.
     pub due: &'a dyn Fn(&str, &SetCopy) -> Option<Due>,
+    /// Takes a set name and a copy, and returns whether it is fetched on a schedule that only the daemon knows.
+    pub follows_unknown_hint: &'a dyn Fn(&str, &SetCopy) -> bool,
     /// Takes a sampler, a set name and a schema, and returns the set's sampling interval if it is known.
     pub sampling_interval: &'a dyn Fn(&Name, &str, &str) -> Option<Duration>,
     /// Takes any group and a schema, and returns whether the group pulls a set of that schema.
@@ -73,6 +75,8 @@ pub(crate) struct Arrived {
     pub sampler: Name,
     /// The timestamp of the sample that the group had one poll ago. Downstream groups must have at least this sample.
     pub previous_sampled_at: Option<WallTime>,
+    /// When the group was first seen to have its current sample.
+    pub since: MonoTime,
     /// The updaters select the set only through its set group.
     pub is_by_set_group: bool,
 }

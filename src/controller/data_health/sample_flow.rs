@@ -185,8 +185,7 @@ fn next_flow(
     let pending_polls = fastest.map(|set| set.copy.pending_polls).min().unwrap_or(0);
     let stuck_polls = match fetch_interval {
         Some(interval) if unchanged_for >= interval + FETCH_MARGIN => pending_polls,
-        Some(_) => pending_polls.saturating_sub(IGNORED_PENDING_POLLS),
-        None => 0,
+        _ => pending_polls.saturating_sub(IGNORED_PENDING_POLLS),
     };
     let is_late = match (last_survey, arrival_interval) {
         (Some(last_survey), Some(interval)) => is_late(last_survey - since, interval),

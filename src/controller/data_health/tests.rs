@@ -108,6 +108,7 @@ impl Fixture {
                 upstream_aggregators: &upstream_aggregators,
                 upstream_sets: &upstream_sets,
                 due: &|_, _| Some(Due { ticks: Ticks { offset_us: 0, interval_us: 1_000_000 }, within: Some(SECOND) }),
+                follows_unknown_hint: &|_, _| false,
                 sampling_interval: &|_, _, _| Some(SECOND),
                 has_lists: &|_| true,
                 shape: &|sampler, set, _| Some(Shape { digest: metrics_digest(sampler, set)?, ..Shape::default() }),

@@ -108,8 +108,8 @@ pub(super) fn is_always_slow(state: &ClusterState, aggregator: &Name, now: MonoT
 
 /// Returns the boosts that test the connections to an unresponsive aggregator.
 ///
-/// Only a fetch that hangs shows that the aggregator has failed, and a slow updater may not fetch for a long time. The
-/// boosts fetch just the sets that are probed.
+/// Only a fetch that hangs shows that the aggregator has failed. A slow updater may not fetch for a long time, and one
+/// that gets its samples pushed never does. The boosts fetch just the sets that are probed.
 pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name, now: MonoTime) -> Vec<BoostRequest> {
     let mut requests = Vec::new();
     if is_always_slow(state, suspect, now) {
@@ -127,7 +127,8 @@ pub(in crate::controller) fn for_suspect(state: &ClusterState, suspect: &Name, n
                 let due = state.schedule.intervals(group).due(Some(producer), SetIdentity { name, schema }, None);
                 due.and_then(|due| due.within) > Some(MAX_FAST_INTERVAL)
             };
-            if sets.is_empty() || !sets.iter().all(is_slow) {
+            let is_pushed = state.group(group).is_some_and(AggregatorGroup::has_push_updater);
+            if sets.is_empty() || !(is_pushed || sets.iter().all(is_slow)) {
                 continue;
             }
             requests.push(BoostRequest {
@@ -233,9 +234,14 @@ fn for_trailing_sets(state: &ClusterState, moving: &Moving, served_until: Option
     };
     for producer in producers.iter().filter(|producer| intervals.has_trailing() && !is_boosted(producer)) {
         let offered = [from, to].into_iter().flat_map(|owner| observed_sets(state, owner, [producer].into_iter()));
-        for (name, schema) in offered
-            .filter(|(name, schema)| intervals.is_trailing(producer, SetIdentity { name, schema }, is_boost_safe))
-        {
+        let on_owner = state.daemons.observed(to).and_then(|observed| observed.producers.get(producer));
+        let ready: BTreeSet<&str> = on_owner.into_iter().flat_map(|found| found.ready_sets()).collect();
+        let is_trailing = |(name, schema): &(String, String)| {
+            let set = SetIdentity { name, schema };
+            intervals.is_trailing(producer, set, is_boost_safe)
+                || (is_boost_safe && intervals.follows_unknown_hint(producer, set) && !ready.contains(name.as_str()))
+        };
+        for (name, schema) in offered.filter(is_trailing) {
             trailing.insert(producer.clone());
             sets.insert(name, schema);
         }

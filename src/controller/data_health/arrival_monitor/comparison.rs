@@ -74,6 +74,9 @@ pub(super) fn compare_with_upstream(
         upstream_aggregators: state.site.aggregators_below(name).unwrap_or(const { &BTreeSet::new() }),
         upstream_sets: &upstream_sets,
         due: &|set, copy| state.due(name, set, copy),
+        follows_unknown_hint: &|set, copy| {
+            state.schedule.intervals(name).follows_unknown_hint(&copy.producer, copy.identity(set))
+        },
         sampling_interval: &|sampler, set, schema| state.sampling_interval(sampler, set, schema),
         pulls_schema: &|group, schema| pulled.contains(&(group, schema)) || surveyed_copies(state, group).is_empty(),
         foreign_updaters: group.aggregators.iter().flat_map(|aggregator| foreign_updaters(state, aggregator)).collect(),

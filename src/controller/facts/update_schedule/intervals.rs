@@ -8,7 +8,7 @@
 //!
 //! A handover follows the ticks of the *leading* updaters. The sets of the slower, *trailing* ones move as in a failover,
 //! with a boost after the stop. Waiting for their ticks would store the faster sets twice meanwhile. The
-//! [`SlowSets`] of an `auto` updater trail for the same reason.
+//! [`SlowSets`] of an `auto` updater trail for the same reason. So do those with unknown hints, once they have proved slow.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -57,6 +57,10 @@ impl TimedUpdater {
         self.coverage.as_ref().is_none_or(|coverage| {
             producer.is_none_or(|producer| coverage.has(producer)) && coverage.may_fetch(set.name, set.schema)
         })
+    }
+
+    fn has_unknown_hints(&self) -> bool {
+        self.mode == UpdaterMode::Auto && self.hinted.is_empty()
     }
 
     fn all_ticks(&self) -> impl Iterator<Item = Ticks> {
@@ -163,7 +167,18 @@ impl Intervals {
     }
 
     pub(in crate::controller) fn has_trailing(&self) -> bool {
-        self.0.iter().any(|updater| updater.is_trailing || !updater.slow_sets.is_empty())
+        self.0.iter().any(|updater| updater.is_trailing || !updater.slow_sets.is_empty()) || self.has_unknown_hints()
+    }
+
+    /// Returns whether an `auto` updater follows plugins that the configuration does not describe, and that may be slow.
+    pub(in crate::controller) fn has_unknown_hints(&self) -> bool {
+        self.0.iter().any(TimedUpdater::has_unknown_hints)
+    }
+
+    /// Returns whether only the ticks of an unknown hint look a set up.
+    pub(in crate::controller) fn follows_unknown_hint(&self, producer: &Name, set: SetIdentity<'_>) -> bool {
+        let mut selecting = self.selecting(Some(producer), set).peekable();
+        selecting.peek().is_some() && selecting.all(TimedUpdater::has_unknown_hints)
     }
 
     pub(super) fn is_leading(&self, name: &Name) -> bool {

@@ -17,6 +17,7 @@ use crate::controller::group::lookup_races::{Link, MAX_OBSERVATION_DELAY, contes
 use crate::controller::group::plan::{Disconnection, PlanContext};
 use crate::controller::group::state::{GroupState, Handover, HandoverKey, is_split};
 use crate::ldmsd::observation::ObservedProducerSet;
+use crate::ldmsd::status::SetState;
 use crate::ldmsd::timing::TICK_TIME;
 use crate::report::status::Hold;
 use crate::util::{MonoTime, Name};
@@ -105,9 +106,22 @@ impl PendingHandover<'_> {
         let context = self.context;
         // If set memory is scarce, only a lookup shows whether a set fits.
         let is_safe = || context.views.is_boost_safe(context.group) && !context.producer_limits.contains_key(owner);
+        let is_slow = || {
+            context.intervals().follows_unknown_hint(successor, set.into())
+                && set.state == SetState::Unready
+                && self.has_had_fast_tick(successor, owner)
+        };
         context.intervals().has_trailing()
-            && context.intervals().is_trailing(successor, set.into(), is_safe())
+            && (context.intervals().is_trailing(successor, set.into(), is_safe()) || (is_slow() && is_safe()))
             && !begins_with_boost(context)
+    }
+
+    /// Returns whether the latest report of a new owner would show the lookup of each set with a fast hint.
+    fn has_had_fast_tick(&self, successor: &Name, owner: &Name) -> bool {
+        self.context.views.running(owner, successor).filter(|view| view.is_connected).is_some_and(|view| {
+            let offered_at = view.connection_since.unwrap_or_default().max(self.handover.since);
+            view.seen_at >= Some(offered_at + MAX_FAST_INTERVAL + TICK_MARGIN)
+        })
     }
 
     /// Returns whether `owner` is offered all sets that move, and has looked up those that may not trail.
