@@ -165,7 +165,8 @@ impl Reconciler {
 }
 
 /// Returns the state of a producer, if it is stuck.
-fn stuck_state(producer: &ProducerView) -> Option<CollectionState> {
+/// Includes whether the connection of an advertiser is dead, because that decides where it can be placed.
+fn stuck_state(producer: &ProducerView) -> Option<(CollectionState, bool)> {
     let state = producer.state();
-    matches!(state, CollectionState::Stuck { .. }).then_some(state)
+    matches!(state, CollectionState::Stuck { .. }).then_some((state, producer.is_advertised && producer.is_dead()))
 }

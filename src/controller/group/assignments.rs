@@ -57,7 +57,6 @@ fn advertised_producers(previous: &BTreeMap<Name, Arc<Assignment>>, context: Pla
 
 /// Returns assignments that contain only what is the same for the whole group.
 fn common_assignments(state: &GroupState, advertised: Arc<BTreeSet<Name>>, context: PlanContext<'_>) -> Assignments {
-    let has_shares = context.group.producers.values().any(|producer| producer.share.is_some());
     // Standbys that are no longer wanted must be gone before the updaters may match all producers again.
     let has_leftover_standbys = || {
         // After a restart without `--standby`, they are known only as misplaced producers.
@@ -69,7 +68,7 @@ fn common_assignments(state: &GroupState, advertised: Arc<BTreeSet<Name>>, conte
                     .any(|(producer, view)| view.is_idle && state.owners().get(producer) != Some(name))
             })
     };
-    let names_producers = standbys::are_enabled(context) || has_shares || has_leftover_standbys();
+    let names_producers = always_names_producers(context) || has_leftover_standbys();
     let common = Assignment {
         started: context.group.bridges().map(|bridge| bridge.name.clone()).collect(),
         advertised,
@@ -78,6 +77,11 @@ fn common_assignments(state: &GroupState, advertised: Arc<BTreeSet<Name>>, conte
         ..Assignment::default()
     };
     context.group.aggregators.iter().map(|aggregator| (aggregator.clone(), common.clone())).collect()
+}
+
+/// Returns whether the updaters of a group list their producers by name, because it has standbys or shares.
+pub(super) fn always_names_producers(context: PlanContext<'_>) -> bool {
+    standbys::are_enabled(context) || context.group.producers.values().any(|producer| producer.share.is_some())
 }
 
 /// Starts each producer on its owner, unless it has to wait.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::handover_progress::handover_timeout;
 use super::plan::PlanContext;
+use super::reach::can_connect;
 use super::state::GroupState;
 use crate::controller::cluster::downstream::collectors;
 use crate::controller::facts::view::CollectionState;
@@ -31,8 +32,14 @@ pub(super) fn of(state: &GroupState, context: PlanContext<'_>) -> NameSet {
             }
         }
     }
+    let partners = || context.up().map(|(name, _)| name).filter(|name| !context.drains.is_drained(name));
     let mut waiting_homes = BTreeMap::new();
     for (producer, owner) in state.owners() {
+        // An advertiser can leave a drained member only for one to which it is connected.
+        let is_reached = |member: &Name| can_connect(context, member, producer);
+        if context.drains.is_drained(owner) && is_reached(owner) && !partners().any(is_reached) {
+            blockers.extend(partners());
+        }
         let home = state.homes.get(producer).filter(|home| *home != owner && !context.drains.is_drained(home));
         if let Some((home, view)) = home.and_then(|home| Some((home, views.up(home)?))) {
             waiting_homes.insert(home, view.since.unwrap_or_default());

@@ -11,6 +11,7 @@ use std::time::Duration;
 use self::advertised_hosts::AdvertisedHosts;
 use super::GroupPlanner;
 use super::advertised::absent_daemons;
+use super::reach::can_connect;
 use super::unused_producers::{arrives_by_other_path, is_certainly_matched};
 use crate::config::model::{Coverage, Producer, ProducerKind, UpdaterMode};
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
@@ -126,7 +127,8 @@ impl<'a> Diagnosis<'a> {
             Some(view) if view.state().is_ready() => view.flow.since,
             _ => self.unready_since(name, view).max(self.source_available_since(name)).max(self.first_sets_at(name)),
         };
-        let since = self.planner.blockages.since(name).map_or(since, |blocked_at| blocked_at.min(since));
+        // A producer that has yet to start on a new owner has no time of its own.
+        let since = self.planner.blockages.since(name).filter(|time| view.is_none() || *time < since).unwrap_or(since);
         Some(Problem { why, aggregator: Some(owner), since })
     }
 
@@ -272,6 +274,7 @@ impl<'a> Diagnosis<'a> {
             context.views.is_undeletable(owner, name)
                 && found.is_some_and(|found| context.site.has_old_address(owner, found))
         };
+        let is_source_suspected = || is_lasting && self.planner.blockages.points_to_source(name, context);
         match (context.group.producers.get(name), &problem.why) {
             _ if self.planner.restarts.since(name).is_some() => Some(CollectionObstacle::KeepsRestarting),
             (Some(Producer { kind: ProducerKind::Advertised, .. }), UncollectedReason::NotPlanned) => {
@@ -280,6 +283,11 @@ impl<'a> Diagnosis<'a> {
             (Some(Producer { kind: ProducerKind::Advertised, daemon, .. }), UncollectedReason::NotConnected) => {
                 if is_overdue && stays_in_standby() {
                     Some(CollectionObstacle::HostNameNotResolved)
+                } else if context.views.is_up(daemon)
+                    && is_source_suspected()
+                    && !context.up().any(|(member, _)| can_connect(context, member, name))
+                {
+                    Some(CollectionObstacle::SourceUnreachable)
                 } else {
                     (is_overdue && context.site.cluster.is_managed(daemon))
                         .then_some(CollectionObstacle::MustAdvertiseAgain)
@@ -300,7 +308,11 @@ impl<'a> Diagnosis<'a> {
             (Some(Producer { daemon, .. }), UncollectedReason::NotConnected)
                 if is_lasting && context.views.is_up(daemon) =>
             {
-                Some(CollectionObstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) })
+                Some(if is_source_suspected() {
+                    CollectionObstacle::SourceUnreachable
+                } else {
+                    CollectionObstacle::AggregatorCannotConnect { uses_munge: context.source_uses_munge(name) }
+                })
             }
             (_, UncollectedReason::NoSets | UncollectedReason::Stale) if is_paused() => {
                 Some(CollectionObstacle::DaemonPaused)

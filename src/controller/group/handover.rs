@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::balancer::load_of;
+use super::blocked_paths::blockages::Blockages;
 use super::holds::Wait;
 use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
 use super::{reach, standbys};
@@ -80,6 +81,7 @@ pub(super) struct OwnerChanges {
 pub(super) fn change_owners(
     state: &mut GroupState,
     new_owners: BTreeMap<Name, Name>,
+    blockages: &Blockages,
     context: PlanContext<'_>,
     outcome: &mut PlanOutcome,
 ) -> OwnerChanges {
@@ -103,7 +105,7 @@ pub(super) fn change_owners(
             failovers.add(&from, &to, &producer);
         } else if let Some(until) = avoided_until(state, context, &producer, &from, &to) {
             state.holds.record(&from, Wait::until(Hold::Avoided, until), context, outcome);
-        } else if let Some(wait) = wait_to_begin(state, context, &producer, &from) {
+        } else if let Some(wait) = wait_to_begin(state, blockages, context, &producer, &from) {
             state.holds.record(&from, wait, context, outcome);
             if !state.is_pinned(&producer, now) && !context.drains.is_paused(&from) {
                 queued.add(&from, &to, &producer);
@@ -123,7 +125,8 @@ pub(super) fn change_owners(
 
     // The regular updaters would need two ticks for the sets of a starting group. Later, each aggregator boosts new
     // sets in batches.
-    if context.intervals().all_arrived_after() > MAX_FAST_INTERVAL && !state.has_delivered {
+    let may_be_slow = context.intervals().has_unknown_hints() && context.views.is_boost_safe(context.group);
+    if (context.intervals().all_arrived_after() > MAX_FAST_INTERVAL || may_be_slow) && !state.has_delivered {
         outcome.moved.extend(first_starts.into_grouped().map(|moving| (MovePhase::Starting, moving)));
     }
     let handovers: Vec<Moving> = handovers.into_grouped().collect();
@@ -145,7 +148,7 @@ pub(super) fn begins_with_boost(context: PlanContext<'_>) -> bool {
 /// leading updaters are slow, or wait for a push. It also shortens the period in which both owners receive the streams
 /// and messages of a producer.
 pub(super) fn needs_boost(context: PlanContext<'_>) -> bool {
-    let pushes = context.group.updaters.iter().any(|updater| updater.mode.push().is_some());
+    let pushes = context.group.has_push_updater();
     context.intervals().leading_interval() > MAX_FAST_INTERVAL
         || ((pushes || !context.group.subscriptions.is_empty()) && context.views.is_boost_safe(context.group))
 }
@@ -164,7 +167,13 @@ fn avoided_until(
 }
 
 /// Returns why a producer must stay on `from` for now; `None` if its move may begin.
-fn wait_to_begin(state: &GroupState, context: PlanContext<'_>, producer: &Name, from: &Name) -> Option<Wait> {
+fn wait_to_begin(
+    state: &GroupState,
+    blockages: &Blockages,
+    context: PlanContext<'_>,
+    producer: &Name,
+    from: &Name,
+) -> Option<Wait> {
     let now = context.now;
     let view = context.views.running(from, producer);
     if context.drains.is_paused(from) {
@@ -176,7 +185,8 @@ fn wait_to_begin(state: &GroupState, context: PlanContext<'_>, producer: &Name, 
     if must_finish_handover(state, context, producer, from) {
         return Some(Wait::open_ended(Hold::EarlierHandover));
     }
-    if let Some(until) = held_until(state, context, producer, from) {
+    // A scout has only just been started, too, but is not expected to connect.
+    if let Some(until) = held_until(state, context, producer, from).filter(|_| !blockages.is_scout(producer)) {
         return Some(Wait::until(
             if state.is_pinned(producer, now.mono) { Hold::Pinned } else { Hold::JustStarted },
             until,

@@ -12,7 +12,7 @@ use super::handover::needs_boost;
 use super::holds::Wait;
 use super::lookup_races::{MAX_OBSERVATION_DELAY, links_from};
 use super::overdue_stops;
-use super::state::{GroupState, Handover, HandoverKey, Moves, Phase, Pin};
+use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, Phase, Pin};
 use crate::config::model::Coverage;
 use crate::controller::cluster::downstream;
 use crate::controller::facts::update_schedule::{MAX_FAST_INTERVAL, TICK_MARGIN, move_timeout, until_deletion_is_safe};
@@ -47,8 +47,8 @@ enum Step {
     Stop {
         may_race: bool,
     },
-    /// Stop a producer that only stands by there. No set moves.
-    StopStandby,
+    /// Stop a producer that only stands by there, or a scout without sets. No set moves.
+    StopUnused,
     /// Withdraw a stop that cannot be sent. Its moment and its boosts will have passed.
     Withdraw,
     /// Restart the timeout, because the new owner is not the one that is late.
@@ -66,7 +66,7 @@ impl Step {
 
     /// Replaces a step towards the end of a handover by a wait, if a daemon that it needs is paused.
     fn unless_paused(self, context: PlanContext<'_>, from: &Name, handover: &Handover) -> Step {
-        let is_ending = matches!(self, Step::Ask(_) | Step::Disconnect(_) | Step::Stop { .. } | Step::StopStandby);
+        let is_ending = matches!(self, Step::Ask(_) | Step::Disconnect(_) | Step::Stop { .. } | Step::StopUnused);
         if is_ending && context.drains.is_paused(from) {
             // The time of the stop, and the boosts that follow it, are chosen when the previous owner is resumed.
             Step::Wait(Wait::open_ended(Hold::Paused))
@@ -126,7 +126,7 @@ pub(super) fn advance(state: &mut GroupState, context: PlanContext<'_>, outcome:
                     }
                 }
             }
-            Step::StopStandby => state.stop_previous(&key, false),
+            Step::StopUnused => state.stop_previous(&key, false),
             Step::Withdraw => {
                 state.withdraw_stop(&key);
                 state.holds.record(
@@ -246,7 +246,11 @@ pub(super) fn first_update_delay(context: PlanContext<'_>) -> Duration {
 
 /// Returns how long the group's leading updaters take to update a set that has just become ready.
 fn regular_update_delay(context: PlanContext<'_>) -> Duration {
-    (SETTLING_TIME + 2 * TICK_TIME).max(2 * context.intervals().leading_interval())
+    let interval = context.intervals().leading_interval();
+    let delay = (SETTLING_TIME + 2 * TICK_TIME).max(2 * interval);
+    // Only the sets with fast hints lead, and any fast schedule fetches them within this time.
+    let has_only_fast_sets = context.intervals().has_unknown_hints() && interval <= MAX_FAST_INTERVAL;
+    if has_only_fast_sets { delay.min(MAX_FAST_INTERVAL) } else { delay }
 }
 
 /// Returns whether the previous owner has delivered the latest samples of a producer. It may not have, if it has just
@@ -298,7 +302,7 @@ fn next_step(
     }
     if previous.is_idle && !handover.is_planned() {
         // The producer was only a standby. If it were fetched until it stops, its sets would briefly appear downstream.
-        return Step::StopStandby;
+        return Step::StopUnused;
     }
     let pending =
         PendingHandover { state, context, key, handover, asked_downstream_at, previous, sets_per_tick, updaters };
@@ -312,6 +316,9 @@ fn next_step(
     // aggregator is being queried.
     if previous.seen_at < Some(handover.since) {
         return Step::wait(Hold::Report, pending.deadline());
+    }
+    if handover.cause == Cause::Scout && previous.offered == 0 {
+        return Step::StopUnused;
     }
     if context.now.mono < handover.since + DISCONNECTION_TIME && awaits_downstream_stop(context, &key.from) {
         return Step::wait(Hold::Disconnection, context.now.mono + TICK_MARGIN);

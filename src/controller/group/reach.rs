@@ -57,6 +57,15 @@ pub(super) fn of_advertised(
         }
 
         let owner = state.owners().get(name).and_then(|owner| Some((owner, index_of(owner)?)));
+        // TCP keeps a connection with a pending fetch for 15 minutes, while the idle ones close within seconds. It may
+        // belong to the previous owner, which would otherwise get the producer back at once.
+        let is_dead = |index: &u16| {
+            let view = candidates.get(usize::from(*index)).and_then(|each| context.views.running(&each.name, name));
+            view.is_some_and(ProducerView::is_dead)
+        };
+        if connected_to.len() == 1 && connected_to.iter().all(is_dead) {
+            connected_to = Arc::default();
+        }
         if connected_to.iter().any(is_available) {
             if let Some((owner, index)) = owner
                 && !connected_to.contains(&index)

@@ -105,6 +105,8 @@ pub(super) enum Cause {
     Leftover,
     /// The previous owner has failed to deliver the producer.
     Retry,
+    /// The producer delivers nothing, and begins or ends a visit to another member.
+    Scout,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -235,7 +237,7 @@ impl GroupState {
     pub(super) fn cause_of(&self, moving: &Moving) -> Option<HandoverCause> {
         match self.handovers.get(&HandoverKey::new(moving.producers.first()?, &moving.from))?.cause {
             Cause::Planned(cause) => Some(cause),
-            Cause::Leftover | Cause::Retry => None,
+            Cause::Leftover | Cause::Retry | Cause::Scout => None,
         }
     }
 
@@ -245,17 +247,17 @@ impl GroupState {
 
     /// Releases the producers that are pinned to a failed aggregator, so that the pin does not follow them to the next.
     /// The aggregator is also no longer avoided, because a restart may repair it.
-    pub(super) fn unpin_from(&mut self, aggregator: &Name) {
+    pub(super) fn unpin_from(&mut self, aggregator: &Name, now: MonoTime) {
         self.pinned.retain(|producer, _| self.owners.get(producer) != Some(aggregator));
         self.avoided.remove(aggregator);
-        self.detours.allow_trial(aggregator);
+        self.detours.allow_trial(aggregator, now);
     }
 
     /// Ends the waits that follow failed moves to an aggregator, because an operator may have repaired it.
-    pub(super) fn allow_trial(&mut self, aggregator: &Name) {
+    pub(super) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
         self.pinned.retain(|_, pin| pin.target != *aggregator);
         self.avoided.remove(aggregator);
-        self.detours.allow_trial(aggregator);
+        self.detours.allow_trial(aggregator, now);
     }
 
     /// Returns the producers that an aggregator should collect.

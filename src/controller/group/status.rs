@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
-use super::state::Moves;
+use super::state::{Cause, Moves};
 use super::{GroupPlanner, balancer, blockers, overdue_stops, uncollected};
 use crate::config::model::Exemption;
 use crate::controller::facts::contact::{Health, Suspect};
@@ -51,8 +51,9 @@ impl GroupPlanner {
             aggregators: aggregators.map(|name| self.aggregator_status(context, name)).collect(),
             uncollected: summary.uncollected,
             moving: self.moves_in_progress(context),
-            pinned: pinned.chain(self.state.detours.pausing(context.now.mono)).cloned().collect(),
+            pinned: pinned.chain(self.state.detours.pausing(context)).cloned().collect(),
             unreached: self.blockages.unreached(context.now.mono).cloned().collect(),
+            under_test: self.blockages.under_test().cloned().collect(),
             disconnected: names(|each| each.is_disconnected),
             lacking_policies: names(|each| each.lacks_policies),
             awaited_pauses: self.state.holds.awaited_pauses().clone(),
@@ -198,7 +199,7 @@ impl GroupPlanner {
 
     fn moves_in_progress(&self, context: PlanContext<'_>) -> Vec<Moving> {
         let mut moves = Moves::default();
-        for key in self.state.handovers().keys() {
+        for (key, _) in self.state.handovers().iter().filter(|(_, handover)| handover.cause != Cause::Scout) {
             for (successor, owner) in self.state.successors(context.group, &key.producer) {
                 moves.add(&key.from, owner, successor);
             }

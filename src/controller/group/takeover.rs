@@ -163,6 +163,14 @@ impl Takeovers {
         })
     }
 
+    /// Like [`Self::retries`], but only until the takeover has given up.
+    pub(super) fn is_trying(&self, producer: &Name, context: PlanContext<'_>) -> bool {
+        self.0.iter().any(|takeover| {
+            matches!(takeover.owed.get(producer), Some(Owed::Pending { owner, tried }) if !tried.contains(owner))
+                && takeover.may_retry(context)
+        })
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

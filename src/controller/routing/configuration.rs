@@ -263,7 +263,7 @@ impl Controller {
     pub(in crate::controller) fn on_exemptions(&mut self, exemptions: Exemptions, now: Now) {
         let previous = self.state.drains.clone();
         for aggregator in &exemptions::undrained_aggregators(&self.state, &exemptions) {
-            self.state.planners.values_mut().for_each(|planner| planner.allow_trial(aggregator));
+            self.state.planners.values_mut().for_each(|planner| planner.allow_trial(aggregator, now.mono));
             self.store_failover.on_undrained(&self.state, aggregator, now.mono);
             self.scheduler.plan_group_now(&self.state, aggregator, "was undrained", now.mono);
         }

@@ -77,6 +77,8 @@ pub enum CollectionObstacle {
     AggregatorCannotConnect {
         uses_munge: bool,
     },
+    /// maestro can connect to the daemons, but aggregators that collect others cannot.
+    SourceUnreachable,
     /// All aggregators that are up are paused.
     OnlyPausedAggregators {
         paused: NameSet,
@@ -225,6 +227,11 @@ impl CollectionObstacle {
             }
             CollectionObstacle::AggregatorCannotConnect { uses_munge: false } => {
                 "maestro can reach the daemons, but their aggregator cannot. Check the aggregator's network, and run \
+                 `getent ahosts HOST` there: ldmsd tries only the first address."
+            }
+            CollectionObstacle::SourceUnreachable => {
+                "maestro can reach the daemons, but aggregators that collect other nodes cannot. Check the data link \
+                 and the firewall of each named node. Then check the route from the aggregators, and run \
                  `getent ahosts HOST` there: ldmsd tries only the first address."
             }
             CollectionObstacle::ProducerUndeletable => {

@@ -328,6 +328,7 @@ impl CollectionObstacle {
             CollectionObstacle::ProducerUndeletable => "producer undeletable",
             CollectionObstacle::MaestroOverloaded => "maestro overloaded",
             CollectionObstacle::KeepsRestarting => "keeps restarting",
+            CollectionObstacle::SourceUnreachable => "source unreachable",
             CollectionObstacle::FailoverPaused => {
                 "Their aggregator is down, and nobody takes over while all is paused."
             }

@@ -35,6 +35,9 @@ pub struct Group {
     /// The producers whose samples do not get through their current aggregator, so that maestro does not balance them.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub unreached: NameSet,
+    /// The undrained aggregators whose `unreached` producers maestro is trying on other members.
+    #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
+    pub under_test: NameSet,
     /// The aggregators that are up, and to which a downstream aggregator is not connected.
     #[serde(default, with = "serde_hostlist", skip_serializing_if = "serde_hostlist::is_empty")]
     pub disconnected: NameSet,

@@ -141,6 +141,7 @@ fn group() -> Group {
         moving: vec![moving()],
         pinned: names(),
         unreached: names(),
+        under_test: names(),
         disconnected: names(),
         lacking_policies: names(),
         awaited_pauses: names(),

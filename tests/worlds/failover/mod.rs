@@ -1,5 +1,6 @@
 //! Aggregators and samplers fail and return. The samples that are lost stay within the documented bounds.
 
+mod blame;
 pub(crate) mod blocked_paths;
 mod downstream_evidence;
 mod failed_searches;
@@ -11,8 +12,10 @@ mod pushes;
 pub(crate) mod random_faults;
 mod readiness;
 pub(crate) mod restarts;
+mod scouts;
 mod single_faults;
 pub(crate) mod standby;
 mod trials;
 mod two_networks;
+mod undescribed_samplers;
 mod unreachable_at_start;

@@ -1,12 +1,17 @@
 //! Push updaters are replaced and moved without a gap, although they ask for their metric sets only at their own ticks.
+//! A fault upstream of them is found, although no fetch of theirs hangs.
 
 use std::collections::BTreeSet;
 
+use maestro::report::catalog::events::failover::BlockedProducersDelivered;
 use maestro::simulation::daemon::LdmsVersion;
 
+use super::blocked_paths::{SITE, UNPLUGGED};
 use crate::harness::clusters::{TREE, edited, read};
+use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::name;
 use crate::harness::seeds::run_seeds;
+use crate::harness::shape::Shape;
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{MS_US, SECOND_US, World};
 
@@ -88,4 +93,47 @@ fn drain_and_undrain_lose_nothing() {
     let (drain, undrain) =
         (|world: &mut World| world.drain(&name("agg-1")), |world: &mut World| world.undrain(&name("agg-1")));
     assert_loses_nothing(&yaml, &[&drain, &undrain]);
+}
+
+/// Returns a world whose stores get their samples pushed, 3 s after a sample.
+fn pushing_to_stores(shape: Shape) -> World {
+    let updater = "'agg-[1-3]', reconnect: 1s, updaters: [ {";
+    let yaml = edited(&shape.yaml(), &[(updater, &format!("{updater} mode: onchange,"))]);
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, read(&yaml));
+    shape.settle(&mut world, 2 * shape.interval_us + 3 * SECOND_US);
+    world.skip_convergence_check();
+    world
+}
+
+#[test]
+fn failure_upstream_of_pushes_is_cured_and_an_aggregator_out_of_reach_keeps_its_producers() {
+    for fault in [FaultKind::Hanging, FaultKind::WithoutPower, FaultKind::OutOfReach { refuses: false }] {
+        let mut world = pushing_to_stores(Shape { tops: 1, ..SITE });
+        let (begin_us, owners) = (world.now_us(), world.owners());
+        world.inject(fault.into(), &[name("agg-1")]);
+        world.run_for(75 * SECOND_US);
+        assert_eq!(world.inexact_samples(begin_us), [""; 0], "{fault:?}");
+        assert_eq!(world.owners() == owners, matches!(fault, FaultKind::OutOfReach { .. }), "{fault:?}");
+    }
+}
+
+#[test]
+fn loss_of_pushes_by_a_blocked_path_is_reported_and_a_restart_is_no_blocked_path() {
+    for is_blocked in [true, false] {
+        // The simulator fetches what ldmsd pushes, so a connection is idle long enough to be closed only at this interval.
+        let (mut world, store) = (pushing_to_stores(Shape { interval_us: 20 * SECOND_US, ..SITE }), name("top-1"));
+        if is_blocked {
+            world.inject(UNPLUGGED, &[store]);
+        } else {
+            for daemon in [store, name("agg-1"), name("node-3")] {
+                world.kill(&daemon);
+                world.run_for(20 * SECOND_US);
+                world.restart(&daemon);
+                world.run_for(40 * SECOND_US);
+            }
+        }
+        world.run_for(180 * SECOND_US);
+        let mut reports = world.history.events_of::<BlockedProducersDelivered>();
+        assert_eq!(reports.any(|(_, event, _)| event.line().contains("lost")), is_blocked);
+    }
 }

@@ -6,6 +6,7 @@ use maestro::report::catalog::events::failover::BlockedProducersMoved;
 use maestro::report::status::Verdict;
 
 use super::blocked_paths::{CUT, UNPLUGGED, settled, warnings};
+use crate::harness::faults::FaultKind;
 use crate::harness::scenarios::name;
 use crate::harness::variants::Variant;
 use crate::harness::world::{SECOND_US, World};
@@ -47,6 +48,53 @@ fn flapping_path_to_samplers_costs_one_outage_in_five_minutes() {
     }
     assert_eq!(world.samples_missing(bypassed_us), [""; 0]);
     world.assert_converges();
+}
+
+/// Takes the data link of `agg-1` down for the first half of a minute.
+fn flap(world: &mut World) {
+    for step in [World::inject, World::revert] {
+        step(world, UNPLUGGED, &[name("agg-1")]);
+        world.run_for(30 * SECOND_US);
+    }
+}
+
+#[test]
+fn work_returns_soon_after_a_single_outage_but_not_after_a_relapse() {
+    for variant in [Variant::Peers, Variant::Advertise] {
+        let mut world = settled(variant);
+        flap(&mut world);
+        world.run_for(30 * SECOND_US);
+        assert_eq!((world.sets_on(&name("agg-1")).len(), world.verdict().0), (2, Verdict::Ok), "{variant:?}");
+        flap(&mut world);
+        let relapsed_us = world.now_us();
+        for _ in 0..3 {
+            world.run_for(20 * SECOND_US);
+            flap(&mut world);
+        }
+        assert_eq!(world.samples_missing(relapsed_us), [""; 0], "{variant:?}");
+
+        world.run_for(700 * SECOND_US);
+        flap(&mut world);
+        world.run_for(30 * SECOND_US);
+        assert_eq!(world.sets_on(&name("agg-1")).len(), 2, "{variant:?}: the relapse is not forgotten");
+        world.assert_converges();
+    }
+}
+
+#[test]
+fn member_that_has_relapsed_takes_over_from_failed_substitutes() {
+    for (fault, within_s) in [(FaultKind::Dead.into(), 10), (UNPLUGGED, 60)] {
+        let mut world = settled(Variant::Peers);
+        for _ in 0..2 {
+            flap(&mut world);
+            world.run_for(30 * SECOND_US);
+        }
+        let due_us = world.now_us() + within_s * SECOND_US;
+        world.inject(fault, &["agg-2", "agg-3"].map(name));
+        world.run_until(due_us + 60 * SECOND_US);
+        assert_eq!(world.samples_missing(due_us), [""; 0], "{fault:?}");
+        world.skip_convergence_check();
+    }
 }
 
 #[test]

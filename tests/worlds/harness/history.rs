@@ -60,6 +60,7 @@ pub(crate) struct History {
     pub(crate) reply_delays_us: BTreeMap<Name, u64>,
     /// How often the instances have published something to each other.
     pub(crate) publications: usize,
+    pub(crate) checkpoint_writes: usize,
     /// The daemons whose agents have reported them as down, in the order in which the controller was told.
     pub(crate) lost_daemons: Vec<Name>,
     pub(crate) routes: Vec<Route>,
@@ -155,6 +156,7 @@ impl Default for History {
             fault_periods: Vec::new(),
             reply_delays_us: BTreeMap::new(),
             publications: 0,
+            checkpoint_writes: 0,
             lost_daemons: Vec::new(),
             routes: Vec::new(),
             repetitions: Repetitions::default(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maestro::report::catalog::collection::DataPathBlocked;
 use maestro::report::status::Verdict;
-use maestro::util::Name;
+use maestro::util::{Name, hostlist};
 
 use super::costs::Cost;
 use crate::harness::faults::{Fault, FaultKind};
@@ -182,7 +182,9 @@ impl<'t> Command<'t> {
                 partners.iter().all(|each| Some(each) == culprit)
             }
             Progress::Waits(text) => {
-                !text.contains("to return to") && culprit.is_some_and(|daemon| text.contains(daemon.as_str()))
+                let words = text.split_whitespace().map(|word| word.trim_end_matches([',', '.']));
+                let mut named = words.filter_map(|word| hostlist::expand(word).ok()).flatten();
+                !text.contains("to return to") && named.any(|daemon| culprit.is_some_and(|culprit| *culprit == *daemon))
             }
         }
     }

@@ -4,6 +4,7 @@
 //! | Folder | Subject |
 //! |---|---|
 //! | `advertisers` | Advertising samplers, and the listeners that accept them |
+//! | `blocked_paths` | Cuts of the data network, beside other faults and drains |
 //! | `by_sets` | Faults in groups that are balanced by metric sets |
 //! | `daemon_faults` | Crashes, hangs, refusals and edits under one maestro |
 //! | `edits` | Edits that reach several daemons at once |

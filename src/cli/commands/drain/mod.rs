@@ -16,10 +16,8 @@ use anyhow::bail;
 use clap::Args;
 use serde::Serialize;
 
-use self::takeover::{find_group_without_takeover, readiness_by_name};
-use self::wait::{
-    is_bypassed, pending_handover, pending_return, poll_until_done, query, status_with_leader, unreached_warning,
-};
+use self::takeover::{cut_off_aggregators, find_group_without_takeover, is_bypassed, readiness_by_name};
+use self::wait::{pending_handover, pending_return, poll_until_done, query, status_with_leader, unreached_warning};
 use super::Selection;
 use super::exemption_options::{ExemptionOptions, combine, protected};
 use super::exemptions::{ExemptionUpdate, NoLeader};
@@ -138,12 +136,14 @@ pub async fn drain(selection: &Selection, arguments: &DrainArguments) -> anyhow:
             readiness.entry(paused).or_default().is_paused = true;
         }
     }
+    let cut_off = status.as_ref().map(cut_off_aggregators).unwrap_or_default();
     let unstored = unstored_after_drain(&target, &aggregators).await;
     let requested = Exemption { until_up: arguments.until_up, ..arguments.terms.requested() };
     // The guard runs inside the update, so that two commands cannot each leave the other's aggregator as the last one.
     let changed = target.store_change(StateKind::Drained, |drained| {
         if is_guarded
-            && let Some(reason) = find_group_without_takeover(&aggregators, &target.cluster, drained, &readiness)
+            && let Some(reason) =
+                find_group_without_takeover(&aggregators, &target.cluster, drained, &readiness, &cut_off)
         {
             bail!("{reason}");
         }

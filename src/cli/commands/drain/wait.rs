@@ -8,12 +8,12 @@ use anyhow::{anyhow, bail};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
+use super::takeover::{is_bypassed, is_cut_off};
 use crate::cli::commands::exemptions::shell_argument;
 use crate::cli::output::errln;
 use crate::cli::target::finder::Finder;
 use crate::placement::PlacementInput;
-use crate::report::catalog::collection::DataPathBlocked;
-use crate::report::status::{Aggregator, DaemonState, Group, Status};
+use crate::report::status::{Aggregator, DaemonState, Group, Hold, Status};
 use crate::util::words::{are, pluralize};
 use crate::util::{Name, NameSet, hostlist};
 
@@ -149,12 +149,13 @@ pub fn pending_handover(status: &Status, names: &BTreeSet<Name>, noticed: &mut B
         if found.is_none() && noticed.contains(name) && status.configuration.daemons > 0 {
             continue;
         }
-        let drained = found.and_then(|(group, found)| Some((group, found.drained.as_ref()?)));
-        let Some((group, drained)) = drained.filter(|(group, _)| !group.awaits_plan()) else {
+        let drained = found.and_then(|(group, found)| Some((group, found, found.drained.as_ref()?)));
+        let Some((group, aggregator, drained)) = drained.filter(|(group, ..)| !group.awaits_plan()) else {
             return Some(change_not_applied(names));
         };
         noticed.insert(name.clone());
-        let can_take_over = |other: &Aggregator| status.readiness(group, other).is_spare();
+        let can_take_over =
+            |other: &Aggregator| status.readiness(group, other).is_spare() && !is_cut_off(status, group, other);
         let still = format!("{name} still has {}", pluralize(drained.left, "producer"));
         match drained.left {
             0 => {}
@@ -162,14 +163,31 @@ pub fn pending_handover(status: &Status, names: &BTreeSet<Name>, noticed: &mut B
             _ if !group.blocked_by.is_empty() => {
                 left.push(format!("{still}, waiting for {}", group.blocked_by.folded()));
             }
-            _ if group.aggregators.iter().any(can_take_over) => left.push(match drained.waits_for {
-                Some(hold) => format!("{still}, waiting for {}", hold.describe()),
-                None => format!("{still}: {}", found.map(|(_, found)| found.producers.excerpt()).unwrap_or_default()),
-            }),
-            _ => left.push(format!("{still}, and no other aggregator of group {} can take over", group.name)),
+            _ if !group.aggregators.iter().any(can_take_over) => {
+                left.push(format!("{still}, and no other aggregator of group {} can take over", group.name));
+            }
+            _ => left.push(still + &describe_delay(status, group, aggregator, drained.waits_for)),
         }
     }
     (!left.is_empty()).then_some(Awaited::Handover(left))
+}
+
+/// Returns why a drained aggregator still has producers, or else which, as the end of a sentence.
+fn describe_delay(status: &Status, group: &Group, drained: &Aggregator, hold: Option<Hold>) -> String {
+    let leaving = group.moving.iter().filter(|moving| moving.from == drained.name);
+    let mut left = leaving.flat_map(|moving| &moving.producers).chain(&drained.producers);
+    let partners = group.aggregators.iter().map(|each| &each.name).filter(|name| **name != drained.name);
+    let bypassed: NameSet = partners.filter(|name| is_bypassed(status, name)).cloned().collect();
+    if !bypassed.is_empty() && left.all(|producer| group.pinned.contains(producer)) {
+        format!(", waiting for the blocked data path of {}. Run `maestro_ctrl status` for details", bypassed.folded())
+    } else if let Some(hold) = hold {
+        format!(", waiting for {}", hold.describe())
+    } else if drained.producers.is_empty() {
+        // The last ones are being stopped.
+        String::new()
+    } else {
+        format!(": {}", drained.producers.excerpt())
+    }
 }
 
 /// Returns what the undrain of `names` is still waiting for, or `None` once all producers that deliver are back. Many
@@ -211,7 +229,9 @@ pub fn pending_return(
         let elsewhere = reached.into_iter().filter(|producer| !aggregator.producers.contains(*producer));
         let (mut staying, mut awaited): (Vec<&Name>, Vec<&Name>) =
             elsewhere.partition(|producer| group.pinned.contains(*producer));
-        if delivers_nothing && is_bypassed(status, name) {
+        if delivers_nothing && group.under_test.contains(name) {
+            awaited.extend(unreached);
+        } else if delivers_nothing && is_bypassed(status, name) {
             if is_on_trial(status, group, aggregator) {
                 awaited.extend(unreached);
             } else {
@@ -285,12 +305,6 @@ pub fn unreached_warning(
 fn belonging_to<'p>(situation: &'p PlacementInput, aggregator: &'p Name) -> impl Iterator<Item = &'p Name> {
     let placed = situation.producers.iter().zip(&situation.units);
     placed.filter(move |(_, unit)| situation.name_of(unit.home) == Some(aggregator)).map(|(producer, _)| producer)
-}
-
-/// Returns whether maestro bypasses an aggregator for a blocked path.
-pub(super) fn is_bypassed(status: &Status, aggregator: &Name) -> bool {
-    let mut conditions = status.assessment.conditions.iter();
-    conditions.any(|each| each.code == DataPathBlocked::CODE && each.aggregator.as_ref() == Some(aggregator))
 }
 
 fn cannot_store(name: &Name) -> anyhow::Error {

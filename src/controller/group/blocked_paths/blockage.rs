@@ -6,7 +6,8 @@ use std::time::Duration;
 use tracing::debug;
 
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
-use crate::config::model::Producer;
+use super::scouts::Scouting;
+use crate::config::model::{AggregatorGroup, Producer};
 use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
 use crate::util::{MonoTime, Name};
@@ -18,9 +19,6 @@ const PROBATION: Duration = Duration::from_secs(15);
 const PROMPT_CONNECTION: Duration = Duration::from_secs(5);
 /// A substitute with a working path reaches a running daemon within this time.
 pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
-
-/// After this time without a move, the members that have failed are tried again for a daemon that is up.
-const FAILURE_MEMORY: Duration = Duration::from_hours(1);
 
 #[derive(Debug)]
 pub(super) struct Blockage {
@@ -38,13 +36,16 @@ pub(super) struct Blockage {
     pub(super) peer: Name,
     pub(super) phase: Phase,
     pub(super) last_blocked_at: MonoTime,
-    /// `None` if this maestro instance has not seen the path work.
+    /// `None` if this maestro instance has not seen until when the path worked.
     pub(super) delivered_until: Option<MonoTime>,
     /// A fetch has hung, so the connection was not closed by a daemon.
     pub(super) was_stuck: bool,
+    /// The samples are pushed over the blocked connection. No fetch then hangs, and only its closing shows the fault.
+    pub(super) is_pushed: bool,
     pub(super) peer_state: PeerState,
     /// The earlier owners, each with the neighbor that it could not reach.
     pub(super) failed: BTreeMap<Name, Name>,
+    pub(super) scouting: Scouting,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,15 +64,20 @@ pub(super) enum PeerState {
     /// The neighbor responds to maestro, or has been connected.
     Seen,
     Unknown,
-    /// Neither the owner nor a substitute has ever reached the neighbor. The producer returns to its home aggregator.
+    /// No member has reached the neighbor since its owner has changed. The producer returns to its home aggregator, and
+    /// only scouts search on.
     Off,
 }
 
 impl Blockage {
     pub(super) fn new(producer: &Name, owner: &Name, path: &Path<'_>, context: PlanContext<'_>) -> Blockage {
         let now = context.now.mono;
-        let worked_until =
-            path.view.and_then(|view| if view.is_dead() { Some(view.flow.since) } else { view.connection_since });
+        let is_upstream = context.daemon_of(producer) == Some(path.peer);
+        let collecting = if is_upstream { Some(context.group) } else { context.site.group_of(path.peer) };
+        let is_pushed = collecting.is_some_and(AggregatorGroup::has_push_updater);
+        let worked_until = path.view.and_then(|view| {
+            if view.is_dead() { Some(view.flow.since) } else { view.connection_since.filter(|_| !is_pushed) }
+        });
         let peer_up_since = context.views.up(path.peer).and_then(|view| view.since).unwrap_or_default();
         let since = path.view.filter(|view| view.is_dead()).and_then(|view| view.flow.pending_since).unwrap_or(now);
         // TCP doubles the pause between its attempts, so the next one can be as far away as the outage was long.
@@ -90,8 +96,10 @@ impl Blockage {
             last_blocked_at: now,
             delivered_until: worked_until.map(|time| time.max(peer_up_since)),
             was_stuck: false,
+            is_pushed,
             peer_state: PeerState::Unknown,
             failed: BTreeMap::new(),
+            scouting: Scouting::default(),
         }
     }
 
@@ -119,7 +127,7 @@ impl Blockage {
 
     /// Returns whether this is more than a connection that is being made.
     pub(super) fn is_serious(&self) -> bool {
-        self.was_stuck || !self.failed.is_empty()
+        self.was_stuck || !self.failed.is_empty() || self.scouting.is_visiting()
     }
 
     /// Notes a change of owner that had another cause, such as a failover.
@@ -136,28 +144,42 @@ impl Blockage {
     }
 
     pub(super) fn pass_to(&mut self, owner: &Name, has_failed: bool, now: MonoTime) {
-        let previous = std::mem::replace(&mut self.owner, owner.clone());
         if has_failed {
-            self.failed.insert(previous, self.peer.clone());
+            self.failed.insert(self.owner.clone(), self.peer.clone());
         }
         self.failed.remove(owner);
         self.has_returned |= *owner == self.origin && !self.failed.is_empty();
+        self.scouting.settle();
+        self.begin_turn(owner, now);
+    }
+
+    pub(super) fn begin_turn(&mut self, owner: &Name, now: MonoTime) {
+        self.owner = owner.clone();
         self.turn_since = now;
         if !self.is_on_probation() {
             self.enter(Phase::Undecided);
         }
     }
 
-    /// A path that works again on the `origin` shows only that its fault has passed.
+    /// A path that works again on the `origin` shows only that its fault has passed. So may that of a scout.
     pub(super) fn is_cured_by_move(&self, path: &Path<'_>) -> bool {
         self.owner != self.origin
+            && !self.scouting.has_moved_last()
             && path.delivers()
             && path.view.is_some_and(|view| paths::connected_at(view) <= self.turn_since + PROMPT_CONNECTION)
+    }
+
+    /// Returns whether an advertiser had only just reached its owner when that got its turn.
+    pub(super) fn has_just_advertised(&self, path: &Path<'_>) -> bool {
+        path.view
+            .and_then(|view| view.advertising_since)
+            .is_some_and(|since| self.turn_since < since + PROMPT_CONNECTION)
     }
 
     /// Returns whether the blockage continues.
     pub(super) fn record(&mut self, path: &Path<'_>, context: PlanContext<'_>) -> bool {
         let now = context.now.mono;
+        self.scouting.count_connection(context.views.running(&self.owner, &self.producer), self.since);
         if path.has_sign_of_life(context) {
             self.peer_state = PeerState::Seen;
         } else if self.peer_state == PeerState::Unknown
@@ -180,6 +202,7 @@ impl Blockage {
         }
         if self.is_on_probation() {
             self.origin = self.owner.clone();
+            self.scouting.settle();
         }
         if self.peer != *path.peer || self.blocked_since().is_none() {
             self.peer = path.peer.clone();
@@ -187,15 +210,6 @@ impl Blockage {
         }
         self.last_blocked_at = now;
         self.was_stuck |= path.view.is_some_and(ProducerView::is_dead);
-        let is_untried = |member: &Name| {
-            *member != self.owner && !self.failed.contains_key(member) && !context.drains.is_drained(member)
-        };
-        if now >= self.turn_since + FAILURE_MEMORY
-            && context.views.is_up(&self.peer)
-            && !context.up().any(|(member, _)| is_untried(member))
-        {
-            self.failed.clear();
-        }
         true
     }
 }

@@ -7,6 +7,8 @@ use tracing::debug;
 use super::blockage::{Blockage, PeerState, SEARCH_TIME};
 use super::detours::TRIAL_PAUSE;
 use super::paths::{self, Outlets, Passage, Path};
+use super::scouts::Rounds;
+use super::suspects::Suspects;
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::controller::group::state::GroupState;
 use crate::util::{MonoTime, Name};
@@ -16,6 +18,10 @@ pub(in crate::controller::group) struct Blockages {
     pub(super) current: BTreeMap<Name, Blockage>,
     /// The blockages whose end has yet to be reported.
     pub(super) ended: Vec<Interruption>,
+    pub(super) rounds: Rounds,
+    suspects: Suspects,
+    /// The producers that this instance has seen connected. A view forgets that with each move.
+    once_connected: HashSet<Name>,
 }
 
 impl Blockages {
@@ -38,6 +44,9 @@ impl Blockages {
         for (producer, owner) in state.owners() {
             let known = previous.remove(producer);
             let Some(path) = Path::of(context, &outlets, producer, owner) else { continue };
+            if path.view.is_some_and(|view| view.is_connected) && !self.once_connected.contains(producer) {
+                self.once_connected.insert(producer.clone());
+            }
             // On a member that is cut off, an earlier attempt to connect can keep the producer from starting.
             let is_known_cut = || state.detours.of(owner).is_some_and(|detour| detour.peers.contains_key(producer));
             let is_followed =
@@ -50,13 +59,20 @@ impl Blockages {
             // A daemon without a sign of life is probably off, unless its owner reaches no other either.
             let is_off = !has_history && !path.has_sign_of_life(context) && connected.contains(owner);
             let loses_nothing = covered.contains(producer) || !paths::may_have_samples(context, producer);
-            if is_off || loses_nothing {
+            // Scouts search for a daemon that was never seen only for as long as its first owner may be at fault.
+            let has_cleared_owner = known.as_ref().is_some_and(|known| {
+                known.peer_state == PeerState::Off && connected.contains(&known.origin) && !known.scouting.is_visiting()
+            });
+            if ((is_off || has_cleared_owner) && !self.once_connected.contains(producer)) || loses_nothing {
                 if let Some(blockage) = known {
                     self.end(blockage, state, context);
                 }
                 continue;
             }
             let mut blockage = known.unwrap_or_else(|| Blockage::new(producer, owner, &path, context));
+            if is_off {
+                blockage.peer_state = PeerState::Off;
+            }
             blockage.follow_owner(context, owner);
             if blockage.is_cured_by_move(&path) {
                 // An unmanaged daemon that has closed its connection may have restarted just in time for the substitute.
@@ -65,7 +81,11 @@ impl Blockages {
                 at_fault.retain(|owner, peer| {
                     blockage.was_stuck || context.views.is_up(peer) || !connected.contains(owner)
                 });
-                cured.push((producer.clone(), at_fault));
+                if blockage.has_just_advertised(&path) {
+                    at_fault.keys().for_each(|member| self.suspects.add(member, producer, context.now.mono));
+                } else {
+                    cured.push((producer.clone(), at_fault));
+                }
             }
             if blockage.record(&path, context) {
                 self.current.insert(producer.clone(), blockage);
@@ -73,14 +93,19 @@ impl Blockages {
                 self.end(blockage, state, context);
             }
         }
+        if self.once_connected.len() > state.owners().len() {
+            self.once_connected.retain(|producer| state.owners().contains_key(producer));
+        }
         for (producer, failed) in cured {
             for (aggregator, peer) in failed {
                 state.detours.add(&aggregator, &producer, &peer, context.now.mono + TRIAL_PAUSE);
             }
         }
+        self.suspects.judge(state, context);
         self.current.values().filter(|blockage| blockage.holds_producer()).count() < held
             || awaiting_trial.iter().any(|producer| !self.contains(producer))
             || self.may_move(state, context)
+            || self.is_scouting_due(state, context)
     }
 
     fn end(&mut self, blockage: Blockage, state: &GroupState, context: PlanContext<'_>) {
@@ -90,7 +115,9 @@ impl Blockages {
 
     /// Returns the producers whose fetch has hung on `owner`, and that have yet to be moved.
     pub(super) fn stuck_on(&self, owner: &Name) -> impl Iterator<Item = &Name> {
-        let is_waiting = move |each: &Blockage| each.owner == *owner && each.holds_producer() && each.failed.is_empty();
+        let is_waiting = move |each: &Blockage| {
+            each.sender() == owner && each.was_stuck && !each.is_on_probation() && each.failed.is_empty()
+        };
         self.current.iter().filter(move |(_, blockage)| is_waiting(blockage)).map(|(producer, _)| producer)
     }
 
@@ -111,9 +138,8 @@ impl Blockages {
     /// Returns whether balancing must not give a producer to the member `to`. It would undo a move, or give an
     /// advertiser to the first aggregator that recovers from a common outage.
     pub(super) fn holds(&self, producer: &Name, to: &Name) -> bool {
-        self.current
-            .get(producer)
-            .is_some_and(|each| each.holds_producer() && !(each.has_returned && each.origin == *to))
+        let may_return = |each: &Blockage| each.has_returned && each.origin == *to && !each.scouting.is_visiting();
+        self.current.get(producer).is_some_and(|each| each.holds_producer() && !may_return(each))
     }
 
     /// Returns the producers that deliver nothing, although their owners have had the time to reach them.
@@ -124,13 +150,29 @@ impl Blockages {
     pub(super) fn is_unreached(&self, producer: &Name, now: MonoTime) -> bool {
         self.current.get(producer).is_some_and(|each| {
             !each.is_on_probation()
-                && (each.has_returned || (each.blocked_since().is_some() && now >= each.turn_since + SEARCH_TIME))
+                && (each.has_returned
+                    || each.scouting.has_moved_last()
+                    || (each.blocked_since().is_some() && now >= each.turn_since + SEARCH_TIME))
         })
+    }
+
+    pub(super) fn is_searching(&self, producer: &Name) -> bool {
+        self.current.get(producer).is_some_and(Blockage::holds_producer)
     }
 
     /// Returns since when a producer has been losing its samples, through all reconnections and moves.
     pub(in crate::controller::group) fn since(&self, producer: &Name) -> Option<MonoTime> {
-        self.current.get(producer).filter(|blockage| blockage.holds_producer()).map(|blockage| blockage.since)
+        let blockage = self.current.get(producer).filter(|each| !each.is_on_probation())?;
+        let has_moved = blockage.peer_state == PeerState::Off || blockage.scouting.has_begun();
+        (blockage.is_serious() || has_moved).then_some(blockage.since)
+    }
+
+    /// Returns whether a producer's own link is the likely fault, because it has failed on a member that reaches others.
+    pub(in crate::controller::group) fn points_to_source(&self, producer: &Name, context: PlanContext<'_>) -> bool {
+        self.current.get(producer).is_some_and(|each| {
+            let mut tried = each.failed.keys().chain([each.sender()]);
+            tried.any(|member| paths::delivering(context, member).next().is_some())
+        })
     }
 
     pub(super) fn contains(&self, producer: &Name) -> bool {
@@ -139,7 +181,8 @@ impl Blockages {
 
     /// Returns by when the current substitute should have reached a producer; `None` if it has not been moved.
     pub(super) fn tried_until(&self, producer: &Name) -> Option<MonoTime> {
-        let moved = self.current.get(producer).filter(|blockage| !blockage.failed.is_empty());
+        let moved =
+            self.current.get(producer).filter(|each| !each.failed.is_empty() && !each.scouting.has_moved_last());
         moved.map(|blockage| blockage.turn_since + SEARCH_TIME)
     }
 }

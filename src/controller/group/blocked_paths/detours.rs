@@ -3,16 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::paths::{self, Passage, blocked_collector};
+use super::paths::{self, ADVERTISEMENT_TIME, Passage, blocked_collector};
 use crate::controller::group::plan::PlanContext;
+use crate::controller::group::reach::can_connect;
 use crate::util::{MonoTime, Name};
 
 /// The pause between two attempts to give an aggregator its producers back.
 pub(super) const TRIAL_PAUSE: Duration = Duration::from_secs(300);
 
-/// The detour around each aggregator that has one.
 #[derive(Debug, Default)]
-pub(in crate::controller::group) struct Detours(BTreeMap<Name, Detour>);
+pub(in crate::controller::group) struct Detours {
+    /// The detour around each aggregator that has one.
+    current: BTreeMap<Name, Detour>,
+    /// The aggregators whose previous detour has ended less than [`TRIAL_PAUSE`] ago, and when it did.
+    ended_at: BTreeMap<Name, MonoTime>,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Detour {
@@ -47,7 +52,7 @@ impl Detour {
 impl Detours {
     /// Records that an aggregator has failed to deliver a producer which another one delivers.
     pub(super) fn add(&mut self, aggregator: &Name, producer: &Name, peer: &Name, trial_at: MonoTime) {
-        let detour = self.0.entry(aggregator.clone()).or_default();
+        let detour = self.current.entry(aggregator.clone()).or_default();
         if detour.peers.insert(producer.clone(), peer.clone()).is_none() {
             detour.pause_until(trial_at);
         }
@@ -64,9 +69,9 @@ impl Detours {
             paths::is_stopping(context, aggregator, producer)
                 || paths::judge(context, aggregator, producer, source) == Some(Passage::Blocked)
         });
-        let known = self.0.get(aggregator).and_then(|detour| detour.peers.get(producer));
+        let known = self.current.get(aggregator).and_then(|detour| detour.peers.get(producer));
         let Some(peer) = source.or(blocked_collector(context, aggregator)).or(known).cloned() else { return false };
-        let detour = self.0.entry(aggregator.clone()).or_default();
+        let detour = self.current.entry(aggregator.clone()).or_default();
         detour.peers.insert(producer.clone(), peer);
         detour.pause_until(context.now.mono + TRIAL_PAUSE);
         true
@@ -74,8 +79,10 @@ impl Detours {
 
     /// Postpones a trial that has become due, because the aggregator has just had its turn.
     pub(super) fn on_failed_turn(&mut self, aggregator: &Name, producer: &Name, now: MonoTime) {
-        if let Some(detour) =
-            self.0.get_mut(aggregator).filter(|detour| detour.trial_at <= now && detour.peers.contains_key(producer))
+        if let Some(detour) = self
+            .current
+            .get_mut(aggregator)
+            .filter(|detour| detour.trial_at <= now && detour.peers.contains_key(producer))
         {
             detour.pause_until(now + TRIAL_PAUSE);
         }
@@ -84,21 +91,27 @@ impl Detours {
     pub(super) fn known_cuts(&self, context: PlanContext<'_>) -> KnownCuts<'_> {
         let passes_nothing =
             |name: &&Name| paths::delivering(context, name).next().is_none() || paths::is_isolated(context, name);
-        KnownCuts { detours: self, cut_off: self.0.keys().filter(passes_nothing).collect() }
+        KnownCuts { detours: self, cut_off: self.current.keys().filter(passes_nothing).collect() }
     }
 
     /// Keeps the entries for which `keep(aggregator, producer, peer, time of the next trial)` holds.
-    pub(super) fn retain(&mut self, keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool) {
-        self.0.retain(|aggregator, detour| {
+    pub(super) fn retain(&mut self, now: MonoTime, keep: impl Fn(&Name, &Name, &Name, MonoTime) -> bool) {
+        self.ended_at.retain(|_, time| now < *time + TRIAL_PAUSE);
+        self.current.retain(|aggregator, detour| {
             detour.peers.retain(|producer, peer| keep(aggregator, producer, peer, detour.trial_at));
+            if detour.peers.is_empty() {
+                self.ended_at.insert(aggregator.clone(), now);
+            }
             !detour.peers.is_empty()
         });
     }
 
     /// Ends the pause of each aggregator to which the downstream level can connect again. Returns whether there is one.
+    ///
+    /// The pause continues after a relapse, because each outage of a flapping link would cost samples.
     pub(super) fn follow_isolation(&mut self, context: PlanContext<'_>) -> bool {
         let mut is_due = false;
-        for (aggregator, detour) in &mut self.0 {
+        for (aggregator, detour) in &mut self.current {
             if paths::is_isolated(context, aggregator) {
                 detour.downstream = Downstream::Isolated;
             } else if detour.downstream == Downstream::Isolated
@@ -106,7 +119,10 @@ impl Detours {
                     .and_then(|outlet| outlet.view)
                     .is_some_and(|view| view.is_connected)
             {
-                (detour.trial_at, detour.downstream, is_due) = (MonoTime::ORIGIN, Downstream::Restored, true);
+                detour.downstream = Downstream::Restored;
+                if !self.ended_at.contains_key(aggregator) {
+                    (detour.trial_at, is_due) = (context.now.mono, true);
+                }
             }
         }
         is_due
@@ -118,7 +134,7 @@ impl Detours {
     /// copies hold their names. A new connection gets the whole directory, which is large.
     pub(in crate::controller::group) fn renew_outlets(&mut self, context: PlanContext<'_>) -> Vec<Name> {
         let mut to_renew = Vec::new();
-        for (aggregator, detour) in self.0.iter_mut().filter(|(_, detour)| context.now.mono >= detour.trial_at) {
+        for (aggregator, detour) in self.current.iter_mut().filter(|(_, detour)| context.now.mono >= detour.trial_at) {
             let ready_at = paths::delivering(context, aggregator).map(|(_, view)| view.readiness_since).max();
             let is_due = match detour.downstream {
                 Downstream::Untested => ready_at.is_some(),
@@ -140,27 +156,34 @@ impl Detours {
     }
 
     pub(super) fn of(&self, aggregator: &Name) -> Option<&Detour> {
-        self.0.get(aggregator)
+        self.current.get(aggregator)
     }
 
     /// Ends the pause of an aggregator that may have been repaired.
-    pub(in crate::controller::group) fn allow_trial(&mut self, aggregator: &Name) {
-        if let Some(detour) = self.0.get_mut(aggregator) {
-            detour.trial_at = MonoTime::ORIGIN;
+    pub(in crate::controller::group) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
+        if let Some(detour) = self.current.get_mut(aggregator) {
+            detour.trial_at = now;
         }
     }
 
-    /// Returns the producers whose next trial is not due.
-    pub(in crate::controller::group) fn pausing(&self, now: MonoTime) -> impl Iterator<Item = &Name> {
-        self.0.values().filter(move |detour| now < detour.trial_at).flat_map(|detour| detour.peers.keys())
+    /// Returns the producers whose next trial is not due, or cannot begin because their daemons do not advertise to the
+    /// aggregator.
+    pub(in crate::controller::group) fn pausing(&self, context: PlanContext<'_>) -> impl Iterator<Item = &Name> {
+        let now = context.now.mono;
+        self.current.iter().flat_map(move |(aggregator, detour)| {
+            detour.peers.keys().filter(move |producer| {
+                now < detour.trial_at
+                    || (now >= detour.trial_at + ADVERTISEMENT_TIME && !can_connect(context, aggregator, producer))
+            })
+        })
     }
 
     pub(in crate::controller::group) fn bypasses(&self, aggregator: &Name) -> bool {
-        self.0.contains_key(aggregator)
+        self.current.contains_key(aggregator)
     }
 
     pub(super) fn has_producer(&self, producer: &Name) -> bool {
-        self.0.values().any(|detour| detour.peers.contains_key(producer))
+        self.current.values().any(|detour| detour.peers.contains_key(producer))
     }
 }
 

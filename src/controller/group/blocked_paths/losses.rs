@@ -24,7 +24,7 @@ impl Blockage {
             Some(peer) => is_aggregator || !self.is_part_of_outage(peer),
             None => state.detours.has_producer(&self.producer),
         };
-        (self.is_serious() && was_running && !is_counted_upstream).then_some(Interruption {
+        ((self.is_serious() || self.is_pushed) && was_running && !is_counted_upstream).then_some(Interruption {
             producer: self.producer,
             owner: self.owner,
             delivered_until: self.delivered_until,

@@ -5,16 +5,19 @@
 //! Nothing moves for a hung or idle plugin, full set memory, duplicate set names, a paused daemon or an overloaded
 //! maestro, or while no member delivers. A drained member is the last resort, and not for single samplers.
 //!
-//! A sampler without `maestro_comm` may be off, so it gets only one try. If maestro has not seen it connected, it counts
-//! as off, unless its aggregator reaches no other either.
+//! A sampler without `maestro_comm` may be off, so its first search has only one try. If maestro has not seen it
+//! connected, it counts as off and is not searched for, unless its aggregator reaches no other either.
 //!
 //! | File | Responsibility |
 //! |---|---|
 //! | [`paths`] | Judges whether samples pass a connection |
 //! | [`blockage`] | The phases of one producer that delivers nothing |
 //! | [`blockages`] | Finds those producers, and the members that a move shows to be at fault |
-//! | [`moves`] | Searches for a member with a working path |
+//! | [`witnesses`] | Finds the members whose own paths seem to work |
+//! | [`moves`] | Searches those for a working path |
+//! | [`scouts`] | Continues a search that has failed, at a bounded cost |
 //! | [`losses`] | Decides whether a blockage has lost samples that nothing else reports |
+//! | [`suspects`] | Defers the verdict on a member while an advertiser may still be connecting to it |
 //! | [`detours`] | Remembers the members at fault, which are *bypassed* |
 //! | [`trials`] | Keeps producers away from those until their paths work again |
 //!
@@ -26,13 +29,16 @@ pub(super) mod detours;
 mod losses;
 mod moves;
 pub(super) mod paths;
+mod scouts;
+mod suspects;
 pub(super) mod trials;
+mod witnesses;
 
 use super::plan::{Interruption, PlanContext};
 use super::{GroupPlanner, surplus_sources};
 use crate::controller::checkpoint::BlockedPaths;
 use crate::controller::facts::finding::Finding;
-use crate::util::Name;
+use crate::util::{MonoTime, Name};
 
 impl GroupPlanner {
     /// Records which paths are blocked, which can change without a plan. Returns whether the group needs one.
@@ -50,8 +56,9 @@ impl GroupPlanner {
     }
 
     /// Lets the next plan try an aggregator that has failed to take or to deliver producers.
-    pub(in crate::controller) fn allow_trial(&mut self, aggregator: &Name) {
-        self.state.allow_trial(aggregator);
+    pub(in crate::controller) fn allow_trial(&mut self, aggregator: &Name, now: MonoTime) {
+        self.state.allow_trial(aggregator, now);
+        self.blockages.request_scouts(aggregator);
     }
 
     /// Returns what the checkpoint should say about a member; `None` before the first plan.
@@ -70,7 +77,8 @@ impl GroupPlanner {
             for (producer, peer) in &paths.bypassed {
                 self.state.detours.add(member, producer, peer, context.now.mono);
             }
-            self.allow_trial(member);
+            self.state.allow_trial(member, context.now.mono);
         }
+        scouts::end_inherited_visits(&mut self.state, context);
     }
 }

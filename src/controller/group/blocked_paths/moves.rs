@@ -2,8 +2,9 @@
 //!
 //! Each member is tried once. If all of them fail, the fault is probably the producer's, and it returns to the
 //! member that last delivered it. Whatever it has tried, it does not stay on a member that is known to be cut off.
+//! [`super::scouts`] continue the search from there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tracing::debug;
@@ -11,41 +12,29 @@ use tracing::debug;
 use super::blockage::{Blockage, PeerState};
 use super::blockages::Blockages;
 use super::detours::KnownCuts;
-use super::paths::{self, Passage};
+use super::paths;
+use super::witnesses::Witness;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey, Moves};
 use crate::controller::group::substitutes::Substitutes;
 use crate::controller::group::takeover::Takeovers;
-use crate::placement::{Candidate, Readiness};
+use crate::placement::Candidate;
 use crate::report::catalog::events::failover::BlockedProducersMoved;
 use crate::util::{ExponentialBackoff, MonoTime, Name, NameSet};
 
 /// The turn of each owner. The first includes a reconnection, and outlasts the 16 s in which TCP closes the connections
 /// of an idle member that is cut off too.
-const TURN: ExponentialBackoff =
+pub(super) const TURN: ExponentialBackoff =
     ExponentialBackoff { free_retries: 0, initial: Duration::from_secs(20), max: Duration::from_secs(300) };
 /// Either level can bypass a blocked connection between two aggregators. The one that is less likely to be at fault
 /// waits this much longer.
 const PRECEDENCE: Duration = Duration::from_secs(12);
 /// A healthy connection looks blocked for less than this while it is being made.
-const CONFIRMATION: Duration = Duration::from_secs(4);
-/// Connections return unevenly after a common outage, so a younger one does not show that its aggregator is better off.
-const RECOVERY_SPREAD: Duration = Duration::from_secs(45);
-/// The aggregators respond to one survey within this time.
-const SURVEY_SPREAD: Duration = Duration::from_secs(1);
+pub(super) const CONFIRMATION: Duration = Duration::from_secs(4);
 /// Only a survey shows that the other members deliver, and a large cluster has one only every minute. A new blockage
 /// therefore asks for them this often, during its first turns.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(10);
 const SURVEY_PERIOD: Duration = Duration::from_secs(120);
-
-/// Evidence that a member has a working data network.
-struct Witness<'c> {
-    candidate: &'c Candidate,
-    /// Since when the member has been connected on both sides.
-    connected_at: MonoTime,
-    /// The member has fetched a new sample after this time; `None` if it has nothing to fetch.
-    fetched_after: Option<MonoTime>,
-}
 
 impl Blockages {
     /// Gives each producer whose owner has had its turn to another member.
@@ -98,7 +87,6 @@ impl Blockages {
             return Vec::new();
         }
         let witnesses = self.witnesses(state, context, candidates);
-        let failing = self.failing_members(context);
         let mut substitutes = Substitutes::of(state);
         let mut moves = Vec::new();
         for blockage @ Blockage { producer, owner, .. } in overdue {
@@ -111,7 +99,7 @@ impl Blockages {
             } else {
                 Err("its search is over")
             };
-            match next.or_else(|reason| choose(blockage.fallbacks(candidates, &cuts, &failing)).ok_or(reason)) {
+            match next.or_else(|reason| choose(blockage.fallbacks(candidates, &cuts)).ok_or(reason)) {
                 Ok(to) => moves.push((producer.clone(), to)),
                 Err(reason) => debug!("{producer} stays on {owner}: {reason}, and no better member can take it"),
             }
@@ -124,63 +112,16 @@ impl Blockages {
         self.current.values().any(|blockage| blockage.next_move_at(context, &cuts).is_some())
     }
 
-    /// Returns the members that have lost producers of their own, and deliver no other.
-    fn failing_members(&self, context: PlanContext<'_>) -> BTreeSet<&Name> {
-        let mut origins: BTreeSet<&Name> = self.current.values().map(|blockage| &blockage.origin).collect();
-        origins.retain(|member| paths::delivering(context, member).next().is_none());
-        origins
-    }
-
     pub(in crate::controller::group) fn next_survey_at(&self, now: MonoTime) -> Option<MonoTime> {
         let is_new = |blockage: &Blockage| blockage.blocked_since().is_some() && now < blockage.since + SURVEY_PERIOD;
         self.current.values().any(is_new).then(|| now + SURVEY_INTERVAL)
-    }
-
-    /// Returns the members that could take a producer, and whose own paths show no fault.
-    fn witnesses<'c>(
-        &self,
-        state: &GroupState,
-        context: PlanContext<'_>,
-        candidates: &'c [Candidate],
-    ) -> Vec<Witness<'c>> {
-        let unmoved = self.current.values().filter(|blockage| blockage.failed.is_empty());
-        let mut cut_off: BTreeSet<&Name> = unmoved.map(|blockage| &blockage.owner).collect();
-        cut_off.retain(|member| paths::delivering(context, member).next().is_none());
-        let is_common_outage =
-            cut_off.len() > 1 && context.up().all(|(name, _)| paths::delivering(context, name).next().is_none());
-        let has_moved = |producer: &Name| {
-            state.detours.has_producer(producer)
-                || self.current.get(producer).is_some_and(|each| !each.failed.is_empty())
-        };
-        let witness = |candidate: &'c Candidate| {
-            let outlet = paths::outlet(context, &candidate.name);
-            let own = || paths::delivering(context, &candidate.name).filter(|(producer, _)| !has_moved(producer));
-            let upstream_at = own().map(|(_, view)| paths::connected_at(view)).min();
-            let is_ready = Readiness { is_drained: false, ..candidate.readiness() } == Readiness::default();
-            let works = outlet.map_or(!is_common_outage, |outlet| outlet.passage == Passage::Open);
-            (is_ready && works && !cut_off.contains(&candidate.name)).then(|| Witness {
-                candidate,
-                connected_at: upstream_at
-                    .max(outlet.and_then(|outlet| outlet.view).map(paths::connected_at))
-                    .unwrap_or_default(),
-                fetched_after: own().filter_map(|(_, view)| view.flow.fetched_after).max(),
-            })
-        };
-        candidates.iter().filter_map(witness).collect()
-    }
-}
-
-impl Witness<'_> {
-    fn has_worked_since(&self, since: MonoTime, now: MonoTime) -> bool {
-        (self.connected_at <= since + CONFIRMATION || now >= self.connected_at + RECOVERY_SPREAD)
-            && self.fetched_after.is_none_or(|time| time + SURVEY_SPREAD >= since)
     }
 }
 
 impl Blockage {
     /// Returns when the owner's turn ends; `None` if its path is not blocked now, or no move is left to try.
-    fn next_move_at(&self, context: PlanContext<'_>, cuts: &KnownCuts<'_>) -> Option<MonoTime> {
-        let confirmed_at = self.blocked_since()? + CONFIRMATION;
+    pub(super) fn next_move_at(&self, context: PlanContext<'_>, cuts: &KnownCuts<'_>) -> Option<MonoTime> {
+        let confirmed_at = self.blocked_since().filter(|_| !self.scouting.is_visiting())? + CONFIRMATION;
         let turn = if cuts.separate(&self.owner, &self.producer) {
             TURN.initial
         } else if self.has_moves_left(context) {
@@ -201,7 +142,7 @@ impl Blockage {
     }
 
     fn owes_return(&self) -> bool {
-        self.failed.contains_key(&self.origin) && !self.has_returned
+        self.owner != self.origin && self.failed.contains_key(&self.origin) && !self.has_returned
     }
 
     /// Returns the members with which the search can continue.
@@ -224,21 +165,14 @@ impl Blockage {
     }
 
     /// Returns the members on which the producer should wait for the end of its fault; none if its owner is as good.
-    fn fallbacks<'c>(
-        &self,
-        candidates: &'c [Candidate],
-        cuts: &KnownCuts<'_>,
-        failing: &BTreeSet<&Name>,
-    ) -> Vec<&'c Candidate> {
+    fn fallbacks<'c>(&self, candidates: &'c [Candidate], cuts: &KnownCuts<'_>) -> Vec<&'c Candidate> {
         let usable = candidates.iter().filter(|each| {
             each.readiness().is_spare() && !each.is_disconnected && !cuts.separate(&each.name, &self.producer)
         });
         let (origin, others): (Vec<_>, Vec<_>) = usable.partition(|each| each.name == self.origin);
-        // While both have an outage of their own, either may be the one that recovers.
-        let is_tie = failing.contains(&self.owner) && failing.contains(&self.origin);
         if cuts.separate(&self.owner, &self.producer) {
             if origin.is_empty() { others } else { origin }
-        } else if self.owes_return() && !is_tie {
+        } else if self.owes_return() {
             origin
         } else {
             Vec::new()

@@ -15,6 +15,9 @@ use crate::util::{MonoTime, Name};
 
 /// The longest pause between two attempts of TCP to connect.
 pub(super) const MAX_RETRY_PAUSE: Duration = Duration::from_secs(64);
+/// After an outage, a daemon has advertised itself again within this time: one pause of TCP, and a restart of its
+/// advertiser.
+pub(super) const ADVERTISEMENT_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::from_secs(26));
 /// A collector that has been connecting for this long is not merely starting.
 const ISOLATION_TIME: Duration = Duration::from_secs(10);
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::blockages::Blockages;
+use super::detours::KnownCuts;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, blocked_collector};
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
@@ -23,7 +24,7 @@ const RECONNECTION_TIME: Duration = MAX_RETRY_PAUSE.saturating_add(Duration::fro
 pub(super) fn update(state: &mut GroupState, context: PlanContext<'_>) -> bool {
     let mut detours = std::mem::take(&mut state.detours);
     let moving: BTreeSet<&Name> = state.handovers().keys().map(|key| &key.producer).collect();
-    detours.retain(|aggregator, producer, peer, trial_at| {
+    detours.retain(context.now.mono, |aggregator, producer, peer, trial_at| {
         let may_return = match state.owners().get(producer) {
             Some(owner) if owner == aggregator => match passage_to(context, aggregator, producer, peer) {
                 _ if moving.contains(producer) => true,
@@ -105,8 +106,9 @@ pub(in crate::controller::group) fn divert(
             outcome.requeue_by(detour.trial_at);
         }
         let Some(owner) = owner else { return true };
-        let is_held =
-            blockages.since(producer).is_some() || (cuts.cut_off.contains(to) && blockages.contains(producer));
+        let is_held = blockages.is_searching(producer)
+            || (cuts.cut_off.contains(to) && blockages.contains(producer))
+            || would_stay_idle(&cuts, context, to, producer);
         // If the substitute has failed altogether, a repaired member has the only path.
         let is_stranded = || {
             blockages.is_unreached(producer, now)
@@ -115,6 +117,31 @@ pub(in crate::controller::group) fn divert(
         };
         !is_paused && (!is_held || is_stranded())
     });
+    for (producer, owner) in state.owners().iter().filter(|_| !cuts.cut_off.is_empty()) {
+        let is_connected = context.views.running(owner, producer).is_some_and(|view| view.is_connected);
+        if is_connected || new_owners.contains_key(producer) || !would_stay_idle(&cuts, context, owner, producer) {
+            continue;
+        }
+        let others =
+            candidates.iter().filter(|each| !cuts.separate(&each.name, producer) && each.readiness().is_spare());
+        let substitutes = substitutes.get_or_insert_with(|| Substitutes::of(state));
+        if let Some(other) = substitutes.choose(producer, others, state, context) {
+            new_owners.insert(producer.clone(), other.clone());
+        }
+    }
+}
+
+/// Returns whether a producer is an aggregator without metric sets, and `member` is cut off. Such a producer has no
+/// blockage, but its aggregator gets no work until a collector has connected.
+fn would_stay_idle(cuts: &KnownCuts<'_>, context: PlanContext<'_>, member: &Name, producer: &Name) -> bool {
+    let is_idle_aggregator = |daemon: &Name| {
+        context.site.group_of(daemon).is_some()
+            && paths::is_responsive(context, daemon)
+            && paths::delivering(context, daemon).next().is_none()
+    };
+    // The member keeps its trials with the producers on which it has failed.
+    cuts.detour_for(member, producer).is_some_and(|detour| !detour.peers.contains_key(producer))
+        && context.daemon_of(producer).is_some_and(is_idle_aggregator)
 }
 
 /// Returns a finding for each member that others stand in for, because it cannot reach its neighbors.

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use maestro::ldmsd::LdmsVersion;
+use maestro::report::status::Verdict;
 use maestro::simulation::daemon::Conditions;
 
 use crate::harness::clusters::read;
 use crate::harness::seeds::run_seeds;
 use crate::harness::shape::{SHAPE, Shape};
 use crate::harness::variants::{Variant, use_variants};
-use crate::harness::world::{SECOND_US, World};
+use crate::harness::world::{SECOND_US, Samplers, World};
 
 const SLOW_US: u64 = 120 * SECOND_US;
 
@@ -20,15 +21,65 @@ fn with_slow_plugin(shape: Shape) -> String {
     )
 }
 
+/// Returns a world whose samplers have no `maestro_comm`, and whose plugins maestro does not know.
+fn undescribed(seed: u64, version: LdmsVersion, yaml: &str) -> World {
+    let mut world = World::in_variant(seed, version, Variant::Peers, Samplers::Unmanaged.rewrite(read(yaml)));
+    world.begin_samplers(Samplers::Undescribed);
+    world.skip_convergence_check();
+    world
+}
+
 #[test]
 fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
     use_variants(&[Variant::Peers, Variant::Advertise]);
+    assert_drains_take_seconds(|seed, version, yaml| World::new(seed, version, read(yaml)));
+}
+
+#[test]
+fn drain_of_undescribed_plugins_takes_seconds_and_doubles_few_rows() {
+    assert_drains_take_seconds(undescribed);
+}
+
+#[test]
+fn drain_of_only_fast_undescribed_plugins_loses_nothing_and_needs_no_temporary_updater_on_its_level() {
+    run_seeds(&Vec::from_iter(0..8), |seed| {
+        let shape = Shape { is_auto: true, interval_us: 2 * SECOND_US, ..SHAPE };
+        let mut world = undescribed(seed, LdmsVersion::V45, &shape.yaml());
+        shape.settle(&mut world, 20 * SECOND_US + seed * SECOND_US / 4);
+        let begin_us = world.now_us();
+        world.drain(&"agg-1".into());
+        world.run_for(30 * SECOND_US);
+        let mut boosts = world.sent_since(begin_us);
+        boosts.retain(|line| line.starts_with("agg-") && line.contains("boost-"));
+        // The two moved sets can each have a row twice, because the time of their samples is unknown.
+        assert!(world.samples_doubled(begin_us).len() <= 2);
+        [world.samples_missing(begin_us), boosts].concat()
+    });
+}
+
+#[test]
+fn starts_of_maestro_and_of_a_node_with_an_undescribed_slow_plugin_raise_no_alarm() {
+    run_seeds(&[0, 1], |seed| {
+        let shape = Shape { tops: 2, levels: 1 + seed as usize, is_auto: true, interval_us: SECOND_US, ..SHAPE };
+        let mut world = undescribed(seed, LdmsVersion::V45, &with_slow_plugin(shape));
+        world.run_until((world.now_us() + SLOW_US).next_multiple_of(SLOW_US) + 5 * SECOND_US);
+        world.start_maestro();
+        world.run_for(3 * SLOW_US);
+        world.kill(&"node-1".into());
+        world.restart(&"node-1".into());
+        world.run_for(3 * SLOW_US);
+        assert_eq!(world.verdict().0, Verdict::Ok);
+        world.history.warnings()
+    });
+}
+
+fn assert_drains_take_seconds(create: fn(u64, LdmsVersion, &str) -> World) {
     run_seeds(&Vec::from_iter(0..9), |seed| {
         let (levels, drained) = [(1, "top-1"), (2, "top-1"), (2, "agg-1")][seed as usize % 3];
         let phase_s = [5, 116, 119][seed as usize / 3 % 3];
         let shape = Shape { tops: 2, levels, is_auto: true, interval_us: 2 * SECOND_US, ..SHAPE };
         let yaml = with_slow_plugin(shape);
-        let mut world = World::new(seed, [LdmsVersion::V45, LdmsVersion::V44][usize::from(seed % 4 == 3)], read(&yaml));
+        let mut world = create(seed, [LdmsVersion::V45, LdmsVersion::V44][usize::from(seed % 4 == 3)], &yaml);
         world.start_maestro();
         let since_us = (world.now_us() + 3 * SLOW_US).next_multiple_of(SLOW_US);
         world.run_until(since_us + phase_s * SECOND_US);
@@ -38,8 +89,12 @@ fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
             Vec::from_iter(world.sets_on(&drained.into()).iter().map(|set| format!("{set} has not moved")));
 
         world.run_until(since_us + 4 * SLOW_US);
+        let is_described = !world.described_cluster().samplers.is_empty();
+        // Only a wait shows that an undescribed set is slow. Its lookup during the move prolongs that.
+        let doubled_fast_rows = if is_described { 0 } else { 1 + usize::from(phase_s == 116) };
         for (set, policies) in &world.history.rows {
-            let (interval_us, may_double) = if set.ends_with("vmstat") { (SLOW_US, 1) } else { (shape.interval_us, 0) };
+            let (interval_us, may_double) =
+                if set.ends_with("vmstat") { (SLOW_US, 1) } else { (shape.interval_us, doubled_fast_rows) };
             let rows = policies.values().flatten().filter(|at_us| (since_us..since_us + 3 * SLOW_US).contains(at_us));
             let samples = BTreeSet::from_iter(rows.clone()).len();
             let (lost, doubled) = ((3 * SLOW_US / interval_us) as usize - samples, rows.count() - samples);
@@ -48,7 +103,10 @@ fn drain_takes_seconds_and_doubles_at_most_one_slow_row() {
             }
         }
         assert_eq!(world.history.rows.len(), 2 * shape.nodes);
-        failures.extend(world.end());
+        // The loss table is for described plugins.
+        if is_described {
+            failures.extend(world.end());
+        }
         failures
     });
 }

@@ -78,6 +78,7 @@ impl World {
     }
 
     fn write_checkpoint(&mut self, write: CheckpointWrite) {
+        self.history.checkpoint_writes += 1;
         match write {
             CheckpointWrite::Daemon { daemon, record: Some(record) } => {
                 drop(self.entries.daemons.insert(daemon, *record));

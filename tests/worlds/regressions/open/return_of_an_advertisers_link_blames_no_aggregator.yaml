@@ -1,5 +1,5 @@
-# maestro restarts the advertiser to the owner 12 s after the link of the node is back, and judges the path before it
-# has connected. The owner is bypassed for five minutes, although its path works.
+# After its outage, the node connects to another member before its owner. The producer moves there, so that it loses no
+# more rows, and is stopped on the owner just as that has connected too. No aggregator is blamed.
 # breaks: NeedlessStop
 # pairs: agg-drained+node-link healthy+node-link.together/advertise healthy+node-link.together/aliased
 judge: pair

@@ -1,6 +1,3 @@
-# The drained store rightly keeps its producers, but `--wait` takes the bypassed partner for a spare.
-# breaks: WrongCommandResult
-# pairs: store-data+store-drain
 judge: pair
 cluster:
   Shape:

@@ -1,8 +1,3 @@
-# maestro does not list the metric sets of a daemon that has no `samplers` entry. `may_have_samples` takes the empty
-# report for a daemon without sets, so its producer never moves.
-# breaks: RowsStayMissing
-# pairs: agg-data+*/undescribed agg-to-nodes+*/undescribed no-route-to-own-nodes+*/undescribed
-# pairs: no-route-to-stores+*/undescribed
 judge: pair
 cluster:
   Shape:

@@ -1,7 +1,3 @@
-# A node without `maestro_comm` gets only one try, which goes to the member without a route. Its own aggregator is
-# bypassed, so it waits there for the trial after five minutes, although the third member reaches it.
-# breaks: RowsStayMissing
-# pairs: no-route+agg-link.repeated/unmanaged
 judge: pair
 cluster:
   Shape:

@@ -1,6 +1,3 @@
-# The drained member rightly keeps the rack that no other member reaches, but `--wait` does not say why it continues.
-# breaks: WrongCommandResult
-# pairs: only-route+own-drain
 judge: pair
 cluster:
   Shape:

@@ -1,6 +1,3 @@
-# An advertiser gets no trial on a member to which it is not connected. No handover fails, so `--wait` continues.
-# breaks: WrongCommandResult
-# pairs: no-route-to-own-nodes+own-drain agg-to-nodes+own-drain/advertise agg-to-nodes+own-drain/aliased
 judge: pair
 cluster:
   Shape:

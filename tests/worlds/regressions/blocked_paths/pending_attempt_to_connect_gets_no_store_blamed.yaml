@@ -1,7 +1,3 @@
-# The store's attempt to connect is still in TCP's backoff when the link of agg-2 is back. The other store connects at
-# once, which counts as proof against the first. That store is bypassed for five minutes, although its path works.
-# breaks: NeedlessStop
-# pairs: healthy+agg-link.during/undescribed
 judge: pair
 cluster:
   Shape:

@@ -1,7 +1,3 @@
-# The unreachable node-3 moves during the handover of node-4. The handover then waits for the first fetch of metric sets
-# that never come, and both stores write two samples of node-4.
-# breaks: RowsStayDoubled
-# pairs: node-data+fabric.repeated/peers
 judge: pair
 cluster:
   Shape:

@@ -1,6 +1,3 @@
-# Only the owner keeps its dead connection, because a fetch is pending. It then counts as the only path.
-# breaks: WrongCommandResult
-# pairs: node-off+service
 judge: pair
 cluster:
   Shape:
