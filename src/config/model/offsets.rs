@@ -200,7 +200,8 @@ impl OffsetPass {
                     pass.offsets.extend(ticks.map(|ticks| (updater.name.clone(), ticks)));
                 }
                 let passed_on = relations.groups_below(name).filter_map(|group| assumed.get(group)).flatten();
-                let likely = choice::likely_sources(updater, &below, passed_on.copied().collect(), level);
+                let may_be_later = || choice::chooses_all_downstream(cluster, relations, name);
+                let likely = choice::likely_sources(updater, &below, passed_on.copied().collect(), level, may_be_later);
                 if below.is_empty() && updater.mode != UpdaterMode::Pull {
                     let delay =
                         if updater.mode == UpdaterMode::Auto { cluster.hint_delay(group) } else { Duration::ZERO };
@@ -343,6 +344,10 @@ mod tests {
 
     /// Returns a cluster of samplers and two aggregator levels with these schedules.
     fn cluster(sampler: &str, first: &str, second: &str) -> Cluster {
+        cluster_with(sampler, first, second, "")
+    }
+
+    fn cluster_with(sampler: &str, first: &str, second: &str, more: &str) -> Cluster {
         let yaml = format!(
             "
 daemons:
@@ -354,6 +359,7 @@ aggregators:
   - {{ daemons: a, peers: [ {{ endpoints: 's-[1-2]-ep', reconnect: 1s, updaters: [ {{ {first} }} ] }} ] }}
 samplers: [ {{ daemons: 's-[1-2]', plugins: [ m ] }} ]
 plugins: {{ m: {{ name: meminfo, {sampler} }} }}
+{more}
 "
         );
         parse::parse_valid(&yaml)
@@ -390,21 +396,39 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         assert_eq!(offsets_ms("interval: 20s, offset: 8s", slow, slow), [Some(8_000), Some(9_000), Some(10_000)]);
         assert_eq!(offsets_ms("interval: 1s, offset: 400ms", second, second), [Some(400), Some(0), Some(150)]);
         assert_eq!(offsets_ms("interval: 1s", "interval: 1s, mode: auto", second), [Some(0), Some(100), Some(250)]);
-        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(225)]);
+        assert_eq!(offsets_ms("interval: '${I}'", "interval: '${I}'", second), [Some(0), None, Some(150)]);
     }
+
+    /// Returns the offset of the first level in milliseconds, if the file does not describe the samplers.
+    fn first_offset_above_undescribed_ms(first: &str, second: &str, stores: &str) -> i64 {
+        let mut cluster = cluster_with(first, first, second, stores);
+        cluster.samplers.clear();
+        cluster.fill_in_omitted_offsets();
+        cluster.groups[&Name::from("a")].updaters[0].offset.as_ref().and_then(Interval::us).unwrap() / 1000
+    }
+
+    const STORE: &str = "stores: { s: { daemons: b, plugin: { name: store_none }, container: c, schema: meminfo } }";
 
     #[test]
     fn default_above_undescribed_sources_avoids_the_defaults_of_another_maestro() {
         for interval in ["1s", "2s", "5s", "1m"] {
             let schedule = format!("interval: {interval}");
-            let mut upper = cluster(&schedule, &schedule, &schedule);
-            upper.samplers.clear();
-            upper.fill_in_omitted_offsets();
-            let own_us = upper.groups[&Name::from("a")].updaters[0].offset.as_ref().and_then(Interval::us).unwrap();
+            let own_ms = first_offset_above_undescribed_ms(&schedule, &schedule, STORE);
             for other_ms in offsets_ms(&schedule, &schedule, &schedule) {
-                assert!(own_us.abs_diff(other_ms.unwrap() * 1000) >= 50_000, "{interval}: {own_us}, {other_ms:?}");
+                assert!(own_ms.abs_diff(other_ms.unwrap()) >= 50, "{interval}: {own_ms}, {other_ms:?}");
             }
         }
+    }
+
+    #[test]
+    fn default_above_undescribed_sources_stays_ahead_of_a_store_with_its_own_offset() {
+        for (interval, store_ms) in [("1s", 200), ("2s", 200), ("5s", 500), ("1m", 8_000)] {
+            let first = format!("interval: {interval}");
+            let own_ms = first_offset_above_undescribed_ms(&first, &format!("{first}, offset: {store_ms}ms"), STORE);
+            assert!(own_ms < store_ms, "{interval}: {own_ms}");
+        }
+        let below_unlisted_store = first_offset_above_undescribed_ms("interval: 2s", "interval: 2s", "");
+        assert_eq!(below_unlisted_store, 200);
     }
 
     #[test]

@@ -175,10 +175,10 @@ pub fn pending_handover(status: &Status, names: &BTreeSet<Name>, noticed: &mut B
 /// Returns why a drained aggregator still has producers, or else which, as the end of a sentence.
 fn describe_delay(status: &Status, group: &Group, drained: &Aggregator, hold: Option<Hold>) -> String {
     let leaving = group.moving.iter().filter(|moving| moving.from == drained.name);
-    let mut left = leaving.flat_map(|moving| &moving.producers).chain(&drained.producers);
+    let mut left = leaving.flat_map(|moving| &moving.producers).chain(&drained.producers).peekable();
     let partners = group.aggregators.iter().map(|each| &each.name).filter(|name| **name != drained.name);
     let bypassed: NameSet = partners.filter(|name| is_bypassed(status, name)).cloned().collect();
-    if !bypassed.is_empty() && left.all(|producer| group.pinned.contains(producer)) {
+    if !bypassed.is_empty() && left.peek().is_some() && left.all(|producer| group.pinned.contains(producer)) {
         format!(", waiting for the blocked data path of {}. Run `maestro_ctrl status` for details", bypassed.folded())
     } else if let Some(hold) = hold {
         format!(", waiting for {}", hold.describe())

@@ -65,14 +65,25 @@ pub(super) fn for_unhinted_sets(updater: &Updater, below: &BTreeSet<Ticks>, hint
     Some(delayed(Ticks { offset_us: latest_us, interval_us }, hint_delay))
 }
 
+/// Returns whether maestro chooses every offset from a group to a store. Otherwise a later fetch of the group could
+/// overtake one that is written in this file, or in that of a store elsewhere.
+pub(super) fn chooses_all_downstream(cluster: &Cluster, relations: &Relations, group: &Name) -> bool {
+    let downstream = || {
+        cluster.groups.iter().filter(|(name, _)| *name == group || relations.all_upstream_groups(name).contains(group))
+    };
+    let mut later_updaters = downstream().filter(|(name, _)| *name != group).flat_map(|(_, each)| &each.updaters);
+    downstream().any(|(_, each)| !each.stores.is_empty()) && later_updaters.all(|updater| updater.offset.is_none())
+}
+
 /// Returns the schedules of an updater's sources: those that are `known`, or else those that are `assumed` for the level
-/// below. Without either, the sources are taken to sample at the updater's interval, half a gap after its start. They
-/// may be the aggregators of another maestro, whose default offsets are whole gaps.
+/// below. Without either, the sources are taken to sample at the start of the updater's interval, or half a gap later
+/// if the levels `may_be_later`. That avoids the default offsets of another maestro, which are whole gaps.
 pub(super) fn likely_sources(
     updater: &Updater,
     known: &BTreeSet<Ticks>,
     assumed: BTreeSet<Ticks>,
     level: Level,
+    may_be_later: impl FnOnce() -> bool,
 ) -> BTreeSet<Ticks> {
     if !known.is_empty() {
         known.clone()
@@ -80,7 +91,8 @@ pub(super) fn likely_sources(
         assumed
     } else {
         let later = |ticks: Ticks| Ticks { offset_us: level.gap_us(ticks.interval_us) / 2, ..ticks };
-        Ticks::of(Some(&updater.interval), None).map(later).into_iter().collect()
+        let at_start = Ticks::of(Some(&updater.interval), None);
+        if may_be_later() { at_start.map(later) } else { at_start }.into_iter().collect()
     }
 }
 
