@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::handover_progress::handover_timeout;
 use super::plan::PlanContext;
-use super::reach::can_connect;
 use super::state::GroupState;
 use crate::controller::cluster::downstream::collectors;
 use crate::controller::facts::view::CollectionState;
@@ -36,7 +35,7 @@ pub(super) fn of(state: &GroupState, context: PlanContext<'_>) -> NameSet {
     let mut waiting_homes = BTreeMap::new();
     for (producer, owner) in state.owners() {
         // An advertiser can leave a drained member only for one to which it is connected.
-        let is_reached = |member: &Name| can_connect(context, member, producer);
+        let is_reached = |member: &Name| context.can_connect(member, producer);
         if context.drains.is_drained(owner) && is_reached(owner) && !partners().any(is_reached) {
             blockers.extend(partners());
         }

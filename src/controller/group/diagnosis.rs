@@ -11,7 +11,6 @@ use std::time::Duration;
 use self::advertised_hosts::AdvertisedHosts;
 use super::GroupPlanner;
 use super::advertised::absent_daemons;
-use super::reach::can_connect;
 use super::unused_producers::{arrives_by_other_path, is_certainly_matched};
 use crate::config::model::{Coverage, Producer, ProducerKind, UpdaterMode};
 use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
@@ -285,7 +284,7 @@ impl<'a> Diagnosis<'a> {
                     Some(CollectionObstacle::HostNameNotResolved)
                 } else if context.views.is_up(daemon)
                     && is_source_suspected()
-                    && !context.up().any(|(member, _)| can_connect(context, member, name))
+                    && !context.up().any(|(member, _)| context.can_connect(member, name))
                 {
                     Some(CollectionObstacle::SourceUnreachable)
                 } else {

@@ -18,10 +18,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::balancer::load_of;
-use super::blocked_paths::blockages::Blockages;
 use super::holds::Wait;
+use super::standbys;
 use super::state::{Cause, GroupState, Handover, HandoverKey, Moves, is_split};
-use super::{reach, standbys};
 use crate::controller::facts::drains::DrainCause;
 use crate::controller::facts::update_schedule::MAX_FAST_INTERVAL;
 use crate::controller::facts::view::ProducerView;
@@ -81,7 +80,7 @@ pub(super) struct OwnerChanges {
 pub(super) fn change_owners(
     state: &mut GroupState,
     new_owners: BTreeMap<Name, Name>,
-    blockages: &Blockages,
+    is_scout: impl Fn(&Name) -> bool,
     context: PlanContext<'_>,
     outcome: &mut PlanOutcome,
 ) -> OwnerChanges {
@@ -105,7 +104,7 @@ pub(super) fn change_owners(
             failovers.add(&from, &to, &producer);
         } else if let Some(until) = avoided_until(state, context, &producer, &from, &to) {
             state.holds.record(&from, Wait::until(Hold::Avoided, until), context, outcome);
-        } else if let Some(wait) = wait_to_begin(state, blockages, context, &producer, &from) {
+        } else if let Some(wait) = wait_to_begin(state, context, &producer, &from, is_scout(&producer)) {
             state.holds.record(&from, wait, context, outcome);
             if !state.is_pinned(&producer, now) && !context.drains.is_paused(&from) {
                 queued.add(&from, &to, &producer);
@@ -169,10 +168,10 @@ fn avoided_until(
 /// Returns why a producer must stay on `from` for now; `None` if its move may begin.
 fn wait_to_begin(
     state: &GroupState,
-    blockages: &Blockages,
     context: PlanContext<'_>,
     producer: &Name,
     from: &Name,
+    is_scout: bool,
 ) -> Option<Wait> {
     let now = context.now;
     let view = context.views.running(from, producer);
@@ -186,7 +185,7 @@ fn wait_to_begin(
         return Some(Wait::open_ended(Hold::EarlierHandover));
     }
     // A scout has only just been started, too, but is not expected to connect.
-    if let Some(until) = held_until(state, context, producer, from).filter(|_| !blockages.is_scout(producer)) {
+    if let Some(until) = held_until(state, context, producer, from).filter(|_| !is_scout) {
         return Some(Wait::until(
             if state.is_pinned(producer, now.mono) { Hold::Pinned } else { Hold::JustStarted },
             until,
@@ -231,7 +230,7 @@ fn held_until(state: &GroupState, context: PlanContext<'_>, producer: &Name, fro
     let ready_deadline = unready.map(|view| view.readiness_since.max(connected_at(view)) + READY_TIMEOUT);
     let returned_at =
         context.source(producer).filter(|daemon| daemon.source.down.is_none()).and_then(|daemon| daemon.since);
-    let new_until = state.newly_placed.get(producer).copied().filter(|_| reach::can_connect(context, from, producer));
+    let new_until = state.newly_placed.get(producer).copied().filter(|_| context.can_connect(from, producer));
     let lookup_deadline =
         returned_at.map(|returned_at| returned_at + READY_TIMEOUT).max(new_until).max(state.reloading_until);
     pinned_until.max(ready_deadline).max(lookup_deadline).filter(|until| context.now.mono < *until)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::model::{AggregatorGroup, Coverage, Daemon, SetIdentity, Share};
+use crate::config::model::{AggregatorGroup, Coverage, Daemon, Producer, SetIdentity, Share};
 use crate::controller::checkpoint::Checkpoint;
 use crate::controller::cluster::downstream;
 use crate::controller::cluster::downstream::{Edges, Hop, collectors};
@@ -12,7 +12,7 @@ use crate::controller::cluster::views::DaemonViews;
 use crate::controller::facts::drains::Drains;
 use crate::controller::facts::settings::Settings;
 use crate::controller::facts::update_schedule::{ExactTiming, Intervals, UpdateSchedule};
-use crate::controller::facts::view::{CollectionState, DaemonView};
+use crate::controller::facts::view::{CollectionState, DaemonView, ProducerView};
 use crate::desired::{Assignment, IndexedCluster};
 use crate::report::{ClusterEvent, Moving};
 use crate::util::time::earlier;
@@ -153,6 +153,13 @@ impl<'a> PlanContext<'a> {
 
     pub(in crate::controller) fn daemon_of(self, producer: &Name) -> Option<&'a Name> {
         Some(&self.group.producers.get(producer)?.daemon)
+    }
+
+    /// Returns whether an aggregator can collect a producer without waiting for the daemon to connect.
+    pub(super) fn can_connect(self, aggregator: &Name, producer: &Name) -> bool {
+        let view = self.views.up(aggregator).and_then(|aggregator| aggregator.producers.get(producer));
+        !self.group.producers.get(producer).is_some_and(Producer::is_advertised)
+            || view.is_some_and(ProducerView::is_advertising)
     }
 
     /// Returns the view of the daemon behind a producer.

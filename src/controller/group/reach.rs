@@ -20,13 +20,6 @@ use crate::util::{MonoTime, Name};
 /// The time for a daemon to connect to all its aggregators. That takes up to 5 s with the default `reconnect`.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns whether an aggregator can collect a producer without waiting for the daemon to connect.
-pub(super) fn can_connect(context: PlanContext<'_>, aggregator: &Name, producer: &Name) -> bool {
-    let view = context.views.up(aggregator).and_then(|aggregator| aggregator.producers.get(producer));
-    !context.group.producers.get(producer).is_some_and(Producer::is_advertised)
-        || view.is_some_and(ProducerView::is_advertising)
-}
-
 /// Returns the reach of each advertised producer.
 pub(super) fn of_advertised(
     state: &GroupState,

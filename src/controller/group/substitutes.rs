@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::reach::can_connect;
 use super::state::GroupState;
 use crate::controller::group::plan::PlanContext;
 use crate::placement::Candidate;
@@ -34,7 +33,7 @@ impl Substitutes {
         let has_memory =
             |each: &&Candidate| each.most_producers.is_none_or(|most| loads.get(&each.name) < Some(&(most as usize)));
         let chosen = candidates
-            .filter(|each| each.readiness().is_available() && can_connect(context, &each.name, producer))
+            .filter(|each| each.readiness().is_available() && context.can_connect(&each.name, producer))
             .filter(has_memory)
             .min_by_key(|each| (each.readiness(), has_failed(&each.name), loads.get(&each.name)))?;
         *self.0.entry(chosen.name.clone()).or_default() += 1;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::debug;
 
 use super::paths::{self, MAX_RETRY_PAUSE, Passage, Path};
-use super::scouts::Scouting;
+use super::scouting::Scouting;
 use crate::config::model::{AggregatorGroup, Producer};
 use crate::controller::facts::view::ProducerView;
 use crate::controller::group::plan::PlanContext;
@@ -17,6 +17,9 @@ use crate::util::{MonoTime, Name};
 const PROBATION: Duration = Duration::from_secs(15);
 /// A substitute that takes longer to connect has only seen the fault end, which says nothing about the earlier owners.
 const PROMPT_CONNECTION: Duration = Duration::from_secs(5);
+/// A healthy connection looks blocked for less than this while it is being made.
+pub(super) const CONFIRMATION: Duration = Duration::from_secs(4);
+
 /// A substitute with a working path reaches a running daemon within this time.
 pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
 

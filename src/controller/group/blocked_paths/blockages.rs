@@ -7,7 +7,7 @@ use tracing::debug;
 use super::blockage::{Blockage, PeerState, SEARCH_TIME};
 use super::detours::TRIAL_PAUSE;
 use super::paths::{self, Outlets, Passage, Path};
-use super::scouts::Rounds;
+use super::scouting::Rounds;
 use super::suspects::Suspects;
 use crate::controller::group::plan::{Interruption, PlanContext};
 use crate::controller::group::state::GroupState;

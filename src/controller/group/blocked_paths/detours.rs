@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::paths::{self, ADVERTISEMENT_TIME, Passage, blocked_collector};
 use crate::controller::group::plan::PlanContext;
-use crate::controller::group::reach::can_connect;
 use crate::util::{MonoTime, Name};
 
 /// The pause between two attempts to give an aggregator its producers back.
@@ -173,7 +172,7 @@ impl Detours {
         self.current.iter().flat_map(move |(aggregator, detour)| {
             detour.peers.keys().filter(move |producer| {
                 now < detour.trial_at
-                    || (now >= detour.trial_at + ADVERTISEMENT_TIME && !can_connect(context, aggregator, producer))
+                    || (now >= detour.trial_at + ADVERTISEMENT_TIME && !context.can_connect(aggregator, producer))
             })
         })
     }

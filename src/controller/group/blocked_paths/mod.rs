@@ -16,6 +16,7 @@
 //! | [`witnesses`] | Finds the members whose own paths seem to work |
 //! | [`moves`] | Searches those for a working path |
 //! | [`scouts`] | Continues a search that has failed, at a bounded cost |
+//! | [`scouting`] | The state of that search |
 //! | [`losses`] | Decides whether a blockage has lost samples that nothing else reports |
 //! | [`suspects`] | Defers the verdict on a member while an advertiser may still be connecting to it |
 //! | [`detours`] | Remembers the members at fault, which are *bypassed* |
@@ -29,6 +30,7 @@ pub(super) mod detours;
 mod losses;
 mod moves;
 pub(super) mod paths;
+mod scouting;
 mod scouts;
 mod suspects;
 pub(super) mod trials;

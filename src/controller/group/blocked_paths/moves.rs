@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::blockage::{Blockage, PeerState};
+use super::blockage::{Blockage, CONFIRMATION, PeerState};
 use super::blockages::Blockages;
 use super::detours::KnownCuts;
 use super::paths;
@@ -29,8 +29,6 @@ pub(super) const TURN: ExponentialBackoff =
 /// Either level can bypass a blocked connection between two aggregators. The one that is less likely to be at fault
 /// waits this much longer.
 const PRECEDENCE: Duration = Duration::from_secs(12);
-/// A healthy connection looks blocked for less than this while it is being made.
-pub(super) const CONFIRMATION: Duration = Duration::from_secs(4);
 /// Only a survey shows that the other members deliver, and a large cluster has one only every minute. A new blockage
 /// therefore asks for them this often, during its first turns.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(10);

@@ -12,18 +12,18 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::blockage::{Blockage, SEARCH_TIME};
+use super::blockage::{Blockage, CONFIRMATION, SEARCH_TIME};
 use super::blockages::Blockages;
 use super::detours::{KnownCuts, TRIAL_PAUSE};
-use super::moves::{CONFIRMATION, TURN};
+use super::moves::TURN;
 use super::paths;
+use super::scouting::{Place, Purpose, Rounds};
 use super::witnesses::Witness;
-use crate::controller::facts::view::ProducerView;
+use crate::controller::group::assignments;
 use crate::controller::group::plan::{PlanContext, PlanOutcome};
 use crate::controller::group::state::{Cause, GroupState, HandoverKey};
 use crate::controller::group::substitutes::Substitutes;
 use crate::controller::group::takeover::Takeovers;
-use crate::controller::group::{assignments, reach};
 use crate::placement::Candidate;
 use crate::util::{ExponentialBackoff, MonoTime, Name};
 
@@ -41,75 +41,6 @@ const CONNECTION_BACKOFF: ExponentialBackoff =
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of producers that an `undrain` sends out. Some of them may be off.
 const SCOUTS_PER_REQUEST: usize = 8;
-
-/// What the scouts remember about one producer.
-#[derive(Debug, Default)]
-pub(super) struct Scouting {
-    place: Place,
-    /// The visit that is due.
-    order: Option<Purpose>,
-    visited_at: BTreeMap<Name, MonoTime>,
-    /// How often the producer has connected during its blockage, and when it last did.
-    connections: u32,
-    connected_at: MonoTime,
-}
-
-/// Why a producer is on its owner.
-#[derive(Debug, Default)]
-enum Place {
-    /// The first search, a failover or a handover has put it there.
-    #[default]
-    Assigned,
-    Visiting {
-        sender: Name,
-        purpose: Purpose,
-    },
-    /// Its latest visit is over.
-    Back,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Purpose {
-    Round,
-    /// An operator waits to learn whether the sender is cut off.
-    Request,
-    /// A scout delivers on this member.
-    Follow(Name),
-    /// The producer has not visited this member for [`LONGEST_WAIT`].
-    Overdue(Name),
-}
-
-impl Scouting {
-    pub(super) fn is_visiting(&self) -> bool {
-        matches!(self.place, Place::Visiting { .. })
-    }
-
-    /// Returns whether the latest move was a visit, or the return from one.
-    pub(super) fn has_moved_last(&self) -> bool {
-        !matches!(self.place, Place::Assigned)
-    }
-
-    pub(super) fn has_begun(&self) -> bool {
-        !self.visited_at.is_empty()
-    }
-
-    /// Leaves the producer to its owner.
-    pub(super) fn settle(&mut self) {
-        (self.place, self.order) = (Place::Assigned, None);
-    }
-
-    /// Takes in the view of the producer on its owner. `since` is the start of the blockage.
-    pub(super) fn count_connection(&mut self, view: Option<&ProducerView>, since: MonoTime) {
-        let connected_at = view.filter(|view| view.is_connected).map(paths::connected_at);
-        if let Some(time) = connected_at.filter(|time| *time > since.max(self.connected_at)) {
-            (self.connections, self.connected_at) = (self.connections + 1, time);
-        }
-    }
-}
-
-/// When the latest round has begun, by the pause between the rounds of its kind.
-#[derive(Debug, Default)]
-pub(super) struct Rounds(BTreeMap<Duration, MonoTime>);
 
 impl Blockages {
     /// Begins the visits that are due, and ends those that have found nothing.
@@ -379,7 +310,7 @@ impl Blockage {
         working.map(|witness| witness.candidate).filter(move |host| {
             ![&self.owner, self.sender()].contains(&&host.name)
                 && !host.is_drained
-                && reach::can_connect(context, &host.name, &self.producer)
+                && context.can_connect(&host.name, &self.producer)
         })
     }
 

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use super::detours::TRIAL_PAUSE;
 use super::paths::ADVERTISEMENT_TIME;
 use crate::controller::group::plan::PlanContext;
-use crate::controller::group::reach::can_connect;
 use crate::controller::group::state::{GroupState, HandoverKey};
 use crate::util::{MonoTime, Name};
 
@@ -25,7 +24,7 @@ impl Suspects {
     pub(super) fn judge(&mut self, state: &mut GroupState, context: PlanContext<'_>) {
         let now = context.now.mono;
         self.0.retain(|HandoverKey { producer, from }, _| {
-            let is_reached = |member: &Name| can_connect(context, member, producer);
+            let is_reached = |member: &Name| context.can_connect(member, producer);
             context.views.is_up(from) && !is_reached(from) && state.owners().get(producer).is_some_and(is_reached)
         });
         for (HandoverKey { producer, from }, _) in self.0.extract_if(.., |_, verdict_at| *verdict_at <= now) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::blockage::CONFIRMATION;
 use super::blockages::Blockages;
-use super::moves::CONFIRMATION;
 use super::paths::{self, MAX_RETRY_PAUSE, Passage};
 use crate::controller::group::plan::PlanContext;
 use crate::controller::group::state::GroupState;
