@@ -232,8 +232,9 @@ impl World {
     /// Restarts all instances. The placement must not change, and the instances may resend only settings that daemons
     /// do not report.
     fn restart_all(&mut self) {
-        let owners_in =
-            |world: &World| Vec::from_iter(world.owners().into_iter().filter(|((group, _), _)| !is_broken(group)));
+        // The producer of a node that is off may be a scout, which is on another member every few seconds.
+        let is_working = |((group, producer), _): &((Name, Name), Name)| !is_broken(group) && !is_broken(producer);
+        let owners_in = |world: &World| Vec::from_iter(world.owners().into_iter().filter(is_working));
         let (owners, begin_us) = (owners_in(self), self.now_us());
         self.restart_maestro();
         self.run_for(WATCH_US);
