@@ -3,23 +3,26 @@
 # outage.
 # breaks: RowsStayMissing
 # pairs: agg-data+fabric.during/advertise agg-data+fabric.during/aliased agg-data+fabric.during/peers
-# pairs: agg-data+fabric.during/sets agg-data+fabric.during/unmanaged agg-data+fabric.together/advertise
-# pairs: agg-data+fabric.together/aliased agg-data+fabric.together/peers agg-data+fabric.together/sets
-# pairs: agg-data+fabric.together/unmanaged agg-to-nodes+fabric.during/advertise agg-to-nodes+fabric.during/aliased
-# pairs: agg-to-nodes+fabric.during/peers agg-to-nodes+fabric.during/sets agg-to-nodes+fabric.during/unmanaged
+# pairs: agg-data+fabric.during/sets agg-data+fabric.during/undescribed agg-data+fabric.during/unmanaged
+# pairs: agg-data+fabric.together/advertise agg-data+fabric.together/aliased agg-data+fabric.together/peers
+# pairs: agg-data+fabric.together/sets agg-data+fabric.together/undescribed agg-data+fabric.together/unmanaged
+# pairs: agg-to-nodes+fabric.during/advertise agg-to-nodes+fabric.during/aliased agg-to-nodes+fabric.during/peers
+# pairs: agg-to-nodes+fabric.during/sets agg-to-nodes+fabric.during/undescribed agg-to-nodes+fabric.during/unmanaged
 # pairs: agg-to-nodes+fabric.together/advertise agg-to-nodes+fabric.together/aliased agg-to-nodes+fabric.together/peers
-# pairs: agg-to-nodes+fabric.together/sets agg-to-nodes+fabric.together/unmanaged
-# pairs: no-route-to-own-nodes+fabric.during/advertise no-route-to-own-nodes+fabric.during/aliased
-# pairs: no-route-to-own-nodes+fabric.during/peers no-route-to-own-nodes+fabric.during/sets
+# pairs: agg-to-nodes+fabric.together/sets agg-to-nodes+fabric.together/undescribed
+# pairs: agg-to-nodes+fabric.together/unmanaged no-route-to-own-nodes+fabric.during/advertise
+# pairs: no-route-to-own-nodes+fabric.during/aliased no-route-to-own-nodes+fabric.during/peers
+# pairs: no-route-to-own-nodes+fabric.during/sets no-route-to-own-nodes+fabric.during/undescribed
 # pairs: no-route-to-own-nodes+fabric.during/unmanaged no-route-to-own-nodes+fabric.together/advertise
 # pairs: no-route-to-own-nodes+fabric.together/aliased no-route-to-own-nodes+fabric.together/peers
-# pairs: no-route-to-own-nodes+fabric.together/sets no-route-to-own-nodes+fabric.together/unmanaged
-# pairs: no-route-to-stores+fabric.during/advertise no-route-to-stores+fabric.during/aliased
-# pairs: no-route-to-stores+fabric.during/peers no-route-to-stores+fabric.during/sets
-# pairs: no-route-to-stores+fabric.during/unmanaged no-route-to-stores+fabric.together/sets
-# pairs: only-route+fabric.during/sets store-data+fabric.during/peers store-data+fabric.during/undescribed
-# pairs: store-data+store-link.together/advertise store-data+store-link.together/aliased
-# pairs: store-data+store-link.together/peers store-data+store-link.together/sets
+# pairs: no-route-to-own-nodes+fabric.together/sets no-route-to-own-nodes+fabric.together/undescribed
+# pairs: no-route-to-own-nodes+fabric.together/unmanaged no-route-to-stores+fabric.during/advertise
+# pairs: no-route-to-stores+fabric.during/aliased no-route-to-stores+fabric.during/peers
+# pairs: no-route-to-stores+fabric.during/sets no-route-to-stores+fabric.during/undescribed
+# pairs: no-route-to-stores+fabric.during/unmanaged no-route-to-stores+fabric.together/advertise
+# pairs: no-route-to-stores+fabric.together/aliased no-route-to-stores+fabric.together/sets
+# pairs: only-route+fabric.during/sets store-data+fabric.during/peers store-data+store-link.together/advertise
+# pairs: store-data+store-link.together/aliased store-data+store-link.together/peers store-data+store-link.together/sets
 # pairs: store-data+store-link.together/undescribed
 judge: pair
 cluster:

@@ -1,8 +1,7 @@
 # The outage of the rack is recorded against agg-1, which is rightly bypassed because no store reaches it. Only a trial
 # would clear that record, so the status keeps naming nodes that agg-1 can reach.
 # breaks: StatusStaysWrong
-# pairs: no-route-to-stores+rack-link.during/advertise no-route-to-stores+rack-link.during/unmanaged
-# pairs: no-route-to-stores+rack-link.together/advertise no-route-to-stores+rack-link.together/aliased
+# pairs: no-route-to-stores+rack-link.during/unmanaged
 judge: pair
 cluster:
   Shape:

@@ -2,7 +2,8 @@
 # levels. They move at the same time, and the first level's old owners still deliver through the new store. With a few
 # latencies, such as 23551945, they also stay blamed for both stores.
 # breaks: RowsStayDoubled RowsStayMissing
-# pairs: store-data+fabric.during/sets store-data+fabric.during/unmanaged store-data+store-link.together/unmanaged
+# pairs: store-data+fabric.during/sets store-data+fabric.during/undescribed store-data+fabric.during/unmanaged
+# pairs: store-data+store-link.together/unmanaged
 judge: pair
 cluster:
   Shape:

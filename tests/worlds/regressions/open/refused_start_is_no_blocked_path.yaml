@@ -1,6 +1,6 @@
 # A member that refuses to restart its producers is rightly bypassed, but the status blames its data path.
 # breaks: StatusStaysWrong
-# pairs: agg-refusing+fabric agg-refusing+rack-link/advertise agg-refusing+rack-link/aliased
+# pairs: agg-refusing+fabric
 judge: pair
 cluster:
   Shape:
