@@ -16,8 +16,9 @@ message=$(jq --compact-output '
 # The URL is a secret, and every user can read the arguments of a process.
 url=$(jq --null-input 'env.CHAT_URL // error("CHAT_URL is not set")') || exit
 # curl obeys Retry-After. All attempts together must stay within the 20 s that maestro allows.
+# A redirect, such as that of a proxy to its login page, is a failure.
 printf '%s\n' "$message" |
-    curl --fail --silent --show-error --max-time 9 --retry 2 --retry-max-time 9 \
+    curl --fail --location --max-redirs 0 --silent --show-error --max-time 9 --retry 2 --retry-max-time 9 \
         --header "Content-Type: application/json" --data @- --config /dev/fd/3 3<<END
 url = $url
 END

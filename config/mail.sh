@@ -9,7 +9,7 @@
 #
 # The service lets no program gain rights, but the sendmail of Postfix and Exim needs them. Beside these, the mail goes
 # to 127.0.0.1 by SMTP, which requires curl. SMTP_URL selects another server, and SENDMAIL another program.
-mail=$(jq --raw-output --arg to "${MAIL_TO:-root}" '
+mail=$(jq --raw-output --arg to "${MAIL_TO:-root}" --arg date "$(date -R)" --arg id "$(date +%s.%N).$$@$(uname -n)" '
     # A control character could add a header, or act on the terminal of the reader.
     def printable: explode | map(if . < 32 or (. >= 127 and . < 160) then 32 else . end) | implode;
     # A mail line may have 998 bytes, and a character takes up to 4. Break after a space or comma if there is one.
@@ -17,6 +17,8 @@ mail=$(jq --raw-output --arg to "${MAIL_TO:-root}" '
     (if .event == "ends" then "OVER" elif .tone == "alarm" then "CRITICAL" else "WARNING" end) as $word
     | ("To: \($to)",
        ("Subject: \($word): \(.what)" | if length > 200 then .[:197] + "..." else . end),
+       "Date: \($date)",
+       "Message-ID: <\($id)>",
        "Content-Type: text/plain; charset=UTF-8"
        | printable),
       ("",

@@ -1,6 +1,8 @@
 //! The example scripts for `--notify` pass names on as text, within the size limits of mail and chat servers.
 
 use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::net::TcpListener;
 
 use serde_json::{Value, json};
 
@@ -122,7 +124,7 @@ fn mail_has_no_control_characters_or_added_headers() {
     let mail = deliver("mail.sh", "né\u{1b}[2J\u{9b}\r\nBcc: other\n.\nend");
     assert_no_control_characters(&mail);
     let (headers, body) = mail.split_once("\n\n").unwrap();
-    assert_eq!(headers.lines().count(), 3, "{mail}");
+    assert_eq!(headers.lines().count(), 5, "{mail}");
     assert!(headers.contains("Subject: CRITICAL: né [2J") && body.lines().all(|line| line != "."), "{mail}");
 }
 
@@ -146,4 +148,30 @@ fn mail_goes_to_each_recipient_by_smtp() {
         .stdout;
     assert!(sent.contains("--mail-rcpt root@localhost --mail-rcpt ops@site --upload-file - smtp://mail\n"), "{sent}");
     assert!(sent.contains("\nSubject: CRITICAL: top is down\n"), "{sent}");
+}
+
+#[test]
+fn each_mail_has_a_date_and_its_own_id() {
+    let header =
+        |name: &str| deliver("mail.sh", "a test").lines().find_map(|line| line.strip_prefix(name).map(str::to_owned));
+    let date = header("Date: ").unwrap();
+    assert!(regex::Regex::new(r"^\w{3}, \d\d \w{3} \d{4} [\d:]{8} [+-]\d{4}$").unwrap().is_match(&date), "{date}");
+    assert_ne!(header("Message-ID: <").unwrap(), header("Message-ID: <").unwrap());
+}
+
+#[test]
+fn chat_server_that_redirects_has_not_taken_the_message() {
+    for (status, is_delivered) in [("200 OK", true), ("302 Found", false)] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            write!(stream, "HTTP/1.1 {status}\r\nLocation: /login\r\nContent-Length: 0\r\n\r\n").unwrap();
+            let _until_closed = stream.read_to_end(&mut Vec::new());
+        });
+        let sandbox = Sandbox::new();
+        sandbox.write("notification", change("a test", "", "").to_string());
+        let outcome = sandbox.run(&format!("CHAT_URL=http://{address} \"$REPOSITORY\"/config/chat.sh < notification"));
+        assert_eq!(outcome.code == Some(0), is_delivered, "{outcome:?}");
+    }
 }

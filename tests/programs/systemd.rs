@@ -136,3 +136,11 @@ async fn blocked_systemd_socket_does_not_stall_maestro() {
     site.sim_command("kill", &["agg-2"]);
     site.until_placed(WITHOUT_SECOND).await;
 }
+
+/// The systemd of Red Hat 8.6 sets no `STATE_DIRECTORY`, and the unit hides the home directory of root.
+#[test]
+fn unit_gives_root_the_state_directory_of_the_default_user() {
+    let home = include_str!("../../config/sysusers.conf").split_whitespace().last().unwrap();
+    let setting = format!("Environment=XDG_STATE_HOME={home}/.local/state");
+    assert!(include_str!("../../config/maestro.service").lines().any(|line| line == setting), "{setting}");
+}
