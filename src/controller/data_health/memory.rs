@@ -76,13 +76,16 @@ fn average_kb_per_producer(usages: &[MemoryUsage<'_>]) -> f64 {
     used_kb / producer_count.max(1) as f64
 }
 
-/// Returns a warning if the sets of the aggregator that uses the most memory would not fit on the rest of its group.
+/// Returns a warning if the sets of any aggregator would not fit on the rest of its group. That is the case if its total
+/// memory exceeds the free memory of the whole group, so the one with the most is tested.
 pub(crate) fn memory_warning(group: &Name, aggregators: &[(&Name, &SetCopies)]) -> Option<Condition> {
     let usages = memory_usages(aggregators);
     if usages.len() < 2 {
         return None;
     }
-    let largest = usages.iter().max_by(|left, right| left.used_kb().total_cmp(&right.used_kb()))?;
+    let largest = usages.iter().max_by(|left, right| {
+        left.memory.total_kb.total_cmp(&right.memory.total_kb).then(left.used_kb().total_cmp(&right.used_kb()))
+    })?;
     let total_free_kb: f64 = usages.iter().map(|usage| usage.memory.free_kb).sum();
     let needed_kb = largest.used_kb();
     let room_kb = total_free_kb - largest.memory.free_kb;
@@ -115,5 +118,23 @@ mod tests {
         assert_eq!((warning.group.as_str(), warning.aggregator.as_str()), ("agg-[1-2]", "agg-2"));
         assert_eq!((warning.needed_kb, warning.free_kb), (320.0, 192.0));
         assert!(warning_with(300.0).is_none());
+    }
+
+    #[test]
+    fn warning_names_the_aggregator_whose_sets_do_not_fit_into_a_smaller_one() {
+        let warning = |sizes_kb: [(f64, f64); 2]| {
+            let copies = sizes_kb.map(|(total_kb, used_kb)| {
+                let memory = SetMemory { sets: 80, total_kb, free_kb: total_kb - used_kb };
+                let mut copies = SetCopies::default();
+                copies.record(Collected { memory: Some(memory), ..Collected::default() }, MonoTime::ORIGIN);
+                copies
+            });
+            let names = ["agg-1", "agg-2"].map(Name::from);
+            let found = memory_warning(&"agg-[1-2]".into(), &Vec::from_iter(names.iter().zip(&copies)))?;
+            found.details.get::<SetMemoryLow>().map(|low| low.aggregator.to_string())
+        };
+        assert_eq!(warning([(4096.0, 300.0), (512.0, 310.0)]).as_deref(), Some("agg-1"));
+        assert_eq!(warning([(512.0, 310.0), (4096.0, 300.0)]).as_deref(), Some("agg-2"));
+        assert_eq!(warning([(4096.0, 200.0), (512.0, 210.0)]), None);
     }
 }
