@@ -111,6 +111,9 @@ impl Execution {
                 self.next = StepIndex::start_of(change + 1);
                 continue;
             }
+            if first_step == 0 && self.changes[change].sends(Verb::StrgpStart) && self.may_have_unconfigured_store() {
+                break;
+            }
             let remaining = steps.len() - first_step;
             // A change is split only if it exceeds a whole batch or a step needs the earlier responses, because the
             // lease may expire between two batches.
@@ -130,6 +133,15 @@ impl Execution {
             }
             self.next = StepIndex::start_of(change + 1);
         }
+    }
+
+    /// Returns whether the main `config` of a store is unanswered or was refused. After a refusal, the order ends before
+    /// its first storage policy, and the controller sends the rest again without the policies of that store.
+    fn may_have_unconfigured_store(&self) -> bool {
+        let is_main_config = |change: usize, step: usize| self.changes[change].steps[step].precedes_policies;
+        let is_refused = |(change, outcome): (usize, &Outcome)| matches!(outcome, Outcome::Refused { step, .. } if is_main_config(change, *step));
+        self.in_flight.iter().any(|index| is_main_config(index.change, index.step))
+            || self.outcomes.iter().enumerate().any(is_refused)
     }
 
     /// Updates the outcomes from the responses to the batch in flight.

@@ -22,6 +22,8 @@ pub enum AppliedKey {
     PermanentConfig(String),
     /// A plugin that starts afresh if it is loaded again.
     Reloadable(String),
+    /// A store plugin that has rejected its main `config` since it was loaded.
+    Unconfigured(String),
     /// A `CONTAINER/SCHEMA` that a store library has opened.
     Opened { library: String, destination: String },
     /// An updater of another origin that stands in for a configured one.
@@ -38,7 +40,7 @@ impl AppliedKey {
     pub fn read(stored: &str) -> AppliedKey {
         use AppliedKey::{Of, Subscription};
         type Reader = fn(&str) -> AppliedKey;
-        const BY_PREFIX: [(&str, Reader); 17] = [
+        const BY_PREFIX: [(&str, Reader); 18] = [
             ("authentication domain ", |name| Of(Subject::AuthDomain(name.into()))),
             ("listener ", |address| Of(Subject::Listener(address.into()))),
             ("environment variable ", |variable| Of(Subject::Environment(variable.into()))),
@@ -52,6 +54,7 @@ impl AppliedKey {
             ("library ", |library| AppliedKey::Library(library.into())),
             ("permanent configuration of ", |library| AppliedKey::PermanentConfig(library.into())),
             ("reload of plugin ", |name| AppliedKey::Reloadable(name.into())),
+            ("main config of plugin ", |name| AppliedKey::Unconfigured(name.into())),
             ("adopted updater ", |name| AppliedKey::AdoptedUpdater(name.into())),
             ("subscription stream ", |source| Subscription(MessagingService::Streams, source.into())),
             ("subscription message_tag ", |source| Subscription(MessagingService::Messages, source.into())),
@@ -90,6 +93,7 @@ impl fmt::Display for AppliedKey {
             AppliedKey::Library(library) => write!(f, "library {library}"),
             AppliedKey::PermanentConfig(library) => write!(f, "permanent configuration of {library}"),
             AppliedKey::Reloadable(name) => write!(f, "reload of plugin {name}"),
+            AppliedKey::Unconfigured(name) => write!(f, "main config of plugin {name}"),
             AppliedKey::Opened { library, destination } => write!(f, "opened by {library}: {destination}"),
             AppliedKey::AdoptedUpdater(name) => write!(f, "adopted updater {name}"),
             AppliedKey::Subscription(MessagingService::Streams, source) => write!(f, "subscription stream {source}"),
@@ -112,6 +116,7 @@ mod tests {
         let stored = "authentication domain a|listener sock:1|environment variable A|setting log_level of a|setting banner|\
             plugin a|advertiser a|producer listener a|storage policy a|start of a|library a|\
             permanent configuration of a|reload of plugin a|adopted updater a|subscription stream a .*|\
+            main config of plugin a|\
             subscription message_tag a .*|undeletable a|opened by a: b/c|log file|stream service|message service";
         for stored in stored.split('|') {
             let key = AppliedKey::read(stored);

@@ -190,7 +190,7 @@ impl<'a> DaemonPlugins<'a> {
             return Some(stop);
         }
         let Instance { name, wanted, entry, .. } = plugin;
-        let steps = match self.state_of(plugin) {
+        let mut steps = match self.state_of(plugin) {
             State::Restricted(restriction) => {
                 restricted_store_steps(name, wanted, plugin.found.is_some(), &restriction)
             }
@@ -225,6 +225,9 @@ impl<'a> DaemonPlugins<'a> {
                 steps
             }
         };
+        if self.config.has_policy_for(plugin.instance) {
+            store_plugins::mark_main_config(&mut steps, wanted, self.version);
+        }
         let change = plugin.change(steps, entry.clone())?;
         Some(Change { write_ahead: self.write_ahead_of(&change, plugin), ..change })
     }

@@ -34,6 +34,19 @@ fn reloadable_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(AppliedKey::Reloadable(instance.to_owned()), "")
 }
 
+fn unconfigured_entry(instance: &str) -> AppliedEntry {
+    AppliedEntry::new(AppliedKey::Unconfigured(instance.to_owned()), "")
+}
+
+/// Lets the storage policies wait for the main `config` among the steps of a store. On LDMS 4.4, they need not: its
+/// store_csv can store in spite of a rejection.
+pub(super) fn mark_main_config(steps: &mut [Step], wanted: &PluginWanted, version: LdmsVersion) {
+    let main = PluginLibrary::named(&wanted.plugin).main_config(&wanted.configs);
+    if let Some(step) = steps.iter_mut().filter(|step| step.command.verb == Verb::Config).nth(main) {
+        step.precedes_policies = version != LdmsVersion::V44;
+    }
+}
+
 pub(super) fn is_configured_once(library: &str) -> bool {
     PluginLibrary::named(library).has(PluginProperty::ConfiguredOnce)
 }
@@ -70,8 +83,8 @@ pub(super) fn review(
     }
 }
 
-/// Records what the responses to a change reveal about a store plugin: that a new instance has opened nothing yet, or
-/// that a reload allows another `config`. `refusal` is the rejected step with its result code.
+/// Records what the responses to a change reveal about a store plugin: that a new instance has opened nothing yet, that
+/// it cannot store, or that a reload allows another `config`. `refusal` is the rejected step with its result code.
 pub(crate) fn record_store_change(
     change: &Change,
     refusal: Option<(&Step, i32)>,
@@ -90,6 +103,14 @@ pub(crate) fn record_store_change(
         && PluginLibrary::named(library).can(PluginProperty::Reload, version)
     {
         destinations::forget(library, last_applied);
+    }
+    // A store also refuses the repetition of a `config` that it has accepted, so only a new instance shows anything.
+    if refusal.is_some_and(|(step, _)| step.precedes_policies) {
+        if loaded.is_some() {
+            last_applied.enter(unconfigured_entry(name));
+        }
+    } else if was_loaded {
+        last_applied.forget(|key| matches!(key, AppliedKey::Unconfigured(other) if other == name.as_str()));
     }
     // EINVAL is also the response if an earlier instance holds the configuration.
     let has_read_config = refusal.is_some_and(|(step, code)| step.command.verb == Verb::Config && code != EINVAL);
@@ -136,7 +157,7 @@ pub(super) fn restriction(
 }
 
 /// Returns whether a change would add a policy before its plugin has accepted a configuration that it needs. Such a
-/// policy would crash ldmsd, or send rows with default settings, for example without TLS, until ldmsd restarts.
+/// policy would crash ldmsd, lose its rows unnoticed, or send them with default settings, for example without TLS.
 pub(crate) fn is_premature_policy(
     change: &Change,
     config: &DaemonConfig,
@@ -145,9 +166,13 @@ pub(crate) fn is_premature_policy(
 ) -> bool {
     let Subject::StoragePolicy(policy) = &change.subject else { return false };
     let Some(wanted) = config.policies.get(policy) else { return false };
-    PluginLibrary::named(&wanted.library).has(PluginProperty::NeedsConfig)
-        && !has_permanent_config(&wanted.library, last_applied)
-        && !last_applied.is_active(&Subject::Plugin(instance_name(&wanted.instance, &wanted.library, numbering)))
+    let name = instance_name(&wanted.instance, &wanted.library, numbering);
+    let plugin = Subject::Plugin(name.clone());
+    if PluginLibrary::named(&wanted.library).has(PluginProperty::NeedsConfig) {
+        !has_permanent_config(&wanted.library, last_applied) && !last_applied.is_active(&plugin)
+    } else {
+        last_applied.remembers(&unconfigured_entry(&name)) && !last_applied.was_accepted(&plugin)
+    }
 }
 
 /// Returns the store plugins that keep a configuration other than the desired one until ldmsd restarts.

@@ -23,6 +23,19 @@ pub struct Withheld {
     pub loses_rows: bool,
 }
 
+impl Withheld {
+    /// Returns whether this keeps an object of `config` from changing. A store is withheld under the names of its policies.
+    pub(crate) fn covers(&self, object: &Subject, config: &DaemonConfig) -> bool {
+        match (&self.hazard, &self.subject, object) {
+            (ConfigHazard::InFurtherConfig(_), ..) => false,
+            (ConfigHazard::Csv(_), Subject::StoragePolicy(policy), Subject::Plugin(store)) => {
+                config.policies.get(policy).is_some_and(|wanted| wanted.instance == *store)
+            }
+            _ => self.subject == *object,
+        }
+    }
+}
+
 impl DaemonConfig {
     /// Removes and returns the objects that would crash a daemon of this version, or that cannot work on it.
     pub fn withhold_hazards(
@@ -51,13 +64,22 @@ struct Withholding<'a> {
 impl Withholding<'_> {
     fn check_plugins(&mut self) {
         let hazards = self.config.plugins.iter().filter_map(|(instance, wanted)| {
-            let mut configs = wanted.configs.iter();
-            let hazard = configs.find_map(|options| ConfigHazard::of_config(&wanted.plugin, options, self.version));
-            Some((instance.clone(), hazard?))
+            Some((instance.clone(), ConfigHazard::of_plugin(&wanted.plugin, &wanted.configs, self.version)?))
         });
         for (instance, hazard) in hazards.collect::<Vec<_>>() {
-            self.withhold_plugin(instance, hazard);
+            if matches!(hazard, ConfigHazard::InFurtherConfig(_)) {
+                self.withhold_further_configs(instance, hazard);
+            } else {
+                self.withhold_plugin(instance, hazard);
+            }
         }
+    }
+
+    fn withhold_further_configs(&mut self, instance: Name, hazard: ConfigHazard) {
+        let Some(wanted) = self.config.plugins.get_mut(&instance) else { return };
+        wanted.configs.retain(|options| ConfigHazard::of_config(&wanted.plugin, options, self.version).is_none());
+        wanted.legacy_configs.clone_from(&wanted.configs);
+        self.withheld.push(Withheld { subject: Subject::Plugin(instance), hazard, loses_rows: false });
     }
 
     /// Leaves one instance of each library that loads only once: the loaded one, or otherwise the first.

@@ -5,7 +5,8 @@
 //! the configuration.
 
 use super::LdmsVersion;
-use super::plugin_library::{PluginLibrary, PluginProperty};
+use super::csv_options::{self, CsvMistake};
+use super::plugin_library::{PluginLibrary, PluginProperty, PluginRole};
 use crate::util::HasVariable;
 
 /// Why an object of the configuration must not be created. The text is a clause that can follow "because".
@@ -17,6 +18,11 @@ pub enum ConfigHazard {
     MissingOption { library: String, option: &'static str },
     #[error("`{library}` refuses the option `{option}`")]
     RefusedOption { library: String, option: String },
+    #[error("`store_csv` refuses {0}")]
+    Csv(CsvMistake),
+    /// Only one further `config` of a store is left out. The store works without it.
+    #[error("{0}")]
+    InFurtherConfig(Box<ConfigHazard>),
     /// `instance` is the instance that the daemon has instead.
     #[error("a daemon can load `{library}` only once, and `{instance}` uses it")]
     SecondInstance { library: String, instance: String },
@@ -34,6 +40,17 @@ pub enum ConfigHazard {
 }
 
 impl ConfigHazard {
+    /// Returns the hazard of a plugin with these `config` commands.
+    pub(crate) fn of_plugin(library: &str, configs: &[String], version: LdmsVersion) -> Option<ConfigHazard> {
+        let hazard_of = |options: &String| ConfigHazard::of_config(library, options, version);
+        let plugin = PluginLibrary::named(library);
+        if plugin.role() != PluginRole::Store {
+            return configs.iter().find_map(hazard_of);
+        }
+        let further = || configs.iter().find_map(hazard_of).map(|hazard| ConfigHazard::InFurtherConfig(hazard.into()));
+        configs.get(plugin.main_config(configs)).and_then(hazard_of).or_else(further)
+    }
+
     /// Returns the hazard of one `config` command with these options.
     pub(crate) fn of_config(library: &str, options: &str, version: LdmsVersion) -> Option<ConfigHazard> {
         let words = || options.split_whitespace();
@@ -50,6 +67,7 @@ impl ConfigHazard {
                 let option = keys.find(|key| !key.starts_with("${") && !accepted.contains(key))?.to_owned();
                 Some(ConfigHazard::RefusedOption { library: library.to_owned(), option })
             }
+            PluginProperty::ChecksCsvOptions => csv_options::find_mistake(options, version).map(ConfigHazard::Csv),
             _ => None,
         })
     }
@@ -74,12 +92,24 @@ impl ConfigHazard {
         (version == LdmsVersion::V44 && matches!(kind, "bridge" | "passive")).then_some(ConfigHazard::PassiveProducer)
     }
 
+    /// Returns whether a restart of the ldmsd ends the hazard.
+    pub(crate) fn ends_with_restart(&self) -> bool {
+        matches!(self, ConfigHazard::LoadedBefore { .. } | ConfigHazard::Reopening { .. })
+    }
+
+    /// Returns the words that go before the name of an object of which only a part is withheld.
+    pub(crate) fn withheld_part(&self) -> &'static str {
+        if matches!(self, ConfigHazard::InFurtherConfig(_)) { "one `config` of " } else { "" }
+    }
+
     /// Returns what the operator must do, as an instruction without a capital or a period.
     pub(crate) fn remedy(&self) -> String {
         match self {
             ConfigHazard::CrashesOnConfig { .. } => "remove the plugin, or run it on another LDMS version".to_owned(),
             ConfigHazard::MissingOption { option, .. } => format!("add `{option}` to the plugin's `config`"),
             ConfigHazard::RefusedOption { option, .. } => format!("remove `{option}` from the plugin's `config`"),
+            ConfigHazard::Csv(mistake) => mistake.remedy(),
+            ConfigHazard::InFurtherConfig(hazard) => hazard.remedy(),
             ConfigHazard::SecondInstance { .. } => "keep only one instance of the plugin".to_owned(),
             ConfigHazard::LoadedBefore { .. } | ConfigHazard::Reopening { .. } => "restart the ldmsd".to_owned(),
             ConfigHazard::Decomposition { .. } => {

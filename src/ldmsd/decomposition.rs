@@ -10,6 +10,9 @@ use sha2::{Digest, Sha256};
 
 use super::status::short_digest;
 
+/// Follows the advice to add `decomposition: FILE`. A sentence without its period.
+pub(crate) const SIMPLEST_FILE: &str = r#"The simplest such file contains `{ "type": "as_is" }`"#;
+
 /// Keeps the checkpoint record of a daemon small.
 const MAX_RECORDED_METRICS: usize = 2_000;
 

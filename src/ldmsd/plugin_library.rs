@@ -71,6 +71,8 @@ pub(crate) enum PluginProperty {
     Requires(&'static [&'static str]),
     /// The plugin refuses a `config` with any other option, which ends an ldmsd that starts from a file.
     AcceptsOnly(&'static [&'static str]),
+    /// The plugin refuses what [`super::csv_options`] describes.
+    ChecksCsvOptions,
     /// The plugin refuses unknown options, and the next `config` or `term` then hangs ldmsd.
     HangsAfterRefusal,
     /// The options that a plugin with [`Self::HangsAfterRefusal`] knows.
@@ -168,6 +170,15 @@ impl PluginLibrary {
             Ok(index) => PluginLibrary { role: LIBRARIES[index].role, entry: Some(&LIBRARIES[index]) },
             Err(_) => PluginLibrary { role: guess_role(name), entry: None },
         }
+    }
+
+    /// Returns the index of the `config` without which a store cannot work: the first that has the required options.
+    pub(crate) fn main_config(self, configs: &[String]) -> usize {
+        let is_complete = |options: &String| {
+            let has = |key| options.split_whitespace().any(|word| word.split('=').next() == Some(key));
+            self.required_options().iter().all(|keys| keys.split('|').any(has))
+        };
+        configs.iter().position(is_complete).unwrap_or(0)
     }
 
     /// Returns the names of the plugins of LDMS.

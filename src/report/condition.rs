@@ -58,6 +58,9 @@ pub struct Condition {
     /// Whether the overall result of `maestro_ctrl status` stays `OK` despite this condition.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_harmless: bool,
+    /// Whether only a restart of the daemons in `names` applies a change.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_restart: bool,
     /// The affected daemons by start time. Empty if the condition has one start time for all its daemons.
     #[serde(skip)]
     pub cases: Cases,
@@ -231,6 +234,10 @@ impl Condition {
     }
 
     /// Marks a warning as losing some samples.
+    pub(super) fn until_restart(self) -> Condition {
+        Condition { needs_restart: true, ..self }
+    }
+
     pub(super) fn losing_samples(self) -> Condition {
         Condition { lost: Some(0), ..self }
     }

@@ -29,7 +29,7 @@ pub(crate) mod spread;
 pub mod time;
 pub(crate) mod typography;
 pub(crate) mod updater_mode;
-mod variable;
+pub(crate) mod variable;
 pub mod words;
 
 pub(crate) use backoff::ExponentialBackoff;

@@ -32,6 +32,7 @@ mod lint;
 mod log;
 mod manual;
 mod members;
+mod misread_options;
 mod monitoring;
 mod notifiers;
 mod notifying;

@@ -30,13 +30,13 @@ const SECRETS: [(&str, &str); 7] = [
     ("{ schema: meminfo }", "{ schema: meminfo, password: hunter-option, token: *shared }"),
     ("{ schema: loadavg }", "\"schema=loadavg passwd='hunter-quoted hunter-rest'\""),
     (
-        "{ path: /nowhere }",
-        "{ path: /nowhere, pwd: hunter-amqp, url: 'http://me:hunter-url@db/', db_password:\n      hunter-next-line, a: b }",
+        "store_csv, config: [ { path: /nowhere }",
+        "store_amqp, config: [ { path: /nowhere, pwd: hunter-amqp, url: 'http://me:hunter-url@db/', db_password:\n      hunter-next-line, a: b }",
     ),
 ];
 
 /// Mistakes in a secret, or on its line.
-const MISTAKES: [(&str, &str); 13] = [
+const MISTAKES: [(&str, &str); 14] = [
     ("meminfo, interval: 1s, config", "meminfo, interval: 1xs, config"),
     ("loadavg, interval: 1s, config", "loadavg, interval: 1s config"),
     ("other: 1 }", "other: 1 ]"),
@@ -50,6 +50,7 @@ const MISTAKES: [(&str, &str); 13] = [
     ("pwd: hunter-amqp", "pwd=hunter-amqp"),
     ("pwd: hunter-amqp", "pwd hunter-amqp"),
     ("plugin: naive", "plugin: naiv"),
+    ("store_amqp", "store_csv"),
 ];
 
 /// An ldmsd that records its arguments, and exits with a secret in its log, as a real one does for a rejected line.

@@ -3,6 +3,7 @@
 use std::cell::LazyCell;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::IpAddr;
 
 use super::daemon_options::expected;
 use super::endpoints::{EndpointEntry, EndpointReader, host_per_name};
@@ -138,7 +139,8 @@ impl Daemons {
         let producers = || groups.values().flat_map(|group| group.producers.values());
         let collected = LazyCell::new(|| producers().map(|producer| &producer.daemon).collect::<HashSet<&Name>>());
         let connected = LazyCell::new(|| producers().map(|producer| &producer.endpoint).collect::<HashSet<&Name>>());
-        // Each host has its own `localhost`, but whatever connects to that name reaches only one.
+        // Each host has its own `localhost` and `0.0.0.0`, but whatever connects to these reaches only one.
+        let is_own = |host: &str| is_localhost(host) || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
         let is_private = |daemon: &Daemon, endpoint: &Endpoint| {
             !is_loopback(&format!("{}:1", daemon.host)) && !endpoint.maestro_comm && !connected.contains(&endpoint.name)
         };
@@ -152,7 +154,7 @@ impl Daemons {
                         || (first.maestro_comm && endpoint.maestro_comm)
                 };
                 let anywhere = *users.entry(address).or_insert((daemon, endpoint));
-                let on_host = is_localhost(address.0)
+                let on_host = is_own(address.0)
                     .then(|| *local_users.entry((address, &daemon.host)).or_insert((daemon, endpoint)));
                 let (other, first) = on_host.filter(|_| is_private(daemon, endpoint)).unwrap_or(anywhere);
                 if other.name == daemon.name {

@@ -1,6 +1,7 @@
 //! Gives advice about a configuration that works, but could work better.
 
 mod late_timers;
+mod skipped_samples;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ pub(super) fn check(cluster: &Cluster, report: &Report) {
     note_daemons_without_plugins(cluster, &relations, report);
     note_ignored_offsets(cluster, report);
     late_timers::check(cluster, &relations, report);
+    skipped_samples::check(cluster, &relations, report);
 }
 
 fn note_ignored_offsets(cluster: &Cluster, report: &Report) {

@@ -19,6 +19,7 @@ use crate::config::yaml::text::{mapping, scalar};
 use crate::ldmsd::PluginLibrary;
 use crate::util::secrets::after_secret_name;
 use crate::util::spread::{Spread, spread};
+use crate::util::variable::has_stray_dollar;
 use crate::util::{Interval, Name, Permission, Shared};
 
 /// A reference to a plugin, or its inline definition.
@@ -232,9 +233,16 @@ fn warn_about_lists(plugin: &Plugin, daemons: usize, position: Position, report:
 }
 
 /// Reports a `producer`, `instance` or `component_id` option whose number of values does not fit the number of daemons.
-/// Warns about an `instance` that gives the metric sets of all daemons the same name.
+/// Warns about a variable that ldmsd does not expand, and about an `instance` that is the same on all daemons.
 pub(super) fn check_per_daemon_values(plugin: &Plugin, daemons: usize, position: Position, report: &Report) {
     for (key, value) in plugin.config.iter().flat_map(PluginConfig::identity) {
+        if has_stray_dollar(value) {
+            report.warning(
+                position,
+                format!("ldmsd does not expand the `$` in `{key}={value}`, so the rows will not identify their node"),
+                "write the variable as `${NAME}`, without a default, and set it under `environment` or in ldmsd's unit",
+            );
+        }
         match spread(value, daemons) {
             Spread::Uneven(values) => report_uneven_values(key, values, daemons, position, report),
             Spread::Same if key == "instance" && daemons > 1 && !value.contains('$') => {

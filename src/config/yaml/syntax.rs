@@ -47,6 +47,7 @@ pub(crate) fn explain(error: &ScanError, text: &str, may_hold_secrets: bool) -> 
         info if info.contains("flow") => explain_unclosed_bracket(text, position),
         _ if position.line > MAX_EXPLAINED_LINES => None,
         _ => explain_tab(&lines, text, position)
+            .or_else(|| explain_comma_after_alias(&lines, position))
             .or_else(|| explain_unclosed_bracket(text, position))
             .or_else(|| explain_unindented_item(&lines, position))
             .or_else(|| if may_hold_secrets { None } else { missing_colon(&lines, position) })
@@ -181,6 +182,17 @@ fn explain_unindented_item(lines: &[&str], position: Position) -> Option<SyntaxE
     })
 }
 
+/// Explains `*cpu,*gpu`, which looks like a hostlist.
+fn explain_comma_after_alias(lines: &[&str], position: Position) -> Option<SyntaxError> {
+    let line = lines.get(position.line.checked_sub(1)?)?;
+    let (before, rest) = line.split_at(line.char_indices().nth(position.column.checked_sub(1)?)?.0);
+    let follows_alias = before.split_whitespace().next_back()?.starts_with('*');
+    (follows_alias && rest.starts_with(',') && !before.contains(['[', '{'])).then(|| {
+        let help = "to combine hostlists, write a list, such as `[ *cpu, *gpu ]`";
+        SyntaxError::new(position, "an alias must be the whole value, so no comma can follow it", help)
+    })
+}
+
 /// Finds a key without a colon. The parser notices it only at the next colon.
 fn missing_colon(lines: &[&str], position: Position) -> Option<SyntaxError> {
     let here = lines.get(position.line.checked_sub(1)?)?;
@@ -207,7 +219,8 @@ fn missing_colon(lines: &[&str], position: Position) -> Option<SyntaxError> {
 /// Explains a line whose indentation matches no enclosing block.
 fn explain_indentation(lines: &[&str], position: Position) -> Option<SyntaxError> {
     let (here, above) = lines.split_last()?;
-    if is_blank(here) {
+    let is_in_value = here.split_once(": ").is_some_and(|(key, _)| position.column > key.chars().count() + 2);
+    if is_blank(here) || is_in_value {
         return None;
     }
     let is_item = begins_item(here);

@@ -190,8 +190,10 @@ fn withheld_objects(withheld: Vec<Withheld>) -> Vec<Finding> {
     for Withheld { subject, hazard, loses_rows } in withheld {
         match &subject {
             Subject::Producer(name) => producers.entry(hazard).or_default().extend([name.clone()]),
-            Subject::StoragePolicy(name) if loses_rows => {
-                findings.push(withheld_finding(subject.to_string(), hazard, Some(name.clone())));
+            Subject::StoragePolicy(name) => {
+                // A condition follows the totals of its findings, and a restart ends the policy that was still running.
+                let finding = withheld_finding(subject.to_string(), hazard, Some(name.clone()));
+                findings.push(finding.with_unstored_sets(usize::from(loses_rows)));
             }
             _ => findings.push(withheld_finding(subject.to_string(), hazard, None)),
         }
@@ -202,12 +204,12 @@ fn withheld_objects(withheld: Vec<Withheld>) -> Vec<Finding> {
     findings
 }
 
-fn withheld_finding(subject: String, hazard: ConfigHazard, idle_policy: Option<Name>) -> Finding {
+fn withheld_finding(subject: String, hazard: ConfigHazard, policy: Option<Name>) -> Finding {
     Finding::new(move |all| ConfigWithheld {
         daemons: all.places,
         subject: subject.clone(),
         names: all.objects,
         hazard: hazard.clone(),
-        idle_policy: idle_policy.clone(),
+        idle_policy: policy.clone().filter(|_| all.unstored_sets > 0),
     })
 }

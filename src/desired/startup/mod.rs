@@ -163,7 +163,7 @@ impl StartupFiles {
         }
         let mut file = FileWriter::new(name, version, header(daemon));
         for Withheld { subject, hazard, .. } in config.withhold_hazards(version.into(), &nothing, &nothing_sent) {
-            file.omit(Omission { what: subject.to_string(), reason: hazard.to_string() });
+            file.omit(Omission { what: format!("{}{subject}", hazard.withheld_part()), reason: hazard.to_string() });
         }
         let services = commands(|all| services::changes(&config, &nothing_sent, version, all));
         let (environment, services): (Vec<Command>, Vec<Command>) = services.partition(|c| c.verb == Verb::Env);

@@ -74,7 +74,7 @@ impl Comparison<'_> {
             }
             pairs.extend(is.iter().map(|(object, options)| (object, None, Some((object.clone(), options.clone())))));
             for (object, was, now) in pairs {
-                let is_now = |each: &Withheld| now.as_ref().is_some_and(|(now, _)| each.subject == *now);
+                let is_now = |each: &Withheld| now.as_ref().is_some_and(|(now, _)| each.covers(now, configs.is));
                 let withheld = match withheld.each_ref().map(|objects| objects.iter().any(is_now)) {
                     [true, true] => Some(Consequence::Withheld),
                     [true, false] => Some(Consequence::WithheldOnLdms44),

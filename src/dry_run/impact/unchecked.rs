@@ -20,7 +20,9 @@ pub(super) fn doubt(
     let mut selections = ["sets", "producers"].into_iter().filter_map(new_value).filter(|regex| *regex != ".*");
     let is_selection_unchecked = selections.any(|regex| !knows_sets || regex.has_variable());
     match object {
-        Subject::StoragePolicy(_) if changed.contains(&"decomposition") => Some(Consequence::DecompositionNotVerified),
+        Subject::StoragePolicy(_) if new_value("decomposition").is_some() => {
+            Some(Consequence::DecompositionNotVerified)
+        }
         Subject::StoragePolicy(_) if new_value("metric").is_some() => Some(Consequence::MetricsNotVerified),
         Subject::StoragePolicy(_) if changed.contains(&"plugin") => Some(Consequence::OptionsNotVerified),
         Subject::StoragePolicy(_) | Subject::Updater(_) if is_selection_unchecked => {

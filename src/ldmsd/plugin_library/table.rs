@@ -252,6 +252,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
         Store,
         &[
             Requires(&["path|opt_file"]),
+            ChecksCsvOptions,
             Reload,
             Rename,
             LoadTwice,

@@ -121,15 +121,17 @@ conditions! {
     } => {
         let places = list(daemons);
         let names = if names.is_empty() { String::new() } else { format!(" {}", list(names)) };
-        let what = format!("maestro withholds {subject}{names} from {places}, because {hazard}");
+        let part = hazard.withheld_part();
+        let what = format!("maestro withholds {part}{subject}{names} from {places}, because {hazard}");
         let (condition, effect) = match idle_policy {
             Some(policy) => {
                 let policies = NameSet::from_iter([policy.clone()]);
                 (Condition { policies, ..Condition::critical(daemons.len(), what) }, "Its data is not being stored.")
             }
+            None if !part.is_empty() => (Condition::warning(what), "The store works with its other options."),
             None => (Condition::warning(what), "Any previous configuration keeps running."),
         };
-        condition
+        Condition { needs_restart: hazard.ends_with_restart(), ..condition }
             .advice(format!("{effect} To apply the configuration, {}.", hazard.remedy()))
             .resolution(format!("maestro no longer withholds {subject}"))
             .affecting(daemons)
@@ -145,6 +147,7 @@ conditions! {
                  configured. Restart the ldmsd to apply the change.",
             )
             .resolution(format!("plugin {plugin} runs as configured"))
+            .until_restart()
             .affecting(daemons)
             .object(plugin)
     }
@@ -158,6 +161,7 @@ conditions! {
                  apply the change. If daemons have exchanged their values, restart them together."
             ))
             .resolution(format!("the value of {variable} is in effect"))
+            .until_restart()
             .affecting(daemons)
             .object(variable)
     }
@@ -172,6 +176,7 @@ conditions! {
         Condition::advisory(format!("{subject} was removed from the configuration, but is still active on {}", list(daemons)))
             .advice("Restart the ldmsd to complete the removal.")
             .resolution(format!("the removal of {subject} is no longer pending"))
+            .until_restart()
             .affecting(daemons)
             .object(subject)
     }
@@ -324,6 +329,7 @@ conditions! {
                  Restart the affected ldmsds to apply the new configuration.",
             )
             .resolution("the plugins are using the current configuration")
+            .until_restart()
             .affecting(daemons)
     }
 
@@ -356,6 +362,7 @@ conditions! {
                  configuration file and restart it."
             ))
             .resolution(format!("option `{option}` matches the configuration"))
+            .until_restart()
             .affecting(daemons)
             .object(format!("{option}={value}"))
     }

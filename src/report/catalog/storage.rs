@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::declare::conditions;
 use super::metric_sets::{AffectedSets, Mismatch, with_sole_group};
 use super::wording::{SEE_UNLOCK, list};
+use crate::ldmsd::decomposition::SIMPLEST_FILE;
 use crate::report::Condition;
 use crate::util::words::plural;
 use crate::util::{Name, NameSet};
@@ -93,8 +94,8 @@ conditions! {
         if *has_lists {
             condition.object(format!("{store} on {aggregator}, lists")).advice(format!(
                 "Store plugin {store} has stalled. An empty list in a metric set can make it write until the disk is \
-                 full. Add a `decomposition` of type `as_is` to the storage policies for sets with lists, and \
-                 restart {aggregator}."
+                 full. Add `decomposition: FILE` to the storage policies for sets with lists, and restart \
+                 {aggregator}. {SIMPLEST_FILE}."
             ))
         } else {
             condition.advice(format!(
@@ -161,6 +162,7 @@ conditions! {
                  instances of this plugin in one ldmsd must have the same `config`.",
             )
             .resolution(format!("store plugin {plugin} matches the configuration"))
+            .until_restart()
             .affecting(aggregators)
             .object(plugin)
     }
@@ -170,7 +172,7 @@ conditions! {
         site.not_storing(sets).advice(format!(
             "The metrics have changed, but the SOS container of storage policy {} keeps its first columns. Rows are \
              dropped, or values are written to the wrong columns. Restarting the ldmsd does not help. Give the policy \
-             a new `container`, or a `decomposition` of type `as_is`.",
+             a new `container`, or `decomposition: FILE`. {SIMPLEST_FILE}.",
             site.store
         ))
     }
@@ -271,6 +273,7 @@ conditions! {
                 list(policies)
             ))
             .resolution(format!("{path} is in effect on {places}"))
+            .until_restart()
             .affecting(aggregators)
             .object(path)
     }
@@ -278,8 +281,8 @@ conditions! {
     /// Metric sets have several lists, and their storage policy has no decomposition.
     DECOMPOSITION_REQUIRED = DecompositionRequired { site: StoreSite, sets: AffectedSets } => {
         site.not_storing(sets).advice(format!(
-            "These metric sets contain several lists, which ldmsd cannot store directly. Give storage policy {} a \
-             `decomposition` of type `as_is`.",
+            "These metric sets contain several lists, which ldmsd cannot store directly. Add `decomposition: FILE` to \
+             storage policy {}. {SIMPLEST_FILE}.",
             site.store
         ))
     }
@@ -298,7 +301,9 @@ conditions! {
         let likely_cause = if *has_decomposition {
             "Check the path of its store, and the lists and record members in its decomposition."
         } else {
-            "Check the path of its store. If its metric sets contain lists, add a `decomposition` of type `as_is`."
+            &format!(
+                "Check the path of its store. If its metric sets contain lists, add `decomposition: FILE`. {SIMPLEST_FILE}."
+            )
         };
         let (crashed, ending, object) = match withholding {
             Withholding::Disabled => ("crashed", "is no longer disabled", policy.to_string()),

@@ -6,6 +6,7 @@
 mod answer;
 mod down_cause;
 mod keys;
+pub(super) mod restarts;
 pub(super) mod without_codes;
 
 pub use answer::Answer;

@@ -22,6 +22,9 @@ pub struct Refusal {
     /// Whether maestro has not sent the command, because it would harm the daemon or does not exist there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_withheld: bool,
+    /// Whether the command can succeed only after a restart of the daemons.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_restart: bool,
     /// In milliseconds since the epoch.
     pub since_ms: u64,
     #[serde(with = "serde_hostlist")]
@@ -50,6 +53,7 @@ impl Refusal {
         let subject = if answer.denies_user() { ALL_CHANGES.to_owned() } else { subject };
         let daemons = NameSet::from_iter([daemon.clone()]);
         Refusal {
+            needs_restart: restart_advice(&command, &answer).is_some(),
             subject,
             command,
             answer,
@@ -81,11 +85,6 @@ impl Refusal {
 
     pub(super) fn denies_user(&self) -> bool {
         self.answer.denies_user()
-    }
-
-    pub(super) fn needs_restart(&self) -> bool {
-        restart_advice(&self.command, &self.answer).is_some()
-            || (self.is_withheld && self.answer.text().to_lowercase().contains("restart this ldmsd"))
     }
 
     /// Returns the port that the daemons have failed to open, if that is what they have refused.

@@ -3,23 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Status;
-use crate::report::Code;
-use crate::report::catalog::daemon_settings::{
-    OptionNeedsRestart, PluginNeedsRestart, RemovalNeedsRestart, SetDeletionDeferred, VariableNeedsRestart,
-};
-use crate::report::catalog::storage::{DecompositionChanged, StoreNeedsRestart};
+use crate::report::compatibility::restarts;
 use crate::util::{Name, NameSet, serde_hostlist};
-
-/// The conditions about a change that only a restart of the named daemons applies.
-const RESTART_CODES: [Code; 7] = [
-    DecompositionChanged::CODE,
-    OptionNeedsRestart::CODE,
-    PluginNeedsRestart::CODE,
-    RemovalNeedsRestart::CODE,
-    SetDeletionDeferred::CODE,
-    StoreNeedsRestart::CODE,
-    VariableNeedsRestart::CODE,
-];
 
 /// The daemons that run one version of LDMS.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -45,8 +30,12 @@ impl Status {
     }
 
     pub(crate) fn daemons_awaiting_restart(&self) -> NameSet {
-        let pending = self.findings.iter().filter(|condition| RESTART_CODES.contains(&condition.code));
-        let refused = self.refusals.iter().filter(|refusal| refusal.needs_restart());
+        let pending =
+            self.findings.iter().filter(|each| each.needs_restart || restarts::is_implied_by_code(&each.code));
+        let refused = self
+            .refusals
+            .iter()
+            .filter(|each| each.needs_restart || restarts::is_implied_by_answer(&each.command, &each.answer));
         pending
             .flat_map(|condition| &condition.names)
             .chain(refused.flat_map(|refusal| &refusal.daemons))

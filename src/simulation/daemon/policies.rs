@@ -356,6 +356,9 @@ impl Daemon {
                 is_decomposed: policy.decomposition.is_some(),
                 is_flushed: policy.flush_us != 0,
             };
+            if self.store_residue.half_configured.contains(&policy.plugin_instance) {
+                return self.actions.push(Action::Exit { reason: "store_csv got a row after a rejected rollover" });
+            }
             match accepts_row(&self.store_residue, plugin.facts, plugin.is_configured(), &row) {
                 Ok(true) => {}
                 Ok(false) => continue,

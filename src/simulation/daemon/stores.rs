@@ -17,6 +17,8 @@ pub(super) struct StoreResidue {
     undestroyed: BTreeSet<String>,
     /// `store_kafka` has its settings, which all its plugin instances share. A failed `config` leaves the defaults.
     has_kafka_settings: bool,
+    /// The instances of `store_csv` that have rejected their rollover. From 4.5 on, they lack the index of their files.
+    pub(super) half_configured: BTreeSet<String>,
     /// The destinations of the policies that have been stopped.
     closed: BTreeSet<Destination>,
 }
@@ -44,7 +46,10 @@ impl StoreResidue {
 
 impl Daemon {
     /// Applies `config` to a store plugin. Returns the error code if the plugin rejects it.
-    pub(super) fn configure_store(&mut self, library: &str, options: &str) -> Result<(), i32> {
+    pub(super) fn configure_store(&mut self, instance: &str, library: &str, options: &str) -> Result<(), i32> {
+        if library == "store_csv" {
+            self.check_csv_options(instance, options)?;
+        }
         if library == KAFKA && std::mem::replace(&mut self.store_residue.has_kafka_settings, true) {
             return Err(errno::EINVAL);
         }
@@ -52,8 +57,27 @@ impl Daemon {
         if paths.any(|path| self.conditions.missing_files.contains(path)) { Err(errno::ENOENT) } else { Ok(()) }
     }
 
+    /// Rejects two typical mistakes: the misspelled option `bufer`, and a `rolltype` without a usable `rollover`.
+    fn check_csv_options(&mut self, instance: &str, options: &str) -> Result<(), i32> {
+        let value = |key| options.split_whitespace().find_map(|word| word.strip_prefix(key));
+        if value("bufer=").is_some() {
+            if self.store_residue.undestroyed.contains(instance) {
+                self.actions.push(Action::Exit { reason: "a reloaded store_csv got an unknown option" });
+            }
+            return Err(errno::EINVAL);
+        }
+        if value("rolltype=").is_some() && value("rollover=").is_none_or(|text| text.parse::<u32>().is_err()) {
+            if self.imitation != LdmsVersion::V44 {
+                self.store_residue.half_configured.insert(instance.to_owned());
+            }
+            return Err(errno::EINVAL);
+        }
+        Ok(())
+    }
+
     pub(super) fn unload_store(&mut self, instance: &str, library: &str) {
         let residue = &mut self.store_residue;
+        residue.half_configured.remove(instance);
         if self.imitation == LdmsVersion::V44 {
             residue.closed.retain(|(closed, ..)| *closed != library);
         }

@@ -90,7 +90,7 @@ fn stores_that_cannot_store_all_data() {
     assert_cases(
         "doubts/decomposition",
         &[
-            (diagnostics_of(&with_lists), "28:45: warning", &["`coretemp`", "`decomposition`", "`as_is`"]),
+            (diagnostics_of(&with_lists), "28:45: warning", &["`coretemp`", "`decomposition: FILE`", "as_is"]),
             (diagnostics_of(&two_kinds), "29:45: warning", &["`meminfo`", "`decomposition`", "`schema`"]),
         ],
     );

@@ -1,7 +1,7 @@
 //! The status shows the LDMS version of each daemon, and lists a daemon for as long as a change waits for its restart.
 
 use maestro::ldmsd::LdmsVersion;
-use maestro::report::catalog::daemon_settings::CommandRejected;
+use maestro::report::catalog::daemon_settings::{CommandRejected, ConfigWithheld};
 use maestro::simulation::daemon::Conditions;
 
 use crate::harness::clusters::{TREE, edited, read};
@@ -93,4 +93,20 @@ fn failed_listener_is_listed_until_a_restart() {
     world.set_conditions(&name("node-1"), Conditions::default());
     assert_eq!(awaiting_restart(&mut world), "");
     world.assert_converges();
+}
+
+#[test]
+fn renamed_plugin_that_loads_only_once_is_listed_until_a_restart() {
+    as_written("it renames a plugin");
+    let with_instance = |instance: &str| {
+        let plugin = format!("  {instance}: {{ name: {instance}, plugin: procnet, interval: 1s }}\n  csv:");
+        read(&edited(TREE, &[("  csv:", &plugin), ("[ meminfo, loadavg ]", &format!("[ meminfo, {instance} ]"))]))
+    };
+    let mut world = converged_on(LdmsVersion::V45, 1, with_instance("net"));
+    world.history.expected_findings = [ConfigWithheld::CODE].into();
+    world.configure(with_instance("network"));
+    assert_eq!(awaiting_restart(&mut world), "node-[1-6]");
+    reboot(&mut world, "node-1");
+    assert_eq!(awaiting_restart(&mut world), "node-[2-6]");
+    world.skip_convergence_check();
 }

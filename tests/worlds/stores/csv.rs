@@ -29,3 +29,11 @@ fn preview_warns_only_if_the_same_file_can_get_other_columns() {
         assert_eq!(warning, expected.as_ref(), "{options}: {new}");
     }
 }
+
+#[test]
+fn preview_says_that_a_store_with_a_wrong_option_is_withheld() {
+    for (config, is_withheld) in [("/data, bufer: 0 }", true), ("/data }, { bufer: 0 }", false)] {
+        let changes = predict_changes(read(TREE), read(&TREE.replace("/data }", config)), None);
+        assert_eq!(changes[0].consequences.contains(&Consequence::Withheld), is_withheld, "{config}");
+    }
+}

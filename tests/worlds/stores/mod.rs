@@ -9,6 +9,7 @@ mod examples;
 mod kafka;
 mod rejections;
 mod sos;
+mod wrong_options;
 
 use maestro::ldmsd::Verb;
 use maestro::report::status::Verdict;

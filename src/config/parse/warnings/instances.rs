@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::config::model::{Cluster, Plugin, PluginConfig, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
-use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
+use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty, PluginRole};
 use crate::util::HasVariable;
 use crate::util::{Name, hostlist};
 
@@ -50,11 +50,16 @@ fn check_plugins<'c>(cluster: &'c Cluster, uses: impl Iterator<Item = (&'c Name,
                 format!("name the plugin instance `{library}`"),
             );
         } else if let Some(hazard) = config_hazard(plugin, LdmsVersion::V45) {
-            let is_everywhere = config_hazard(plugin, LdmsVersion::Main).is_some();
-            let versions = if is_everywhere { "" } else { " on LDMS 4.5" };
+            let versions = if config_hazard(plugin, LdmsVersion::Main).is_none() {
+                " on LDMS 4.5"
+            } else if config_hazard(plugin, LdmsVersion::V44).is_none() {
+                " on LDMS 4.5 and later"
+            } else {
+                ""
+            };
             report.warn_at(
                 &part,
-                format!("maestro withholds plugin `{instance}`{versions}, because {hazard}"),
+                format!("maestro withholds {}plugin `{instance}`{versions}, because {hazard}", hazard.withheld_part()),
                 hazard.remedy(),
             );
         } else {
@@ -98,7 +103,8 @@ fn warn_about_refused_options(plugin: &Plugin, part: &ClusterPart, report: &Repo
 }
 
 fn config_hazard(plugin: &Plugin, version: LdmsVersion) -> Option<ConfigHazard> {
-    let identity = if plugin.gets_default_identity() { "producer= instance= component_id=" } else { "" };
+    let has_identity = plugin.gets_default_identity() && plugin.library().role() != PluginRole::Store;
+    let identity = if has_identity { "producer= instance= component_id=" } else { "" };
     let line = |config: &PluginConfig| match config {
         PluginConfig::Line(line) => format!("{identity} {line}"),
         PluginConfig::Attributes(_) => {
@@ -109,7 +115,7 @@ fn config_hazard(plugin: &Plugin, version: LdmsVersion) -> Option<ConfigHazard> 
     if lines.is_empty() {
         lines.push(identity.to_owned());
     }
-    lines.iter().find_map(|options| ConfigHazard::of_config(&plugin.plugin, options, version))
+    ConfigHazard::of_plugin(&plugin.plugin, &lines, version)
 }
 
 /// Warns about daemons on which two entries sample the same schema, usually because a hostlist is too wide.

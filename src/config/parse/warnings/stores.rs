@@ -7,6 +7,7 @@ use super::data::SampledData;
 use crate::config::model::{AggregatorGroup, Cluster, Daemon, Plugin, Relations, StoragePolicy};
 use crate::config::yaml::diagnostic::{Report, nearest};
 use crate::config::yaml::places::ClusterPart;
+use crate::ldmsd::decomposition::SIMPLEST_FILE;
 use crate::ldmsd::{ConfigHazard, LdmsVersion, PluginProperty};
 use crate::util::HasVariable;
 use crate::util::address::is_loopback;
@@ -38,6 +39,10 @@ struct PolicyCheck<'a> {
     plugin: &'a Plugin,
 }
 
+fn add_decomposition() -> String {
+    format!("add `decomposition: FILE` to the store. {SIMPLEST_FILE}")
+}
+
 impl PolicyCheck<'_> {
     fn run(&self) {
         if !self.plugin.services().is_empty() {
@@ -53,6 +58,12 @@ impl PolicyCheck<'_> {
         {
             self.warn(format!("maestro withholds store `{}`, because {hazard}", policy.name), hazard.remedy());
             return;
+        }
+        if let Some(kind @ ("as_is" | "static" | "flex")) = policy.decomposition.as_deref() {
+            self.warn(
+                format!("`decomposition` is the path of a file, so ldmsd will look for a file named `{kind}`"),
+                format!("write the path of a JSON file on the aggregators. {SIMPLEST_FILE}"),
+            );
         }
         self.check_producers();
         self.check_plugin_requirements();
@@ -113,14 +124,14 @@ impl PolicyCheck<'_> {
             let help = match key {
                 "container" if self.has(PluginProperty::QueuesRows) => "add `container: BROKER:PORT` to the store",
                 "container" => "add `container: NAME` to the store",
-                _ => r#"add `decomposition: FILE` to the store. The simplest such file contains `{ "type": "as_is" }`"#,
+                _ => &add_decomposition(),
             };
             self.warn(format!("store `{name}` has no `{key}`, so `{library}` will store nothing"), help);
         }
         if self.has(PluginProperty::FailsWithMetricList) && !self.policy.metrics.is_empty() {
             self.warn(
                 format!("store `{name}` has `metrics`, with which `{library}` stores no rows"),
-                "remove `metrics`, or select the metrics in a `decomposition` of type `static`",
+                "remove `metrics`, or select the metrics in a `decomposition` file of type `static`",
             );
         }
         if self.policy.cannot_flush(self.plugin.library()) {
@@ -223,7 +234,7 @@ impl PolicyCheck<'_> {
                 format!(
                     "metric sets of schema `{schema}` contain lists, and an empty list crashes the storing aggregator"
                 ),
-                "add a `decomposition` of type `as_is` to the store",
+                add_decomposition(),
             );
         } else if let [first, second, ..] = self.data.libraries_of(schema)[..] {
             self.warn(
@@ -249,8 +260,11 @@ impl PolicyCheck<'_> {
                     "the first row of schema `{schema}` in a new SOS container crashes the aggregator if the set has \
                      192 to 205 metrics, as it does on many recent kernels"
                 ),
-                "add a `decomposition` of type `as_is` without an index of several columns. Otherwise restart the ldmsd \
-                 after the crash, which happens once for each container",
+                format!(
+                    "{}. It must have no index of several columns. Otherwise restart the ldmsd after the crash, which \
+                     happens once for each container",
+                    add_decomposition()
+                ),
             );
         }
     }

@@ -6,7 +6,7 @@
 //!
 //! | Change | Waits for | Filter |
 //! |---|---|---|
-//! | Adds a policy to a store that needs a configuration | That configuration | [`is_premature_policy`] |
+//! | Adds a policy to a store that lacks its configuration | That configuration | [`is_premature_policy`] |
 //! | Stops or starts a sampler plugin | A report that shows no hang | [`hung_plugins`] |
 //! | Would leave an object in a state that the next maestro cannot see | A write of the checkpoint | [`intents`] |
 //! | Was refused, or had no effect | Its retry | [`retries`] |

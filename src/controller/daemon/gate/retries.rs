@@ -80,6 +80,7 @@ struct RefusedChange<'a> {
     code: Option<i32>,
     text: &'a str,
     is_permanently_busy: bool,
+    is_withheld_until_restart: bool,
 }
 
 impl Attempt {
@@ -315,6 +316,7 @@ impl Retries {
                 code,
                 text: &text,
                 is_permanently_busy: code == Some(EBUSY) && attempt.delay >= PERMANENTLY_BUSY_DELAY,
+                is_withheld_until_restart: change.is_withheld(),
             };
             refused.update_last_applied(last_applied);
             self.report_refusal(daemon, &refused, &mut attempt, now)
@@ -346,7 +348,8 @@ impl Retries {
         let since_ms = attempt.reported.as_ref().map_or(now.wall.as_millis(), |reported| reported.refusal.since_ms);
         let subject = refused.subject.to_string();
         let text = command.hide_secrets_in(refused.text);
-        let refusal = Refusal::new(daemon, subject, command.without_secrets(), (refused.code, &text), since_ms);
+        let mut refusal = Refusal::new(daemon, subject, command.without_secrets(), (refused.code, &text), since_ms);
+        refusal.needs_restart |= refused.is_withheld_until_restart;
         let event = refusal.first_event().measured(MetricUpdate::Refusal(command.verb.word()));
         attempt.reported = Some(Box::new(ReportedRefusal { code: refused.code, refusal }));
         Some(event)

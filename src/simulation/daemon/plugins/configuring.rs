@@ -38,7 +38,7 @@ impl Daemon {
             TrialResult::Fatal => return self.crash("a plugin crashed or hung in config"),
             TrialResult::Refused(code) | TrialResult::LoadRefused(code) => return Err(refuse(code)),
             TrialResult::Works if facts.takes_policies() => {
-                self.configure_store(&facts.library, options).map_err(refuse)?;
+                self.configure_store(name, &facts.library, options).map_err(refuse)?;
                 None
             }
             TrialResult::Works if was_configured => return Ok(Reply::ok()),
