@@ -95,7 +95,7 @@ pub enum StoreError {
 
 impl StoreError {
     /// Returns the message for a running maestro, which adds a hint to reload after editing etcd.yaml.
-    pub(super) fn message_with_reload_hint(&self) -> String {
+    pub(crate) fn message_with_reload_hint(&self) -> String {
         match self {
             StoreError::Denied { .. } => format!("{self} (if you edit etcd.yaml, run `systemctl reload maestro`)"),
             _ => self.to_string(),

@@ -57,9 +57,9 @@ impl Claim {
             }
             Presence::Present { .. } => None,
             Presence::Absent(Absence::Refused(reason)) => Some(reason.as_str()),
-            Presence::Absent(Absence::Unknown(reason)) if may_begin => Some(reason.as_str()),
+            Presence::Absent(Absence::Unknown(reason) | Absence::Denied(reason)) if may_begin => Some(reason.as_str()),
             Presence::Absent(Absence::Starting) if may_begin => Some(NO_RESPONSE),
-            Presence::Absent(Absence::Unknown(_) | Absence::Starting) => return,
+            Presence::Absent(Absence::Unknown(_) | Absence::Denied(_) | Absence::Starting) => return,
         };
         if self.state == ClaimState::Waiting {
             self.recorder.emit(TakingOver { cluster: cluster.clone() });

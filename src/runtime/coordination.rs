@@ -102,6 +102,16 @@ impl Coordination {
         matches!(self, Coordination::Single(single) if single.is_waiting())
     }
 
+    /// Returns why this spare could not take over. An outage of etcd does not count, because it affects all instances.
+    pub(super) fn obstacle_of_spare(&self) -> Option<String> {
+        match self {
+            Coordination::Single(single) if single.is_waiting() => {
+                single.denial().map(|reason| format!("this spare cannot take over: {reason}"))
+            }
+            _ => None,
+        }
+    }
+
     pub(super) fn working_address(&self) -> Option<String> {
         match self {
             Coordination::Single(single) if single.is_waiting() => single.working_address.clone(),
@@ -148,9 +158,9 @@ fn instances_without_peers(host: &Name, single: Option<&SingleMaestro>) -> (Name
     let suspended = match standing {
         ClaimState::Managing => None,
         ClaimState::Starting => Some("checking in etcd whether another instance is managing the cluster".to_owned()),
-        ClaimState::Waiting => {
-            Some(occupied.unwrap_or_else(|| "taking over from another instance that has just stopped".to_owned()))
-        }
+        ClaimState::Waiting => occupied
+            .or_else(|| single.and_then(SingleMaestro::denial))
+            .or_else(|| Some("taking over from another instance that has just stopped".to_owned())),
     };
     let this = maestro(host.clone(), standing == ClaimState::Managing, suspended);
     (host.clone(), [this].into_iter().chain(other).collect())

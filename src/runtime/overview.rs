@@ -52,7 +52,8 @@ pub(super) fn build(
     };
     let joining = || coordination.awaits_daemons().then(|| "the instance is taking over its daemons".to_owned());
     // An instance that waits for another one to exit is working as intended.
-    let unready = if is_spare { None } else { unready_reason(&status, &me).or_else(joining) };
+    let unready =
+        if is_spare { coordination.obstacle_of_spare() } else { unready_reason(&status, &me).or_else(joining) };
     let is_suspended = status.maestros.iter().any(|maestro| maestro.name == me && maestro.suspended.is_some());
     let is_starting = unready.is_some() && (coordination.is_registering() || !is_suspended);
     let others = coordination.others();

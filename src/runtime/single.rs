@@ -83,6 +83,14 @@ impl SingleMaestro {
         }
     }
 
+    /// Returns the reason if etcd denies this instance.
+    pub(super) fn denial(&self) -> Option<String> {
+        match &*self.presence.borrow() {
+            Presence::Absent(Absence::Denied(reason)) => Some(reason.clone()),
+            _ => None,
+        }
+    }
+
     /// Waits for events for the controller.
     pub(super) async fn next(&mut self) -> Vec<Event> {
         let before = self.claim.state();

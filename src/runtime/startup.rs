@@ -1,6 +1,7 @@
 //! Brings an instance to its event loop: waits for its turn and for a first configuration, and reports that meanwhile.
 
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::signal::unix::Signal;
@@ -119,7 +120,8 @@ pub(crate) async fn serve_from_etcd(
         first = etcd.follow() => first,
     };
     let (mut port, mut pushing) = outputs.open(ConfigSource::Etcd(store.clone()), &job.recorder);
-    tokio::spawn(watch_etcd_health(store.clone(), port.metrics(), job.recorder.clone()));
+    let watched_prefix = Arc::new(OnceLock::new());
+    tokio::spawn(watch_etcd_health(store.clone(), Arc::clone(&watched_prefix), port.metrics(), job.recorder.clone()));
     let source = match first {
         Ok(source) => source,
         Err(error) => {
@@ -148,7 +150,7 @@ pub(crate) async fn serve_from_etcd(
             source?
         }
     };
-    let prefix = &source.cluster;
+    let prefix = watched_prefix.get_or_init(|| source.cluster.clone());
     let coordination = match me {
         None => Coordination::Single(Box::new(SingleMaestro::claim(&store, prefix, lease, &job.recorder)?)),
         Some(me) => {

@@ -215,6 +215,74 @@ async fn authentication_may_be_enabled_while_maestro_runs() {
 }
 
 #[tokio::test]
+async fn authentication_may_be_enabled_while_etcd_asks_for_certificates() {
+    let etcd = Etcd::start_with_tls().await;
+    let store = store_with(etcd.endpoint(), certificates("ca.pem"), login("maestro", "opensesame"));
+    let mut state = store.state("orion").unwrap();
+    state.read(StateKind::Daemons).await.unwrap();
+    etcd.enable_authentication().await;
+    state.read(StateKind::Daemons).await.unwrap();
+}
+
+const LOGIN: &str = "Auth/Authenticate";
+
+#[tokio::test]
+async fn all_operations_share_one_login_even_if_it_is_slow() {
+    let etcd = Etcd::start_with_authentication().await;
+    let proxy = EtcdProxy::of(etcd.endpoint()).await;
+    proxy.delay(LOGIN, Duration::from_secs(3));
+    let store = as_maestro(proxy.endpoint());
+    for _ in 0..3 {
+        let (loaded, space) = tokio::join!(store.load("orion"), store.space());
+        assert!(loaded.is_ok() && space.is_ok(), "{loaded:?} {space:?}");
+    }
+    assert_eq!(proxy.calls(LOGIN), 1);
+}
+
+#[tokio::test]
+async fn wrong_password_is_tried_with_a_backoff() {
+    let etcd = Etcd::start_with_authentication().await;
+    let proxy = EtcdProxy::of(etcd.endpoint()).await;
+    let store = store_with(proxy.endpoint(), None, login("maestro", "open barley"));
+    let began = Instant::now();
+    for _ in 0..40 {
+        let error = store.load("orion").await.unwrap_err();
+        assert!(matches!(error, StoreError::Denied { .. }), "{error:?}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert!(proxy.calls(LOGIN) as u64 <= 2 + began.elapsed().as_secs(), "{}", proxy.calls(LOGIN));
+    etcd.administrator().await.user_change_password("maestro", "open barley").await.unwrap();
+    eventually("the pause ends", TIMEOUT, async || store.load("orion").await.ok()).await;
+}
+
+#[tokio::test]
+async fn lease_does_not_wait_for_the_login_of_another_request() {
+    let etcd = Etcd::start_with_authentication().await;
+    let proxy = EtcdProxy::of(etcd.endpoint()).await;
+    let store = as_maestro(proxy.endpoint());
+    proxy.delay(LOGIN, Duration::from_mins(10));
+    let other = store.clone();
+    let waiting = tokio::spawn(async move { other.load("orion").await });
+    eventually("the login has begun", TIMEOUT, async || (proxy.calls(LOGIN) > 0).then_some(())).await;
+    proxy.delay(LOGIN, Duration::ZERO);
+    let key = store.claim("orion", Duration::from_secs(8)).unwrap();
+    key.presence().wait_for(Presence::is_valid).await.unwrap();
+    assert!(!waiting.is_finished());
+}
+
+#[tokio::test]
+async fn shared_login_outlives_a_restart_of_etcd() {
+    let mut etcd = Etcd::start_with_authentication().await;
+    let store = as_maestro(etcd.endpoint());
+    assert_eq!(store.load("orion").await.unwrap(), None);
+    etcd.stop();
+    let error = store.load("orion").await.unwrap_err();
+    assert!(matches!(error, StoreError::Unreachable { .. }), "{error:?}");
+    etcd.start_again();
+    eventually("etcd is back", TIMEOUT, async || store.load("orion").await.ok()).await;
+}
+
+#[tokio::test]
 async fn instance_stays_alive_while_users_change() {
     let etcd = Etcd::start_with_jwt().await;
     // Each change of the users forces a new login, which hashes the password. That takes seconds on a busy machine.

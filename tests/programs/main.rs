@@ -14,6 +14,7 @@ mod drain_retention;
 mod draining;
 mod etcd_access;
 mod etcd_certificates;
+mod etcd_denial;
 mod etcd_outage;
 mod etcd_restores;
 mod failing_daemons;

@@ -1,7 +1,8 @@
-//! A connection to one etcd member that logs in again when its token becomes invalid.
+//! A connection to one etcd member, and the state of its login.
+
+use std::sync::{Mutex, PoisonError};
 
 use etcd_client::{Client, Error};
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::Login;
@@ -18,46 +19,65 @@ impl<T, F: Fn(Client) -> A + Sync, A: Future<Output = Result<T, Error>> + Send> 
 
 pub(super) struct Connection {
     client: Client,
-    login: Option<Login>,
-    logged_in: Mutex<Instant>,
+    last_login: Mutex<Option<LastLogin>>,
+}
+
+#[derive(Clone, Copy)]
+struct LastLogin {
+    at: Instant,
+    /// etcd gives no token while its authentication is off.
+    has_token: bool,
 }
 
 impl Connection {
-    /// Logs in if credentials are configured, and waits for the first response.
-    pub(super) async fn new(client: Client, login: Option<Login>) -> Result<Connection, Error> {
-        let connection = Connection { client, login, logged_in: Mutex::new(Instant::now()) };
-        connection.log_in().await?;
-        // The library connects only on the first request. Some etcd versions restrict `Status` to administrators, but a
-        // refusal also proves that the member is up.
-        match connection.send(&|mut client: Client| async move { client.status().await }).await {
+    pub(super) fn new(client: Client) -> Connection {
+        Connection { client, last_login: Mutex::default() }
+    }
+
+    /// Waits for a response that shows that the member is up. The library connects only on the first request.
+    pub(super) async fn probe(&self) -> Result<(), Error> {
+        match self.client.clone().status().await {
+            // Some etcd versions restrict `Status` to administrators.
             Err(error) if !matches!(classify(&error), ErrorClass::Denied | ErrorClass::LogInAgain) => Err(error),
-            _ => Ok(connection),
+            _ => Ok(()),
         }
     }
 
-    /// Sends a request. If etcd requires a new login, logs in and retries once.
     pub(super) async fn send<T>(&self, request: &impl Request<T>) -> Result<T, Error> {
-        let sent = Instant::now();
-        match request(self.client.clone()).await {
-            Err(error) if self.login.is_some() && classify(&error) == ErrorClass::LogInAgain => {}
-            response => return response,
-        }
-        let mut logged_in = self.logged_in.lock().await;
-        // A concurrent request may have logged in already.
-        if *logged_in < sent {
-            self.log_in().await?;
-            *logged_in = Instant::now();
-        }
-        drop(logged_in);
         request(self.client.clone()).await
     }
 
-    async fn log_in(&self) -> Result<(), Error> {
-        let Some(Login { user, password }) = self.login.clone() else { return Ok(()) };
-        match self.client.clone().update_user(Some((user, password))).await {
+    pub(super) async fn log_in(&self, Login { user, password }: Login) -> Result<(), Error> {
+        let mut client = self.client.clone();
+        let has_token = match client.update_user(Some((user, password))).await {
+            Ok(()) => true,
             // Like other etcd clients, ignore the credentials if authentication is disabled.
-            Err(error) if classify(&error) == ErrorClass::AuthDisabled => Ok(()),
-            logged_in => logged_in,
+            Err(error) if classify(&error) == ErrorClass::AuthDisabled => {
+                client.update_user(None).await?;
+                false
+            }
+            Err(error) => return Err(error),
+        };
+        let login = LastLogin { at: Instant::now(), has_token };
+        *self.last_login.lock().unwrap_or_else(PoisonError::into_inner) = Some(login);
+        Ok(())
+    }
+
+    pub(super) fn logged_in_at(&self) -> Option<Instant> {
+        self.last_login().map(|login| login.at)
+    }
+
+    /// Returns whether a new login may cure the error of a request that was sent at `sent_at`.
+    pub(super) fn needs_login(&self, error: &Error, sent_at: Instant) -> bool {
+        match classify(error) {
+            ErrorClass::LogInAgain => true,
+            // Without a token, etcd takes the name in the client certificate for the user.
+            ErrorClass::Denied => self.last_login().is_none_or(|login| !login.has_token || login.at > sent_at),
+            _ => false,
         }
+    }
+
+    fn last_login(&self) -> Option<LastLogin> {
+        *self.last_login.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

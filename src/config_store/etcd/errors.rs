@@ -73,7 +73,7 @@ pub(super) enum ErrorClass {
 
 /// Message fragments for errors that the gRPC code does not identify. Some etcd versions send them with the code
 /// `Unknown`, and a cancelled watch has no code at all.
-const KNOWN_MESSAGES: [(&str, ErrorClass); 12] = [
+const KNOWN_MESSAGES: [(&str, ErrorClass); 13] = [
     ("invalid auth token", ErrorClass::LogInAgain),
     // With JWT, any change to a user or role invalidates all tokens. etcd 3.5 uses the second wording.
     ("revision of auth store is old", ErrorClass::LogInAgain),
@@ -83,6 +83,8 @@ const KNOWN_MESSAGES: [(&str, ErrorClass); 12] = [
     ("authentication is not enabled", ErrorClass::AuthDisabled),
     ("authentication failed", ErrorClass::Denied),
     ("permission denied", ErrorClass::Denied),
+    // The name in the client certificate is no user.
+    ("user name not found", ErrorClass::Denied),
     ("too many requests", ErrorClass::RetryLater),
     ("not supported for learner", ErrorClass::TryNextMember),
     ("database space exceeded", ErrorClass::NoSpace),

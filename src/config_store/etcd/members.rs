@@ -1,5 +1,6 @@
 //! The members of the etcd cluster: how to connect to each, which one is tried first, and how failures are classified.
 
+use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::fmt;
 use std::path::PathBuf;
@@ -9,12 +10,14 @@ use std::time::Duration;
 use etcd_client::{Client, ConnectOptions, Error};
 use tokio::sync::{Notify, watch};
 
+use super::EtcdOptions;
+use super::account::{Account, Lane};
 use super::certificates::Certificates;
 use super::connection::Connection;
 use super::errors::{Cause, ErrorClass, Symptom, Tls, classify, describe, reason, root_cause, tls_error};
+use super::fault::Fault;
 use super::timeline::Timeline;
 use super::tls_requirements::server_problem;
-use super::{EtcdOptions, Login};
 use crate::config_store::StoreError;
 
 /// How long an etcd member may take to accept a connection and to report its state.
@@ -38,20 +41,11 @@ pub(super) struct Etcd {
 pub(super) struct Members {
     pub(super) endpoints: Vec<String>,
     pub(super) certificates: Option<Certificates>,
-    login: Option<Login>,
+    /// By lane and member. Empty without a password.
+    accounts: BTreeMap<(Lane, usize), Account>,
     pub(super) file: Option<PathBuf>,
     /// The etcd member that is tried first. It changes whenever another member responds instead.
     pub(super) preferred: watch::Sender<usize>,
-}
-
-/// The reason why a request to one etcd member failed.
-pub(super) enum Fault {
-    /// The etcd member is not responding. Another member may respond.
-    Unresponsive(Cause),
-    /// The etcd member is up but temporarily unable to serve the request. A retry or another member may succeed.
-    Busy(Cause),
-    /// An error that every etcd member would return.
-    Refused(StoreError),
 }
 
 impl fmt::Debug for Etcd {
@@ -73,11 +67,28 @@ impl Members {
             return Err(StoreError::NoMember);
         }
         let certificates = tls.as_ref().map(Certificates::new).transpose()?;
-        Ok(Arc::new(Members { endpoints, certificates, login, file, preferred: watch::Sender::new(0) }))
+        let keys = (0..endpoints.len()).flat_map(|member| [(Lane::Common, member), (Lane::Lease, member)]);
+        let accounts = keys.filter_map(|key| Some((key, Account::new(login.clone()?)))).collect();
+        Ok(Arc::new(Members { endpoints, certificates, accounts, file, preferred: watch::Sender::new(0) }))
     }
 
-    /// Connects to one etcd member, and waits for its first response.
-    pub(super) async fn connect(&self, member: usize) -> Result<Connection, Error> {
+    pub(super) fn account(&self, lane: Lane, member: usize) -> Option<&Account> {
+        self.accounts.get(&(lane, member))
+    }
+
+    /// Returns a connection on which an etcd member has just responded. It may have logged in already.
+    pub(super) async fn connect(&self, lane: Lane, member: usize) -> Result<Arc<Connection>, Error> {
+        let Some(account) = self.account(lane, member) else { return self.open(member).await };
+        if let Some(shared) = account.connection() {
+            match shared.probe().await {
+                Err(error) if classify(&error) == ErrorClass::TryNextMember => account.discard(&shared),
+                response => return response.map(|()| shared),
+            }
+        }
+        Ok(account.share(self.open(member).await?))
+    }
+
+    async fn open(&self, member: usize) -> Result<Arc<Connection>, Error> {
         let mut options = ConnectOptions::new()
             .with_connect_timeout(CONNECT_TIMEOUT)
             .with_keep_alive(PING_INTERVAL, PING_TIMEOUT)
@@ -88,7 +99,9 @@ impl Members {
             (scheme, options) = ("https", options.with_tls(certificates.options().await));
         }
         let url = format!("{scheme}://{}", self.endpoints[member]);
-        Connection::new(Client::connect([url], Some(options)).await?, self.login.clone()).await
+        let connection = Connection::new(Client::connect([url], Some(options)).await?);
+        connection.probe().await?;
+        Ok(Arc::new(connection))
     }
 
     /// Builds the error for a request that failed on all members, from the cause for each.
@@ -103,7 +116,7 @@ impl Members {
         let error = Box::new(error);
         Fault::Refused(match classify(&error) {
             // The new token was rejected too, so users or roles are being changed.
-            ErrorClass::LogInAgain if self.login.is_some() => return Fault::Busy(Cause::Etcd(error)),
+            ErrorClass::LogInAgain if !self.accounts.is_empty() => return Fault::Busy(Cause::Etcd(error)),
             ErrorClass::RetryLater => return Fault::Busy(Cause::Etcd(error)),
             ErrorClass::TryNextMember => {
                 return Fault::Unresponsive(Cause::Diagnosed { diagnosis: self.diagnose(&error), error });

@@ -4,12 +4,14 @@
 //! save writes only the changed keys, and `last_updated` last. A load reads at the revision of `last_updated`. A reader
 //! therefore sees a complete configuration or none, even during a save or after a save was aborted.
 
+mod account;
 mod certificates;
 mod changes;
 mod connection;
 mod editions;
 mod errors;
 mod exemption_keys;
+mod fault;
 mod holder;
 mod lease_clock;
 mod lock;
@@ -32,7 +34,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use etcd_client::{Client, StatusResponse};
+use etcd_client::{Client, StatusResponse, Txn, TxnOp};
 pub use exemption_keys::ExemptionKeys;
 pub(crate) use holder::{machine_id, process_id};
 pub use lease_clock::LeaseInstant;
@@ -60,7 +62,7 @@ pub struct EtcdStore {
     etcd: Arc<Etcd>,
     /// The address of this process's status server, if it has one.
     address: Option<String>,
-    /// The connections that all operations share. Without them, each operation connects on its own.
+    /// The session that all operations share. Without it, each operation has its own.
     shared: Option<Session>,
 }
 
@@ -188,6 +190,17 @@ impl EtcdStore {
             is_corrupt: has_alarm(&status, "CORRUPT"),
         };
         Ok(self.session().call(query).await?.map(space))
+    }
+
+    /// Reads one key under each of the two roots of the cluster `prefix`.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::Denied`], [`StoreError::InvalidPrefix`], and connection errors.
+    pub(crate) async fn check_access(&self, prefix: &str) -> Result<(), StoreError> {
+        let keys = ClusterKeys::new(prefix)?;
+        let reads = [keys.last_updated_key(), keys.live_keys_root()].map(|key| TxnOp::get(key, None));
+        self.session().transact(&Txn::new().and_then(reads)).await.map(drop)
     }
 
     /// Reads the TLS files, and returns those whose certificates expire soon, with the time of the expiry.

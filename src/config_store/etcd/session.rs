@@ -14,9 +14,11 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::account::{Account, Lane};
 use super::connection::{Connection, Request};
 use super::errors::Cause;
-use super::members::{CONNECT_TIMEOUT, Etcd, Fault, Members};
+use super::fault::Fault;
+use super::members::{CONNECT_TIMEOUT, Etcd, Members};
 use super::timeline::Timeline;
 use crate::config_store::StoreError;
 
@@ -63,6 +65,7 @@ impl Timeouts {
 pub(super) struct Session {
     etcd: Arc<Etcd>,
     timeouts: Timeouts,
+    lane: Lane,
     links: Arc<Mutex<Option<Arc<Links>>>>,
     /// Whether any member has responded yet, even with an error. An etcd that has never responded is down or does not
     /// exist, which is reported immediately. Otherwise etcd gets time to recover.
@@ -80,7 +83,13 @@ impl fmt::Debug for Session {
 
 impl Session {
     pub(super) fn new(etcd: &Arc<Etcd>, timeouts: Timeouts) -> Session {
-        Session { etcd: Arc::clone(etcd), timeouts, links: Arc::default(), has_responded: Arc::default() }
+        let (links, has_responded) = (Arc::default(), Arc::default());
+        Session { etcd: Arc::clone(etcd), timeouts, lane: Lane::Common, links, has_responded }
+    }
+
+    /// Creates a session that shares no connection with those of [`Session::new`].
+    pub(super) fn for_lease(etcd: &Arc<Etcd>, timeouts: Timeouts) -> Session {
+        Session { lane: Lane::Lease, ..Session::new(etcd, timeouts) }
     }
 
     /// Sends a request, and returns the first response.
@@ -162,19 +171,21 @@ impl Session {
 
     /// Sends a request to one etcd member only, connecting first if necessary.
     async fn send<T>(&self, (members, links): &Links, member: usize, request: &impl Request<T>) -> Result<T, Fault> {
+        let account = members.account(self.lane, member);
+        let mut used = account.and_then(Account::connection);
         let response = async {
             // The wait for the lock counts toward the timeout. Otherwise the timeouts of concurrent requests add up.
             let connect = async {
                 let mut link = links[member].lock().await;
                 let connection = match link.clone() {
                     Some(connection) => connection,
-                    None => Arc::new(members.connect(member).await?),
+                    None => members.connect(self.lane, member).await?,
                 };
                 Ok(Arc::clone(link.insert(connection)))
             };
             let connection = await_member_response(self.timeouts.connect, members, member, connect).await?;
-            let response =
-                await_member_response(self.timeouts.request, members, member, connection.send(request)).await;
+            used = Some(Arc::clone(&connection));
+            let response = self.send_logged_in(&connection, members, member, request).await;
             if let Err(Fault::Unresponsive(_)) = response {
                 // Another request may have reconnected already.
                 links[member].lock().await.take_if(|link| Arc::ptr_eq(link, &connection));
@@ -182,8 +193,45 @@ impl Session {
             response
         };
         let response = response.await;
-        self.has_responded.fetch_or(!matches!(response, Err(Fault::Unresponsive(_))), Ordering::Relaxed);
+        if !matches!(response, Err(Fault::Unresponsive(_))) {
+            self.has_responded.store(true, Ordering::Relaxed);
+        } else if let Some((account, broken)) = account.zip(used) {
+            account.discard(&broken);
+        }
         response
+    }
+
+    /// Sends a request after a login. If etcd requires a new login, logs in and retries once.
+    async fn send_logged_in<T>(
+        &self,
+        connection: &Arc<Connection>,
+        members: &Arc<Members>,
+        member: usize,
+        request: &impl Request<T>,
+    ) -> Result<T, Fault> {
+        let limit = self.timeouts.request;
+        if let Some(account) = members.account(self.lane, member) {
+            // A lease is short, but its login is still useful later.
+            let login_limit = limit.max(Timeouts::DEFAULT.request);
+            let log_in = |outdated_at| {
+                let (endpoint, members) = (&members.endpoints[member], Arc::clone(members));
+                account
+                    .log_in(connection, outdated_at, endpoint, login_limit, move |error| members.fault(member, error))
+            };
+            log_in(None).await?;
+            let sent_at = Instant::now();
+            let unless_rejected = async {
+                match connection.send(request).await {
+                    Err(error) if connection.needs_login(&error, sent_at) => Ok(None),
+                    response => response.map(Some),
+                }
+            };
+            if let Some(response) = await_member_response(limit, members, member, unless_rejected).await? {
+                return Ok(response);
+            }
+            log_in(Some(sent_at)).await?;
+        }
+        await_member_response(limit, members, member, connection.send(request)).await
     }
 }
 

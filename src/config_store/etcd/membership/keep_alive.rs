@@ -8,6 +8,7 @@
 //! Heartbeats overlap: the next one does not wait for the previous response. The instance thus stays alive even if etcd
 //! takes most of a lease to respond.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Absence, LiveMember, LocalMember, Presence};
+use super::{Absence, LiveMember, LocalMember, Presence, successor};
 use crate::config_store::etcd::holder::Holder;
 use crate::config_store::etcd::lease_clock::LeaseInstant;
 use crate::config_store::etcd::lock::renew;
@@ -56,6 +57,8 @@ pub(super) struct LiveLease {
 struct KeepAlive {
     own: LocalMember,
     etcd: Arc<Session>,
+    /// For the watch, which must not hold up a heartbeat.
+    watch_session: Session,
     lease: Duration,
     presence: watch::Sender<Presence>,
     live_lease: watch::Sender<Option<LiveLease>>,
@@ -103,7 +106,11 @@ impl KeepAlive {
     async fn join(&mut self) -> Result<i64, Absence> {
         let root = self.own.keys.live_keys_root();
         let live = self.etcd.call(|client: Client| read(client, root.clone())).await;
-        for other in live.map_err(|error| Absence::Unknown(error.message_with_reload_hint()))?.kvs() {
+        let live = live.map_err(|error| match error {
+            StoreError::Denied { .. } => Absence::Denied(error.message_with_reload_hint()),
+            _ => Absence::Unknown(error.to_string()),
+        })?;
+        for other in live.kvs() {
             let Some(LiveMember { name, .. }) = live_member(&root, other) else { continue };
             if !self.own.is_excluded_by(&name) {
                 continue;
@@ -112,13 +119,8 @@ impl KeepAlive {
             if let Some(lease) = self.granted_lease_id.filter(|lease| *lease == other.lease()) {
                 return Ok(lease);
             }
-            let process = Holder::read(other.value());
-            if !process.as_ref().is_some_and(Holder::is_gone) {
-                let address = process.and_then(|process| {
-                    process.address(&process.host).filter(|address| !is_loopback(address) || process.is_here())
-                });
-                let holder = self.own.describe_conflict(&name, &Holder::describe(other.value()));
-                return Err(Absence::Occupied { holder, address });
+            if !Holder::read(other.value()).as_ref().is_some_and(Holder::is_gone) {
+                return Err(self.occupied_by(other));
             }
             // The holder ran on this machine and has exited, so there is no need to wait for its lease to expire.
             self.revoke(other.lease()).await;
@@ -143,6 +145,14 @@ impl KeepAlive {
         Ok(lease)
     }
 
+    fn occupied_by(&self, live_key: &KeyValue) -> Absence {
+        let address = Holder::read(live_key.value()).and_then(|process| {
+            process.address(&process.host).filter(|address| !is_loopback(address) || process.is_here())
+        });
+        let name = live_member(&self.own.keys.live_keys_root(), live_key).map(|member| member.name).unwrap_or_default();
+        Absence::Occupied { holder: self.own.describe_conflict(&name, &Holder::describe(live_key.value())), address }
+    }
+
     /// Renews the lease until it is lost, and returns why it was.
     async fn renew_until_lost(&mut self, lease: i64) -> Absence {
         let mut heartbeats = JoinSet::new();
@@ -151,8 +161,10 @@ impl KeepAlive {
         let mut newest_received_at = LeaseInstant::now();
         let mut valid_until = LeaseInstant::now();
         let mut problem = None;
+        let mut successor = pin!(successor::wait_for(self.watch_session.clone(), self.own.clone(), lease));
         loop {
             let result = tokio::select! {
+                live_key = &mut successor => return self.occupied_by(&live_key),
                 () = sleep_until(next), if heartbeats.len() < MAX_IN_FLIGHT => {
                     heartbeats.spawn(heartbeat(Arc::clone(&self.etcd), self.own.clone(), lease));
                     next = Instant::now() + self.lease / HEARTBEATS_PER_LEASE;
@@ -273,10 +285,17 @@ impl LiveKey {
         // A response is useful for at most one lease duration, so that is the request timeout.
         let connect = lease * CONNECT_TIMEOUT_LEASES;
         let hedge_delay = lease / HEDGE_DELAY_DIVISOR;
-        let etcd =
-            Arc::new(Session::new(etcd, Timeouts { connect, request: lease, hedge_delay, recovery: Duration::ZERO }));
-        let keeper =
-            KeepAlive { own, etcd, lease, presence: sender, live_lease, membership_changed, granted_lease_id: None };
+        let timeouts = Timeouts { connect, request: lease, hedge_delay, recovery: Duration::ZERO };
+        let keeper = KeepAlive {
+            own,
+            etcd: Arc::new(Session::for_lease(etcd, timeouts)),
+            watch_session: Session::new(etcd, Timeouts::FOR_MEMBERSHIP),
+            lease,
+            presence: sender,
+            live_lease,
+            membership_changed,
+            granted_lease_id: None,
+        };
         let keeper = [keeper.run(Arc::clone(&release))].into_iter().collect();
         (LiveKey { key, presence, release, keeper }, live_leases)
     }

@@ -20,6 +20,7 @@ mod instances;
 mod keep_alive;
 mod own_keys;
 mod publish;
+mod successor;
 
 use std::fmt;
 use std::sync::Arc;
@@ -76,6 +77,8 @@ pub enum Absence {
     Occupied { holder: String, address: Option<String> },
     /// No conflicting instance is registered, but etcd refused the registration for this reason.
     Refused(String),
+    /// etcd does not let this instance read who is registered, for this reason.
+    Denied(String),
     /// The registration state could not be determined, for this reason.
     Unknown(String),
 }
@@ -86,7 +89,7 @@ impl fmt::Display for Absence {
         match self {
             Absence::Starting => Ok(()),
             Absence::Occupied { holder, .. } => write!(f, "{holder}; waiting for that instance to exit"),
-            Absence::Refused(reason) | Absence::Unknown(reason) => f.write_str(reason),
+            Absence::Refused(reason) | Absence::Denied(reason) | Absence::Unknown(reason) => f.write_str(reason),
         }
     }
 }

@@ -34,6 +34,10 @@ impl LocalMember {
         holder
     }
 
+    pub(super) fn is_standalone(&self) -> bool {
+        &*self.me == ALONE
+    }
+
     /// Returns whether the instance registered as `live` prevents this one from registering. Instances conflict if they
     /// have the same name or if either is standalone.
     pub(super) fn is_excluded_by(&self, live: &Name) -> bool {
