@@ -20,11 +20,13 @@
 //! To follow an aggregator that hangs, start at [`Session::on_timeout`]. All agents share one [`Throttle`] and one
 //! [`ConnectionLimiter`].
 
+mod address_survey;
 mod connect_failure;
 mod connection_limiter;
 mod driver;
 mod execution;
 mod inbox;
+mod last_address;
 mod lease;
 mod mailbox;
 mod messages;
@@ -38,6 +40,7 @@ pub(crate) mod snapshot;
 mod target;
 mod throttle;
 
+pub use address_survey::AddressSurveys;
 pub use connection_limiter::ConnectionLimiter;
 pub use driver::Agent;
 pub(crate) use driver::CLOCK_ORIGIN;

@@ -45,6 +45,7 @@ mod real_plugins;
 mod refused_files;
 mod reloading;
 mod restarting;
+mod reused_addresses;
 mod sandbox;
 mod secret_leaks;
 mod secrets;

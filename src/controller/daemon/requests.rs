@@ -116,6 +116,14 @@ impl Reconciler {
         self.moved_hosts.insert(producer.clone(), age, now.mono);
     }
 
+    /// Restarts a connected producer whose daemon has started anew at another address. The connection is dead, or leads
+    /// to whichever daemon has the previous address now.
+    pub(in crate::controller) fn leave_previous_address(&mut self, producer: &Name, now: Now) {
+        if self.view.producers.get(producer).is_some_and(|view| view.is_connected && !view.is_advertised) {
+            self.reconnect(producer, now);
+        }
+    }
+
     /// Requests a restart of a producer whose connection is dead.
     pub(in crate::controller) fn reconnect(&mut self, producer: &Name, now: Now) {
         self.returns.on_repair(producer, now.mono);

@@ -334,11 +334,15 @@ impl Controller {
     }
 
     /// Informs the aggregators of a daemon that its host lost an address `age` ago. An ldmsd resolves a producer's host
-    /// only when the producer is added, so it could keep using the old address forever.
-    pub(super) fn on_host_moved(&mut self, daemon: &Name, age: Duration, now: Now) {
+    /// only when the producer is added, so it could keep using the old address forever. Unless the daemon
+    /// `has_restarted`, a connection to that address may still work.
+    pub(super) fn on_host_moved(&mut self, daemon: &Name, age: Duration, has_restarted: bool, now: Now) {
         for (aggregator, producer) in collectors(&self.state.site, daemon) {
             if let Some(reconciler) = self.state.daemons.get_mut(aggregator) {
                 reconciler.on_producer_host_moved(producer, age, now);
+                if has_restarted {
+                    reconciler.leave_previous_address(producer, now);
+                }
                 self.scheduler.reconcile_by(aggregator, now.mono, (daemon, "has a new address"));
             }
         }
@@ -349,7 +353,7 @@ impl Controller {
         let site = &self.state.site;
         let daemon = site.relations.group_of(aggregator).and_then(|group| site.cluster.daemon_behind(group, producer));
         if let Some(daemon) = daemon.cloned() {
-            self.on_host_moved(&daemon, Duration::ZERO, now);
+            self.on_host_moved(&daemon, Duration::ZERO, false, now);
         }
     }
 

@@ -42,7 +42,7 @@ impl Controller {
         }
         self.queue_advertisers(daemon, &Reception::in_view(&previous.unwrap_or_default()), now);
         if let Some(moved_at) = changes.moved_at {
-            self.on_host_moved(daemon, now.wall - moved_at, now);
+            self.on_host_moved(daemon, now.wall - moved_at, changes.has_returned, now);
         }
         if changes.has_enabled_services {
             self.on_services_enabled(daemon, &[], now);

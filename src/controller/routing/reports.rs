@@ -95,7 +95,7 @@ impl Controller {
             self.on_source_returned(daemon, now);
         }
         if has_moved {
-            self.on_host_moved(daemon, Duration::ZERO, now);
+            self.on_host_moved(daemon, Duration::ZERO, has_restarted, now);
         }
     }
 }

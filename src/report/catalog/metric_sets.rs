@@ -266,7 +266,8 @@ conditions! {
             .advice(
                 "An aggregator accepts each name only once, so the data of only one sampler arrives. If `instance` in \
                  the plugin's `config` has a variable such as `${HOSTNAME}`, the variable is not set on these nodes: \
-                 define it under `environment`. Otherwise remove `instance`, or include the node's name in it.",
+                 define it under `environment`. Otherwise remove `instance`, or include the node's name in it. \
+                 Without `instance`, two host names have led to one ldmsd: correct DNS, and restart that ldmsd.",
             )
             .resolution(format!("the metric sets that {group} collects have unique names"))
             .in_group(group)

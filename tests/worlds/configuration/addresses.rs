@@ -140,6 +140,29 @@ fn producer_with_the_new_address_is_not_re_created_at_a_later_restart() {
     world.assert_converges();
 }
 
+/// After a restart, the connection to the previous address can only lead to another daemon.
+#[test]
+fn connection_to_a_previous_address_is_kept_unless_the_daemon_has_restarted() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
+    not_in(&Variant::ADVERTISING, "an aggregator does not connect to the address of an advertised producer");
+    for has_restarted in [true, false] {
+        let (mut world, node) = (converged_world(1, read(TREE)), name("node-2"));
+        world.cut(&node, true);
+        if has_restarted {
+            world.kill(&node);
+            world.restart(&node);
+        }
+        world.run_for(30 * SECOND_US);
+        world.network.readdress("h-2");
+        let moved_us = world.now_us();
+        world.heal(&node);
+        world.run_for(30 * SECOND_US);
+        assert_eq!(sent(&world, moved_us, Verb::PrdcrStop).len(), usize::from(has_restarted));
+        world.assert_converges();
+    }
+}
+
 #[test]
 fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
     use_variants(&[Variant::Sets]);
