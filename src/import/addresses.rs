@@ -45,8 +45,8 @@ impl Addresses {
             nodes.insert(owner, node);
         }
         remark_on_shared_files(&parsed, &nodes, remarks);
-        let by_owner: HashMap<AddressOwner, (Name, Vec<Endpoint>)> =
-            nodes.iter().map(|(owner, node)| (owner.clone(), (node.name.clone(), node.endpoints.clone()))).collect();
+        let by_owner: HashMap<AddressOwner, Daemon> =
+            nodes.iter().map(|(owner, node)| (owner.clone(), node.daemon())).collect();
         for (index, (of_daemon, parsed)) in of_producers.iter().zip(&parsed).enumerate() {
             let Some(node) = nodes.get_mut(&AddressOwner::File(index)) else { continue };
             let mut collected: HashMap<Name, &Name> = HashMap::new();
@@ -66,6 +66,9 @@ impl Addresses {
                 if !producer.is_started {
                     node.standby.insert(found.name.clone());
                 }
+                if found.name != *name {
+                    node.former_names.insert(found.name.clone(), name.clone());
+                }
                 node.collects.push(found);
             }
         }
@@ -75,13 +78,7 @@ impl Addresses {
     /// Returns the daemons. Their environments still lack the per-node variables of samplers.
     pub(super) fn daemons(&self) -> BTreeMap<Name, Daemon> {
         let daemon = |node: &Node| {
-            let mut daemon = Daemon {
-                group: node.name.clone(),
-                name: node.name.clone(),
-                host: node.host.clone(),
-                endpoints: node.endpoints.clone(),
-                ..Daemon::default()
-            };
+            let mut daemon = node.daemon();
             daemon.endpoints.sort_by(|a, b| a.name.cmp(&b.name));
             if let Some(parsed) = &node.parsed {
                 daemon.environment.clone_from(&parsed.environment);
@@ -97,14 +94,12 @@ impl Addresses {
 }
 
 /// Returns the producer with its daemon and endpoint filled in, or `None` if no endpoint has its port.
-fn resolve_producer(
-    parsed: &ParsedProducer,
-    (daemon, endpoints): &(Name, Vec<Endpoint>),
-    remarks: &mut Remarks,
-) -> Option<Producer> {
+fn resolve_producer(parsed: &ParsedProducer, daemon: &Daemon, remarks: &mut Remarks) -> Option<Producer> {
     let ParsedProducer { producer, port, xprt, location, .. } = parsed;
-    let endpoint = endpoints.iter().find(|endpoint| endpoint.port == *port && endpoint.xprt == *xprt);
-    let endpoint = &endpoint.or_else(|| endpoints.iter().find(|endpoint| endpoint.port == *port))?.name;
+    let endpoint = daemon.endpoints.iter().find(|endpoint| endpoint.port == *port && endpoint.xprt == *xprt);
+    let endpoint = endpoint.or_else(|| daemon.endpoints.iter().find(|endpoint| endpoint.port == *port))?;
+    remark_on_changed_connection(parsed, daemon.host_of(endpoint), &endpoint.auth, remarks);
+    let (daemon, endpoint) = (&daemon.name, &endpoint.name);
     if *endpoint != producer.name {
         let text = format!(
             "producer `{}` is renamed to `{endpoint}`, the name of its endpoint. maestro will re-create the producer \
@@ -114,6 +109,27 @@ fn resolve_producer(
         remarks.add(location, text);
     }
     Some(Producer { name: endpoint.clone(), daemon: daemon.clone(), endpoint: endpoint.clone(), ..producer.clone() })
+}
+
+/// Remarks on a producer that gets the host or the authentication of its endpoint, and had another.
+fn remark_on_changed_connection(parsed: &ParsedProducer, host: &str, auth: &AuthDomain, remarks: &mut Remarks) {
+    let ParsedProducer { producer: Producer { name, .. }, location, .. } = parsed;
+    // `localhost` stands for the host of the aggregator.
+    if parsed.host != host && !address::is_localhost(&parsed.host) {
+        let text = format!(
+            "producer `{name}` connects to `{host}` instead of `{}`, because an endpoint has one host. To keep both, add \
+             an endpoint",
+            parsed.host
+        );
+        remarks.omit(location, text);
+    }
+    if (&parsed.auth.plugin, &parsed.auth.options) != (&auth.plugin, &auth.options) {
+        let text = format!(
+            "producer `{name}` gets the authentication of the daemon that it connects to, which has another plugin or \
+             other options. Check `auth`, or import the command lines too"
+        );
+        remarks.omit(location, text);
+    }
 }
 
 /// Allocates unique names to daemons and endpoints.
@@ -135,7 +151,7 @@ impl NameAllocator {
         remarks: &mut Remarks,
     ) -> Node {
         let first = producers.first();
-        let (preferred, host) = owner.name_and_host(parsed, first.map(|producer| producer.host.as_str()));
+        let (preferred, host) = owner.name_and_host(parsed, producers);
         let port = first.map_or(DEFAULT_PORT, |producer| producer.port);
         let name = reserve_name(
             &mut self.daemons,
@@ -164,12 +180,18 @@ impl NameAllocator {
                 *endpoint = Endpoint { name: std::mem::take(&mut endpoint.name), host, ..listen.clone() };
             }
         }
+        // A listener that the file lacks is on a command line, which may also set its authentication.
+        let configured = parsed.map(|parsed| &parsed.default_auth).filter(|auth| !auth.is_omitted);
         for producer in producers {
-            // The authentication may be set on a command line that was not imported. The producer's is used in that
-            // case.
-            let configured = parsed.map(|parsed| &parsed.default_auth).filter(|auth| !auth.is_omitted);
-            let auth = configured.unwrap_or(&producer.auth);
-            self.add_endpoint(node, (producer.port, &producer.xprt), auth, producers);
+            self.add_endpoint(node, (producer.port, &producer.xprt), configured.unwrap_or(&producer.auth), producers);
+        }
+        // The first producer of an endpoint decides its host, unless the daemon's file does.
+        for endpoint in &mut node.endpoints {
+            let Some(producer) = producers.iter().find(|producer| producer.connects_to(endpoint)) else { continue };
+            let is_bound = parsed.is_some_and(|parsed| parsed.is_bound(producer));
+            if !is_bound && producer.host != node.host && !address::is_localhost(&producer.host) {
+                endpoint.host = Some(producer.host.clone());
+            }
         }
     }
 
@@ -220,7 +242,8 @@ impl NameAllocator {
             remarks.add(&parsed.location, text);
             self.add_endpoint(node, (DEFAULT_PORT, "sock"), &parsed.default_auth, &[]);
         }
-        match node.endpoints.iter_mut().find(|endpoint| endpoint.xprt == "sock") {
+        let by_sock = node.endpoints.iter_mut().filter(|endpoint| endpoint.xprt == "sock");
+        match by_sock.min_by_key(|endpoint| endpoint.host.as_deref().is_some_and(address::is_localhost)) {
             Some(endpoint) => endpoint.maestro_comm = true,
             None => {
                 remarks.add(&parsed.location, "this daemon has no `sock` endpoint, so maestro cannot configure it");
@@ -266,6 +289,21 @@ pub(in crate::import) struct Node {
     pub(in crate::import) collects: Vec<Producer>,
     /// The producers in `collects` that the daemon does not start.
     pub(in crate::import) standby: BTreeSet<Name>,
+    /// The names that the renamed producers in `collects` have in the daemon's file, by their new names.
+    pub(in crate::import) former_names: BTreeMap<Name, Name>,
+}
+
+impl Node {
+    /// Returns the daemon with only its names and addresses.
+    fn daemon(&self) -> Daemon {
+        Daemon {
+            group: self.name.clone(),
+            name: self.name.clone(),
+            host: self.host.clone(),
+            endpoints: self.endpoints.clone(),
+            ..Daemon::default()
+        }
+    }
 }
 
 /// Identifies the daemon at an address.
@@ -287,12 +325,11 @@ impl AddressOwner {
         }
     }
 
-    /// Returns the daemon's name, and its host if known. `seen_at` is the host that a producer specifies for the
-    /// daemon.
+    /// Returns the daemon's name, and its host if known. `producers` collect from the daemon.
     pub(super) fn name_and_host(
         &self,
         parsed: Option<&ParsedDaemon>,
-        seen_at: Option<&str>,
+        producers: &[&ParsedProducer],
     ) -> (String, Option<String>) {
         match (self, parsed) {
             (AddressOwner::Shared(_, host) | AddressOwner::External(host, _), _) => (host.clone(), Some(host.clone())),
@@ -300,7 +337,12 @@ impl AddressOwner {
                 let name = parsed.map_or_else(String::new, |parsed| parsed.identity().to_owned());
                 let listens_at = parsed.and_then(|parsed| parsed.listens.iter().find_map(|listen| listen.host.clone()));
                 let known = parsed.and_then(|parsed| parsed.host.clone());
-                (name, known.or(listens_at).or_else(|| seen_at.map(str::to_owned)))
+                let is_only_clue = |producer: &&&ParsedProducer| {
+                    !address::is_localhost(&producer.host) && parsed.is_some_and(|parsed| !parsed.is_bound(producer))
+                };
+                let host_of = |producer: &&ParsedProducer| producer.host.clone();
+                let seen_at = producers.iter().find(is_only_clue).map(host_of);
+                (name, known.or(seen_at).or(listens_at).or_else(|| producers.first().map(host_of)))
             }
         }
     }

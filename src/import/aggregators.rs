@@ -3,29 +3,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::addresses::{Addresses, Node};
+use super::matching::matcher;
 use super::parsed::ParsedDaemon;
 use super::remark::Remarks;
+use super::selections::{ALL_PRODUCERS_REGEX, Selection, Selector};
 use crate::config::model::{
     AggregatorGroup, Plugin, PluginConfig, Producer, ProducerListener, StoragePolicy, Subscription, Updater, levels,
 };
 use crate::config::parse::plugins::PluginTable;
-use crate::util::regex::Pattern;
+use crate::util::alternation::alternation;
 use crate::util::{Name, hostlist};
 
-/// A regular expression that matches all producers.
-const ALL_PRODUCERS_REGEX: &str = ".*";
-
 /// The configuration that the aggregators of a group share.
-#[derive(PartialEq, Eq)]
 struct GroupConfig {
     /// The aggregation level, or `None` for an aggregator without producers.
     level: Option<u32>,
     /// The name without its digits: `agg-1` and `agg-2` may form a group, but `left` and `right` may not.
     series: String,
+    /// The updaters without their producers.
     updaters: Vec<Updater>,
+    updater_selections: Vec<Selection>,
     listeners: Vec<ProducerListener>,
     subscriptions: Vec<Subscription>,
+    /// The storage policies without their producers.
     stores: Vec<(StoragePolicy, Plugin)>,
+    store_selections: Vec<Selection>,
     /// The metric sets that downstream daemons fetch from the aggregator. Empty if no daemon does.
     passed_on: BTreeSet<SetSelection>,
 }
@@ -39,23 +41,26 @@ impl GroupConfig {
         parsed: &ParsedDaemon,
         level: Option<u32>,
         passed_on: BTreeSet<SetSelection>,
+        selector: &Selector<'_>,
         remarks: &mut Remarks,
     ) -> GroupConfig {
-        let updaters = parsed.updaters.iter().map(|updater| Updater {
-            producers: simplified_selection(&updater.producers, &node.collects),
-            ..updater.clone()
-        });
+        // A storage policy applies to all producers by default.
+        let mut convert = |expressions: &[String]| match expressions {
+            [] => Selection::All,
+            _ => selector.convert(expressions, (node, parsed), remarks),
+        };
+        let updater_selections = parsed.updaters.iter().map(|updater| convert(&updater.producers)).collect();
+        let store_selections = parsed.policies.iter().map(|policy| convert(&policy.producers)).collect();
+        let updaters = parsed.updaters.iter().map(|updater| Updater { producers: Vec::new(), ..updater.clone() });
         let stores = parsed.policies.iter().map(|policy| {
-            let mut stored = policy.clone();
-            stored.producers = simplified_selection(&policy.producers, &node.collects);
-            // A storage policy applies to all producers by default.
-            stored.producers.retain(|expression| expression != ALL_PRODUCERS_REGEX);
-            (stored, store_plugin(parsed, policy, remarks))
+            (StoragePolicy { producers: Vec::new(), ..policy.clone() }, store_plugin(parsed, policy, remarks))
         });
         GroupConfig {
             level,
             series: node.name.replace(|c: char| c.is_ascii_digit(), ""),
             updaters: updaters.collect(),
+            updater_selections,
+            store_selections,
             listeners: parsed.listeners.clone(),
             subscriptions: parsed.subscriptions.clone(),
             stores: stores.collect(),
@@ -73,7 +78,11 @@ impl GroupConfig {
     /// Describes the difference that keeps two aggregators from forming a group. Updater names are ignored.
     fn difference(&self, other: &GroupConfig) -> Option<String> {
         let nameless = |updater: &Updater| Updater { name: Name::from(""), ..updater.clone() };
-        if !self.updaters.iter().map(nameless).eq(other.updaters.iter().map(nameless)) {
+        let are_compatible =
+            |own: &[Selection], other| own.iter().zip(other).all(|(own, other)| own.is_compatible(other));
+        if !self.updaters.iter().map(nameless).eq(other.updaters.iter().map(nameless))
+            || !are_compatible(&self.updater_selections, &other.updater_selections)
+        {
             return Some("their updaters differ in interval, offset or selection".to_owned());
         }
         if self.listeners != other.listeners {
@@ -85,7 +94,7 @@ impl GroupConfig {
         if self.passed_on != other.passed_on && !self.passed_on.is_empty() && !other.passed_on.is_empty() {
             return Some("downstream daemons select different metric sets from them".to_owned());
         }
-        if self.stores == other.stores {
+        if self.stores == other.stores && are_compatible(&self.store_selections, &other.store_selections) {
             return None;
         }
         let own = store_options(&self.stores).difference(&store_options(&other.stores)).next().cloned();
@@ -122,6 +131,19 @@ struct DraftGroup<'n> {
     started: BTreeSet<Name>,
 }
 
+impl<'n> DraftGroup<'n> {
+    fn join(&mut self, other: DraftGroup<'n>) {
+        let GroupConfig { updater_selections, store_selections, .. } = &mut self.settings;
+        let updaters = updater_selections.iter_mut().zip(other.settings.updater_selections);
+        for (own, other) in updaters.chain(store_selections.iter_mut().zip(other.settings.store_selections)) {
+            own.add(other);
+        }
+        self.nodes.extend(other.nodes);
+        self.producers.extend(other.producers);
+        self.started.extend(other.started);
+    }
+}
+
 /// Returns the aggregator groups, keyed by hostlist. Updaters are numbered starting at the lowest level.
 pub(super) fn groups(
     addresses: &Addresses,
@@ -138,23 +160,24 @@ pub(super) fn groups(
     nodes.retain(|(_, parsed)| collects(parsed) || !parsed.failover_peer.is_empty());
     nodes.sort_by_key(|(node, parsed)| (node.collects.is_empty(), !collects(parsed), &node.name));
     let mut selections = downstream_selections(&nodes);
+    let selector = Selector::of(addresses);
     for (node, parsed) in nodes {
         let passed_on = selections.remove(&node.name).unwrap_or_default();
-        let settings = GroupConfig::of(node, parsed, levels.get(&node.name).copied(), passed_on, remarks);
+        let settings = GroupConfig::of(node, parsed, levels.get(&node.name).copied(), passed_on, &selector, remarks);
         let producers: BTreeMap<Name, Producer> =
             node.collects.iter().map(|producer| (producer.name.clone(), producer.clone())).collect();
         // An aggregator that adds a producer without starting it is a standby for the aggregator that starts it.
         let started = producers.keys().filter(|name| !node.standby.contains(*name)).cloned().collect();
+        let own = DraftGroup { settings, nodes: vec![node], producers, started };
+        let DraftGroup { settings, started, .. } = &own;
         let pair = found.iter_mut().find(|members| members.nodes.iter().any(|other| are_failover_pair(node, other)));
         match pair {
-            Some(members) if !collects(parsed) || members.settings.difference(&settings).is_none() => {
-                members.nodes.push(node);
-                members.producers.extend(producers);
-                members.started.extend(started);
+            Some(members) if !collects(parsed) || members.settings.difference(settings).is_none() => {
+                members.join(own);
                 continue;
             }
             Some(members) => {
-                let difference = members.settings.difference(&settings).unwrap_or_default();
+                let difference = members.settings.difference(settings).unwrap_or_default();
                 let text = format!(
                     "this aggregator and its failover peer are in separate groups, because {difference}. For failover, give them the same configuration"
                 );
@@ -168,13 +191,11 @@ pub(super) fn groups(
             }
             None => {}
         }
-        let alike = found.iter_mut().filter(|members| members.settings.is_compatible(&settings));
+        let alike = found.iter_mut().filter(|members| members.settings.is_compatible(settings));
         let (mut disjoint, mut overlapping): (Vec<_>, Vec<_>) =
-            alike.partition(|members| members.started.is_disjoint(&started));
+            alike.partition(|members| members.started.is_disjoint(started));
         if let Some(members) = disjoint.first_mut() {
-            members.nodes.push(node);
-            members.producers.extend(producers);
-            members.started.extend(started);
+            members.join(own);
             continue;
         }
         if let Some(other) = overlapping.first_mut().and_then(|members| members.nodes.first()) {
@@ -185,7 +206,7 @@ pub(super) fn groups(
             );
             remarks.add(&parsed.location, text);
         }
-        found.push(DraftGroup { settings, nodes: vec![node], producers, started });
+        found.push(own);
     }
     remark_on_unstarted_producers(&found, remarks);
     remark_on_single_members(&found, remarks);
@@ -209,9 +230,10 @@ fn downstream_selections<'n>(aggregators: &[(&'n Node, &ParsedDaemon)]) -> BTree
         aggregators.iter().map(|(node, _)| (&node.name, BTreeSet::new())).collect();
     for (node, parsed) in aggregators {
         for updater in &parsed.updaters {
-            let is_selected = producer_matcher(&updater.producers);
+            let is_selected = matcher(&updater.producers);
             for producer in &node.collects {
-                let Some(selected) = selections.get_mut(&producer.daemon).filter(|_| is_selected(producer)) else {
+                let name = node.former_names.get(&producer.name).unwrap_or(&producer.name);
+                let Some(selected) = selections.get_mut(&producer.daemon).filter(|_| is_selected(name)) else {
                     continue;
                 };
                 let sets = updater.sets.iter().filter(|set| set.regex != ".*");
@@ -270,57 +292,55 @@ fn build_group(members: DraftGroup<'_>, updaters: &mut usize, plugins: &mut Plug
     let mut aggregators: Vec<Name> = nodes.into_iter().map(|node| node.name.clone()).collect();
     aggregators.sort();
     let mut group = AggregatorGroup { subscriptions: settings.subscriptions, ..AggregatorGroup::default() };
-    for updater in settings.updaters {
+    for (updater, selection) in settings.updaters.into_iter().zip(&settings.updater_selections) {
         let name = Name::from(format!("updtr_{updaters}"));
         *updaters += 1;
-        attach_updater(&name, &updater, &mut producers);
-        group.updaters.push(Updater { name, ..updater });
+        group.updaters.push(Updater { name, producers: selection.expressions(), ..updater });
     }
-    for (policy, plugin) in settings.stores {
+    attach_updaters(&group.updaters, &mut producers);
+    for ((policy, plugin), selection) in settings.stores.into_iter().zip(&settings.store_selections) {
         let plugin = plugins.add_inline(plugin, &aggregators);
-        group.stores.insert(policy.name.clone(), StoragePolicy { plugin, ..policy });
+        let producers = stored_producers(selection, &producers);
+        group.stores.insert(policy.name.clone(), StoragePolicy { plugin, producers, ..policy });
     }
     group.listeners = settings.listeners.into_iter().map(|listener| (listener.name.clone(), listener)).collect();
     let name = Name::from(hostlist::fold(&aggregators));
     (name, AggregatorGroup { aggregators, producers: producers.into(), ..group })
 }
 
-/// Attaches an updater to the producers that have the same attributes as the first producer it selects. The YAML file
+/// Attaches each updater to the producers that have the same attributes as the first producer it selects. The YAML file
 /// lists an updater in the entry of its producers.
-fn attach_updater(name: &Name, updater: &Updater, producers: &mut BTreeMap<Name, Producer>) {
-    let is_selected = producer_matcher(&updater.producers);
+fn attach_updaters(updaters: &[Updater], producers: &mut BTreeMap<Name, Producer>) {
     let attributes = |producer: &Producer| {
         let empty = Name::from("");
-        Producer {
-            name: empty.clone(),
-            daemon: empty.clone(),
-            endpoint: empty,
-            updaters: Vec::new(),
-            ..producer.clone()
+        Producer { name: empty.clone(), daemon: empty.clone(), endpoint: empty, ..producer.clone() }
+    };
+    let kinds: Vec<(Name, Producer)> = producers.iter().map(|(name, each)| (name.clone(), attributes(each))).collect();
+    // An updater for all producers would miss those whose entry has other updaters.
+    let needs_one_entry = updaters.iter().any(|updater| updater.producers == [ALL_PRODUCERS_REGEX]);
+    for updater in updaters {
+        let is_selected = matcher(&updater.producers);
+        let first = kinds.iter().find(|(name, _)| needs_one_entry || is_selected(name));
+        let Some((_, first)) = first.or(kinds.first()) else { return };
+        for (producer, _) in producers.values_mut().zip(&kinds).filter(|(_, (_, kind))| kind == first) {
+            producer.updaters.push(updater.name.clone());
         }
-    };
-    let Some(first) =
-        producers.values().find(|producer| is_selected(producer)).or(producers.values().next()).map(attributes)
-    else {
-        return;
-    };
-    for producer in producers.values_mut().filter(|producer| attributes(producer) == first) {
-        producer.updaters.push(name.clone());
     }
 }
 
-/// Returns a predicate for the producers that match any of the expressions.
-fn producer_matcher(expressions: &[String]) -> impl Fn(&Producer) -> bool + use<> {
-    let compiled: Vec<_> = expressions.iter().filter_map(|expression| Pattern::new(expression)).collect();
-    move |producer| compiled.iter().any(|expression| expression.is_match(&producer.name))
-}
-
-/// Returns the regular expressions that select producers, or just [`ALL_PRODUCERS_REGEX`] if they match every producer.
-fn simplified_selection(expressions: &[String], producers: &[Producer]) -> Vec<String> {
-    if producers.iter().all(producer_matcher(expressions)) {
-        vec![ALL_PRODUCERS_REGEX.to_owned()]
-    } else {
-        expressions.to_vec()
+/// Returns the `producers` of a storage policy. A name also covers the shares of its producer, but stands for all
+/// producers of a daemon with that name.
+fn stored_producers(selection: &Selection, producers: &BTreeMap<Name, Producer>) -> Vec<String> {
+    match selection {
+        Selection::All => Vec::new(),
+        Selection::Names(names) if !names.is_empty() => {
+            let others = producers.values().filter(|producer| !names.contains(&producer.name));
+            let ambiguous: BTreeSet<&Name> = others.map(|producer| &producer.daemon).collect();
+            let text =
+                |name: &Name| if ambiguous.contains(name) { alternation([name.as_str()]) } else { name.to_string() };
+            names.iter().map(text).collect()
+        }
+        _ => selection.expressions(),
     }
 }
 

@@ -15,6 +15,7 @@ mod aggregators;
 mod host_names;
 mod limits;
 mod lines;
+mod matching;
 mod node_values;
 mod observed;
 mod parsed;
@@ -23,6 +24,7 @@ mod processes;
 mod remark;
 mod samplers;
 mod script;
+mod selections;
 mod shell;
 mod sources;
 
@@ -95,7 +97,10 @@ pub fn import(
         let live = ParsedDaemon::read(Source::running(live), &mut expander, &mut remarks)?;
         match parsed.iter_mut().find(|parsed| parsed.shares_address_with(&live)) {
             Some(parsed) => parsed.merge_running(live),
-            None => parsed.push(live),
+            None => {
+                selections::remark_on_unknown_expressions(&live, &mut remarks);
+                parsed.push(live);
+            }
         }
     }
     for location in parsed.iter().filter_map(|parsed| parsed.unconfigured_at.as_ref()) {
@@ -105,6 +110,7 @@ pub fn import(
     }
     passive::fill_ports(&mut parsed, &mut remarks);
     host_names::strip(&mut parsed);
+    parsed.iter_mut().for_each(selections::merge_updaters);
     let addresses = Addresses::find(parsed, &mut remarks);
     let mut cluster = Cluster { daemons: addresses.daemons().into(), ..Cluster::default() };
     let mut plugins = PluginTable::new(BTreeMap::new());

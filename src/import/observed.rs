@@ -113,7 +113,12 @@ fn updater_commands(name: &Name, updater: &ObservedUpdater, observed: &Observati
     let push = optional_attribute("push", updater.mode.push());
     let auto = optional_attribute("auto_interval", (updater.mode == UpdaterMode::Auto).then_some(true));
     let mut text = format!("updtr_add name={name} interval={}{offset}{push}{auto}\n", updater.interval_us);
-    let mut own = observed.producers.keys().filter(|producer| is_in_use(producer, observed));
+    let is_fetched = |producer: &Name| observed.updaters.values().any(|updater| updater.producers.contains(producer));
+    // maestro starts an advertised producer only on the aggregator that fetches it.
+    let own = observed.producers.iter().filter(|(name, producer)| {
+        is_in_use(name, observed) || (producer.is_advertised() && (producer.state.is_started() || is_fetched(name)))
+    });
+    let mut own = own.map(|(name, _)| name);
     if own.all(|producer| updater.producers.contains(producer)) {
         text += &format!("updtr_prdcr_add name={name} regex=.*\n");
     } else {
@@ -206,5 +211,24 @@ strgp_prdcr_add name=p regex=.*
 strgp_start name=p
 ";
         assert_eq!(shown.text, expected);
+    }
+
+    #[test]
+    fn updater_selects_all_advertisers_only_if_it_fetches_each_started_one() {
+        for (state, regex) in [("STOPPED", "regex=.*"), ("CONNECTED", "regex=^n1$")] {
+            let producer = |(name, state)| {
+                format!(
+                    r#"{{"name":"{name}","host":"{name}","port":411,"type":"advertised, passive","state":"{state}"}}"#
+                )
+            };
+            let producers = format!("[{}]", [("n1", "CONNECTED"), ("n3", state)].map(producer).join(","));
+            let observed = Observation {
+                producers: Observation::producers_from(parse(&producers).unwrap()),
+                updaters: Observation::updaters_from(parse(UPDATERS).unwrap(), parse("[]").unwrap()),
+                ..Observation::default()
+            };
+            let text = render_running_daemon(("agg", 411), &AuthDomain::default(), &observed).text;
+            assert!(text.contains(&format!("updtr_prdcr_add name=u {regex}\n")), "{text}");
+        }
     }
 }

@@ -96,6 +96,9 @@ fn sources_of_file(
         lines.is_empty() || lines.iter().any(is_ldmsd_command)
     };
     if script.started.is_empty() && is_configuration {
+        if lines.is_empty() {
+            remarks.add(&at(0), "this file has no command, so its daemon gets no configuration");
+        }
         drop(lines);
         let mut reader = LineReader { lines: Vec::new(), included, budget, remarks };
         reader.read(file, &at(0))?;
@@ -157,7 +160,7 @@ fn invocation_source(
     };
     budget.start_daemon();
     budget.add_bytes(ldmsd.bytes());
-    let mut reader = LineReader { lines: vec![line("export", &ldmsd.environment)], included, budget, remarks };
+    let mut reader = LineReader { lines: Vec::new(), included, budget, remarks };
     let texts = ldmsd.option_values("-c", "--config");
     let yamls = ldmsd.option_values("-y", "--yaml");
     let name = ldmsd.option_values("-n", "--daemon_name").pop();
@@ -180,10 +183,35 @@ fn invocation_source(
     }
     let mut lines = reader.lines;
     lines.push(line("option", &ldmsd.arguments));
+    let environment = without_installation(&ldmsd.environment, &lines, &location, remarks);
+    lines.insert(0, line("export", &environment));
     let known = texts.iter().chain(&yamls).find(|path| !path.contains(['$', '*', '?']));
     let path = known.map_or(&*file.path, |path| path).to_owned();
     let is_bare = texts.is_empty() && yamls.is_empty() && ldmsd.sent_commands.is_empty();
     Ok(Source { path, host: ldmsd.host.clone(), unconfigured_at: is_bare.then_some(location), lines })
+}
+
+/// The only search path that a plugin of LDMS reads itself.
+const PLUGIN_SEARCH_PATH: &str = "LDMSD_CRAY_NVIDIA_PLUGIN_LIBPATH";
+
+/// Returns the `NAME=value` words of a unit or a script, without the search paths that no command uses. maestro would
+/// send those to ldmsd, and so override the unit of a later installation.
+fn without_installation(environment: &[String], lines: &[Line], at: &Location, remarks: &mut Remarks) -> Vec<String> {
+    let name_of = |word: &str| word.split('=').next().unwrap_or_default().to_owned();
+    let is_path = |word: &&String| name_of(word).ends_with("PATH") && name_of(word) != PLUGIN_SEARCH_PATH;
+    let is_used = |word: &&String| {
+        let reference = format!("${{{}}}", name_of(word));
+        let others = environment.iter().filter(|word| !is_path(word));
+        lines.iter().flat_map(|line| &line.words).chain(others).any(|word| word.contains(&reference))
+    };
+    let (left, kept): (Vec<&String>, Vec<&String>) =
+        environment.iter().partition(|word| is_path(word) && !is_used(word));
+    if !left.is_empty() {
+        let names = Vec::from_iter(BTreeSet::from_iter(left.into_iter().map(|word| name_of(word)))).join("`, `");
+        remarks
+            .add(at, format!("variables of the installation are not imported. Keep `{names}` in the unit or script"));
+    }
+    kept.into_iter().cloned().collect()
 }
 
 /// Generates the configuration file for one daemon of a YAML file, as for `ldmsd -y`.

@@ -4,8 +4,9 @@
 use super::DaemonParser;
 use super::tracked_command::TrackedCommand;
 use crate::config::model::{
-    Advertiser, AdvertiserTarget, AuthDomain, Producer, ProducerKind, ProducerListener, Subscription,
+    Advertiser, AdvertiserTarget, AuthDomain, Endpoint, Producer, ProducerKind, ProducerListener, Subscription,
 };
+use crate::import::matching::matcher;
 use crate::import::{DEFAULT_PORT, Location};
 use crate::ldmsd::Verb;
 use crate::util::HasVariable;
@@ -26,6 +27,12 @@ pub(in crate::import) struct ParsedProducer {
     pub(in crate::import) auth: AuthDomain,
     /// A producer that is not started may be collected by another aggregator.
     pub(in crate::import) is_started: bool,
+}
+
+impl ParsedProducer {
+    pub(in crate::import) fn connects_to(&self, endpoint: &Endpoint) -> bool {
+        endpoint.port == self.port && endpoint.xprt == self.xprt
+    }
 }
 
 /// An advertiser with a single target address.
@@ -56,18 +63,30 @@ impl DaemonParser<'_> {
                 self.read_start(command);
             }
             Verb::PrdcrStartRegex => {
-                let regex = command.get("regex").and_then(Pattern::new);
-                let names = self.parsed.producers.iter().map(|producer| producer.producer.name.to_string());
-                let started = names.filter(|name| regex.as_ref().is_none_or(|regex| regex.is_match(name)));
-                self.started.extend(started.map(|name| (Verb::PrdcrAdd, name)));
+                let regex = command.get("regex").filter(|regex| Pattern::new(regex).is_some());
+                self.start_expressions.push(regex.unwrap_or(".*").to_owned());
             }
             _ => return false,
         }
         true
     }
 
+    /// Applies all `prdcr_start_regex` since the last producer at once, because a file can have one for each producer.
+    pub(super) fn start_matching_producers(&mut self) {
+        let expressions = std::mem::take(&mut self.start_expressions);
+        if expressions.is_empty() {
+            return;
+        }
+        let is_match = matcher(&expressions);
+        let (started, others) = self.unmatched_producers.drain(..).partition::<Vec<_>, _>(|name| is_match(name));
+        self.started.extend(started.into_iter().map(|name| (Verb::PrdcrAdd, name)));
+        self.unmatched_producers = others;
+    }
+
     fn read_producer(&mut self, command: &TrackedCommand<'_>) {
         let Some(name) = self.required_name(command) else { return };
+        self.start_matching_producers();
+        self.unmatched_producers.push(name.clone());
         let host = command.get("host").unwrap_or(&name).to_owned();
         let Some(producer) = self.parse_record::<Producer>(command) else { return };
         let reconnect = match command.get("reconnect") {

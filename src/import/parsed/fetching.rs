@@ -18,6 +18,7 @@ impl DaemonParser<'_> {
             _ => UpdaterMode::Pull,
         };
         let Some(updater) = self.parse_record::<Updater>(command) else { return };
+        self.updater_positions.entry(name.clone()).or_insert(self.parsed.updaters.len());
         self.parsed.updaters.push(Updater { name: name.into(), mode, producers: Vec::new(), ..updater });
         self.updaters.push(self.location.clone());
     }
@@ -25,7 +26,7 @@ impl DaemonParser<'_> {
     /// Parses `updtr_prdcr_add` and `updtr_match_add`, which select the producers and sets of an updater.
     pub(super) fn read_updater_selection(&mut self, command: &TrackedCommand<'_>) {
         let name = self.required_name(command).unwrap_or_default();
-        let updater = self.parsed.updaters.iter_mut().find(|updater| updater.name.as_str() == name);
+        let updater = self.updater_positions.get(&name).and_then(|position| self.parsed.updaters.get_mut(*position));
         let (Some(updater), Some(regex)) = (updater, command.owned("regex")) else {
             return self.omit(format!("this command requires `regex` and an earlier `updtr_add` for `{name}`"));
         };

@@ -6,6 +6,7 @@ use crate::ldmsd::Verb;
 
 impl DaemonParser<'_> {
     pub(super) fn finish(&mut self) {
+        self.start_matching_producers();
         self.resolve_store_instances();
         self.remark_on_unstarted_objects();
         self.remark_on_missing_offsets();
@@ -66,11 +67,14 @@ impl DaemonParser<'_> {
         }
     }
 
-    /// Removes and reports updaters without producers, because the YAML nests updaters under their producers.
+    /// Removes and reports updaters without producers. They fetch nothing, and the YAML cannot express them.
     fn remark_on_idle_updaters(&mut self) {
         let DaemonParser { parsed, remarks, updaters, .. } = self;
-        if parsed.producers.is_empty() && parsed.listeners.is_empty() {
-            for (updater, location) in parsed.updaters.drain(..).zip(updaters) {
+        let collects = !parsed.producers.is_empty() || !parsed.listeners.is_empty();
+        for (updater, location) in std::mem::take(&mut parsed.updaters).into_iter().zip(updaters) {
+            if collects && !updater.producers.is_empty() {
+                parsed.updaters.push(updater);
+            } else {
                 remarks.omit(location, format!("updater `{}` has no producers", updater.name));
             }
         }

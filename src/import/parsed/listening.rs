@@ -23,9 +23,15 @@ impl DaemonParser<'_> {
                 self.parsed.default_auth = AuthDomain::of_default(&plugin, options);
             }
             _ => {
+                let mut auth = self.parsed.domain(command.get("auth"));
                 // A plugin and its options are accepted instead of a domain.
-                let auth = self.parsed.domain(command.get("auth"));
-                let auth = if options.is_empty() { auth } else { AuthDomain { options, is_omitted: false, ..auth } };
+                if command.get("auth").is_some_and(|name| !self.parsed.domains.contains_key(name)) {
+                    auth.options = options;
+                } else {
+                    for option in options.keys() {
+                        self.note(format!("attribute `{option}` of `listen` has no effect and is ignored"));
+                    }
+                }
                 let xprt = command.get("xprt").unwrap_or("sock");
                 let address = (xprt, command.get("port").unwrap_or_default(), command.owned("host"));
                 let Some(endpoint) = self.parse_record::<Endpoint>(command) else { return };
@@ -40,7 +46,7 @@ impl DaemonParser<'_> {
             self.omit(format!("cannot determine a port number from `{port}`"));
             return;
         };
-        let host = host.filter(|host| !["0.0.0.0", "*", ""].contains(&host.as_str()) && !host.has_variable());
+        let host = host.filter(|host| !["0.0.0.0", "::", "*", ""].contains(&host.as_str()) && !host.has_variable());
         let host = host.filter(|host| !self.reject_substitution(host));
         let xprt = if xprt.has_variable() { "sock" } else { xprt };
         let first = self.parsed.listens.iter().find(|first| first.port == port && first.xprt == xprt);

@@ -9,7 +9,7 @@ mod plugins;
 mod tracked_command;
 mod variables;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Display;
 
 pub(super) use collecting::{ParsedAdvertiser, ParsedProducer};
@@ -55,7 +55,6 @@ pub(super) struct ParsedDaemon {
     pub(super) listens: Vec<Endpoint>,
     pub(super) plugins: Vec<ParsedPlugin>,
     pub(super) producers: Vec<ParsedProducer>,
-    /// An updater without producers applies to all producers.
     pub(super) updaters: Vec<Updater>,
     /// The storage policies. Each refers to a plugin instance in `plugins`.
     pub(super) policies: Vec<StoragePolicy>,
@@ -81,7 +80,10 @@ impl ParsedDaemon {
             parsed,
             remarks,
             started: BTreeSet::new(),
+            start_expressions: Vec::new(),
+            unmatched_producers: Vec::new(),
             updaters: Vec::new(),
+            updater_positions: HashMap::new(),
             used_variables: BTreeSet::new(),
         };
         // Like ldmsd, process first the commands that other commands may refer to.
@@ -115,6 +117,11 @@ impl ParsedDaemon {
         self.host.as_deref().or_else(|| listens.next())
     }
 
+    /// Returns whether the listener to which a producer connects names its host.
+    pub(super) fn is_bound(&self, producer: &ParsedProducer) -> bool {
+        self.listens.iter().find(|listen| producer.connects_to(listen)).is_some_and(|listen| listen.host.is_some())
+    }
+
     pub(super) fn shares_address_with(&self, other: &ParsedDaemon) -> bool {
         self.own_host().is_some_and(|host| other.own_host() == Some(host))
             && self.listens.iter().any(|listen| other.listens.iter().any(|other| other.port == listen.port))
@@ -123,11 +130,8 @@ impl ParsedDaemon {
     /// Adds the objects that only the running daemon has, because they were configured manually.
     pub(super) fn merge_running(&mut self, running: ParsedDaemon) {
         fn add<T>(known: &mut Vec<T>, more: Vec<T>, name: fn(&T) -> &Name) {
-            for one in more {
-                if known.iter().all(|known| name(known) != name(&one)) {
-                    known.push(one);
-                }
-            }
+            let mut names: HashSet<Name> = known.iter().map(|one| name(one).clone()).collect();
+            known.extend(more.into_iter().filter(|one| names.insert(name(one).clone())));
         }
         self.unconfigured_at = None;
         add(&mut self.plugins, running.plugins, |plugin| &plugin.instance);
@@ -181,8 +185,14 @@ struct DaemonParser<'r> {
     remarks: &'r mut Remarks,
     /// The started objects, each identified by the verb that adds it and by its name.
     started: BTreeSet<(Verb, String)>,
+    /// The expressions of `prdcr_start_regex` that are not applied yet.
+    start_expressions: Vec<String>,
+    /// The producers that no `prdcr_start_regex` has matched.
+    unmatched_producers: Vec<String>,
     /// The location of each `updtr_add`, in the order of the updaters.
     updaters: Vec<Location>,
+    /// The position of the first updater of each name.
+    updater_positions: HashMap<String, usize>,
     used_variables: BTreeSet<String>,
 }
 

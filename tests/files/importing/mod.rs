@@ -2,6 +2,8 @@
 
 mod generated;
 mod golden;
+mod handwritten;
+mod kept;
 mod scripts;
 
 use std::collections::BTreeMap;
