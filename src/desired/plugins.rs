@@ -7,6 +7,7 @@
 //! If only the permission of the sets differs, it is changed in place, because unloading a sampler deletes its sets.
 //!
 //! A refused configuration is retried without unloading the plugin, because a missing device or file may appear later.
+//! [`store_plugins`] has the exceptions.
 
 mod edits;
 mod job_sets;
@@ -138,6 +139,14 @@ impl<'a> DaemonPlugins<'a> {
         let Some(found) = plugin.found else { return State::Absent };
         if self.would_hang_daemon(plugin) {
             State::Jammed
+        } else if store_plugins::may_be_half_configured(
+            plugin.instance,
+            self.config,
+            self.observed,
+            last_applied,
+            self.version,
+        ) {
+            State::Outdated(found)
         } else if differs_only_in_permission(name, wanted, found, last_applied) {
             State::OtherPermission(found)
         } else if !last_applied.contradicts(entry) {
@@ -226,7 +235,7 @@ impl<'a> DaemonPlugins<'a> {
             }
         };
         if self.config.has_policy_for(plugin.instance) {
-            store_plugins::mark_main_config(&mut steps, wanted, self.version);
+            store_plugins::mark_main_config(&mut steps, name, wanted, self.last_applied, self.version);
         }
         let change = plugin.change(steps, entry.clone())?;
         Some(Change { write_ahead: self.write_ahead_of(&change, plugin), ..change })

@@ -15,7 +15,8 @@ use super::destinations;
 use super::inventory::instance_name;
 use super::last_applied::LastApplied;
 use super::subject::Subject;
-use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb};
+use crate::ldmsd::observation::ObservedPolicy;
+use crate::ldmsd::{Attribute, LdmsVersion, Numbering, Observation, PluginLibrary, PluginProperty, Verb, csv_options};
 use crate::util::Name;
 
 const EINVAL: i32 = 22;
@@ -38,13 +39,51 @@ fn unconfigured_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(AppliedKey::Unconfigured(instance.to_owned()), "")
 }
 
-/// Lets the storage policies wait for the main `config` among the steps of a store. On LDMS 4.4, they need not: its
-/// store_csv can store in spite of a rejection.
-pub(super) fn mark_main_config(steps: &mut [Step], wanted: &PluginWanted, version: LdmsVersion) {
-    let main = PluginLibrary::named(&wanted.plugin).main_config(&wanted.configs);
+/// Lets the storage policies wait for the main `config` among the steps of a store. That costs a round trip, which is
+/// needless if the options are proven, or if the store works in spite of a rejection. It does on LDMS 4.4, and if its
+/// settings are global, and outlast a reload.
+pub(super) fn mark_main_config(
+    steps: &mut [Step],
+    name: &Name,
+    wanted: &PluginWanted,
+    last_applied: &LastApplied,
+    version: LdmsVersion,
+) {
+    let library = PluginLibrary::named(&wanted.plugin);
+    let keeps_settings = !library.can(PluginProperty::LoadTwice, version)
+        && steps.iter().any(|step| step.command.verb == Verb::Term)
+        && !last_applied.remembers(&unconfigured_entry(name));
+    let main = library.main_config(&wanted.configs);
+    let is_proven = library.has(PluginProperty::ChecksCsvOptions)
+        && wanted.configs.get(main).is_some_and(|options| csv_options::are_proven(options, version));
     if let Some(step) = steps.iter_mut().filter(|step| step.command.verb == Verb::Config).nth(main) {
-        step.precedes_policies = version != LdmsVersion::V44;
+        step.precedes_policies = version != LdmsVersion::V44 && !keeps_settings && !is_proven;
     }
+}
+
+/// Returns whether a loaded store_csv may have rejected its rollover. It then refuses even a correct `config`, as a
+/// configured one does, so only a reload tells the two apart. That costs no row, because no policy uses the instance.
+pub(super) fn may_be_half_configured(
+    instance: &Name,
+    config: &DaemonConfig,
+    observed: &Observation,
+    last_applied: &LastApplied,
+    version: LdmsVersion,
+) -> bool {
+    let Some(wanted) = config.plugins.get(instance) else { return false };
+    let library = PluginLibrary::named(&wanted.plugin);
+    let uses_another = |policy: &ObservedPolicy| {
+        policy.plugin != wanted.plugin || config.policies.get(&policy.name).is_some_and(|own| own.instance != *instance)
+    };
+    version != LdmsVersion::V44
+        && library.has(PluginProperty::ChecksCsvOptions)
+        && wanted
+            .configs
+            .get(library.main_config(&wanted.configs))
+            .is_some_and(|options| csv_options::hides_rollover(options))
+        && config.has_policy_for(instance)
+        && !last_applied.is_active(&Subject::Plugin(instance.clone()))
+        && (last_applied.remembers(&unconfigured_entry(instance)) || observed.policies.values().all(uses_another))
 }
 
 pub(super) fn is_configured_once(library: &str) -> bool {

@@ -28,9 +28,11 @@ impl Withheld {
     pub(crate) fn covers(&self, object: &Subject, config: &DaemonConfig) -> bool {
         match (&self.hazard, &self.subject, object) {
             (ConfigHazard::InFurtherConfig(_), ..) => false,
-            (ConfigHazard::Csv(_), Subject::StoragePolicy(policy), Subject::Plugin(store)) => {
-                config.policies.get(policy).is_some_and(|wanted| wanted.instance == *store)
-            }
+            (
+                ConfigHazard::Csv(_) | ConfigHazard::FunctionCsv(_),
+                Subject::StoragePolicy(policy),
+                Subject::Plugin(store),
+            ) => config.policies.get(policy).is_some_and(|wanted| wanted.instance == *store),
             _ => self.subject == *object,
         }
     }

@@ -20,6 +20,8 @@ pub enum ConfigHazard {
     RefusedOption { library: String, option: String },
     #[error("`store_csv` refuses {0}")]
     Csv(CsvMistake),
+    #[error("`store_function_csv` refuses {0}, and then hangs ldmsd")]
+    FunctionCsv(CsvMistake),
     /// Only one further `config` of a store is left out. The store works without it.
     #[error("{0}")]
     InFurtherConfig(Box<ConfigHazard>),
@@ -68,6 +70,9 @@ impl ConfigHazard {
                 Some(ConfigHazard::RefusedOption { library: library.to_owned(), option })
             }
             PluginProperty::ChecksCsvOptions => csv_options::find_mistake(options, version).map(ConfigHazard::Csv),
+            PluginProperty::JamsOnWrongRollover => {
+                csv_options::find_jamming_mistake(options).map(ConfigHazard::FunctionCsv)
+            }
             _ => None,
         })
     }
@@ -108,7 +113,7 @@ impl ConfigHazard {
             ConfigHazard::CrashesOnConfig { .. } => "remove the plugin, or run it on another LDMS version".to_owned(),
             ConfigHazard::MissingOption { option, .. } => format!("add `{option}` to the plugin's `config`"),
             ConfigHazard::RefusedOption { option, .. } => format!("remove `{option}` from the plugin's `config`"),
-            ConfigHazard::Csv(mistake) => mistake.remedy(),
+            ConfigHazard::Csv(mistake) | ConfigHazard::FunctionCsv(mistake) => mistake.remedy(),
             ConfigHazard::InFurtherConfig(hazard) => hazard.remedy(),
             ConfigHazard::SecondInstance { .. } => "keep only one instance of the plugin".to_owned(),
             ConfigHazard::LoadedBefore { .. } | ConfigHazard::Reopening { .. } => "restart the ldmsd".to_owned(),

@@ -1,4 +1,4 @@
-//! The options that store_csv rejects. They are the same in LDMS 4.4, 4.5 and the development branch.
+//! The options that store_csv and store_function_csv reject. They are the same in LDMS 4.4, 4.5 and the development branch.
 //!
 //! From 4.5 on, a rejection can crash ldmsd ([`super::operations::stores`]).
 
@@ -37,7 +37,7 @@ const OPTIONS: [&str; 26] = [
 /// The least `rollagain` for `rolltype=5`, in seconds.
 const MIN_ROLLAGAIN: i64 = 10;
 
-/// What store_csv rejects in a `config` command.
+/// What a CSV store rejects in a `config` command.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum CsvMistake {
     #[error("the option `{0}`")]
@@ -88,6 +88,38 @@ pub(super) fn find_mistake(options: &str, version: LdmsVersion) -> Option<CsvMis
         mistake = mistake.or_else(lacks_rollover).or_else(|| wrong_rollover_value(value));
     }
     mistake
+}
+
+/// Returns whether a new store_csv is sure to accept these options as its defaults.
+pub(crate) fn are_proven(options: &str, version: LdmsVersion) -> bool {
+    let has = |prefix| options.split_whitespace().any(|word| word.starts_with(prefix));
+    let is_visible = !options.has_variable() && !has("opt_file=");
+    is_visible && has("path=") && !has("container=") && find_mistake(options, version).is_none()
+}
+
+/// Returns whether store_csv may reject a rollover that only ldmsd can see, and survives a reload with these options.
+pub(crate) fn hides_rollover(options: &str) -> bool {
+    let words = || options.split_whitespace().map(|word| word.split_once('=').unwrap_or((word, "")));
+    let hides =
+        |(option, value): (&str, &str)| option == "opt_file" || (option.starts_with("roll") && value.has_variable());
+    words().any(hides) && !words().any(|(option, _)| option.has_variable())
+}
+
+/// Returns a mistake that store_function_csv rejects without releasing its lock, so that the next `config` hangs ldmsd.
+pub(super) fn find_jamming_mistake(options: &str) -> Option<CsvMistake> {
+    let value = |wanted| options.split_whitespace().find_map(|word| word.strip_prefix(wanted)?.strip_prefix('='));
+    let literal = |option| value(option).filter(|text: &&str| !text.has_variable());
+    let may_have_rollover =
+        value("rollover").is_some() || options.split_whitespace().any(|word| word.starts_with("${"));
+    if value("rolltype").is_some() && !may_have_rollover {
+        Some(CsvMistake::Unpaired { given: "rolltype", missing: "rollover" })
+    } else if literal("rolltype").is_some_and(|text| !matches!(text.parse(), Ok(1..=4))) {
+        Some(CsvMistake::Value { option: "rolltype", expected: "a number from 1 to 4" })
+    } else if literal("rollempty").is_some_and(|text| text.starts_with('-')) {
+        Some(CsvMistake::Value { option: "rollempty", expected: "0 or 1" })
+    } else {
+        None
+    }
 }
 
 fn wrong_rollover_value<'o>(value: impl Fn(&str) -> Option<&'o str>) -> Option<CsvMistake> {
@@ -158,5 +190,15 @@ mod tests {
             assert_eq!(find_mistake(options, LdmsVersion::V45), None, "{options}");
         }
         assert_eq!(find_mistake("path=/data rolltype=2", LdmsVersion::V44), None);
+    }
+
+    #[test]
+    fn only_a_wrong_rollover_jams_store_function_csv() {
+        for options in ["rolltype=2", "rolltype=5 rollover=60", "rollempty=-1"] {
+            assert!(find_jamming_mistake(options).is_some(), "{options}");
+        }
+        for options in ["path=/data buffer=-1", "rolltype=4 rollover=1h", "rolltype=${T} ${MORE}"] {
+            assert_eq!(find_jamming_mistake(options), None, "{options}");
+        }
     }
 }

@@ -9,7 +9,7 @@ pub mod client;
 pub mod codec;
 pub mod command;
 mod config_hazard;
-mod csv_options;
+pub(crate) mod csv_options;
 pub mod decomposition;
 pub mod hazards;
 pub mod line;

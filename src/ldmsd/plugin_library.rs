@@ -73,6 +73,8 @@ pub(crate) enum PluginProperty {
     AcceptsOnly(&'static [&'static str]),
     /// The plugin refuses what [`super::csv_options`] describes.
     ChecksCsvOptions,
+    /// After a wrong rollover, the next `config` hangs ldmsd.
+    JamsOnWrongRollover,
     /// The plugin refuses unknown options, and the next `config` or `term` then hangs ldmsd.
     HangsAfterRefusal,
     /// The options that a plugin with [`Self::HangsAfterRefusal`] knows.

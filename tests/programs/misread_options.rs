@@ -53,9 +53,8 @@ fn working_file_passes_without_a_remark() {
         ("/data", "/data, rolltype: 2, rollover: 0, altheader: 1"),
         ("/data }", "/data }, { container: site, schema: meminfo, buffer: 0 }"),
         ("{ schema", "{ producer: '${ME}', instance: '${ME}/meminfo', schema"),
-        ("maestro_comm: true }", "maestro_comm: true }, { ports: 412, hosts: 0.0.0.0 }"),
+        ("*ep }", "[ { ports: 411, maestro_comm: true }, { names: 'g[1-2]-any', ports: 412, hosts: 0.0.0.0 } ] }"),
         ("{ interval: 5s }", "{ interval: 1s }"),
-        ("{ interval: 5s }", "{ interval: 10s, mode: auto }"),
     ] {
         assert_eq!(check(old, new), (true, String::new()), "{new}");
     }
@@ -67,6 +66,8 @@ fn working_file_passes_without_a_remark() {
 fn plugin_that_is_faster_than_all_its_updaters_gets_a_note() {
     let (passes, text) = check("interval: 5s, config", "interval: 2s, config");
     assert!(passes && text.contains("note: `meminfo` samples every 2s, but `agg` fetches it only every 5s"), "{text}");
-    let (_, text) = check("{ interval: 5s }", "{ interval: 5s }, { interval: 1m }");
-    assert!(!text.contains("samples every"), "{text}");
+    for updaters in ["{ interval: 5s }, { interval: 1m }", "{ interval: 10s, mode: auto }"] {
+        let (passes, text) = check("{ interval: 5s }", updaters);
+        assert!(passes && !text.contains("samples every"), "{text}");
+    }
 }

@@ -31,7 +31,7 @@ const SECRETS: [(&str, &str); 7] = [
     ("{ schema: loadavg }", "\"schema=loadavg passwd='hunter-quoted hunter-rest'\""),
     (
         "store_csv, config: [ { path: /nowhere }",
-        "store_amqp, config: [ { path: /nowhere, pwd: hunter-amqp, url: 'http://me:hunter-url@db/', db_password:\n      hunter-next-line, a: b }",
+        "store_none, config: [ { path: /nowhere, pwd: hunter-amqp, url: 'http://me:hunter-url@db/', db_password:\n      hunter-next-line, a: b }",
     ),
 ];
 
@@ -50,7 +50,7 @@ const MISTAKES: [(&str, &str); 14] = [
     ("pwd: hunter-amqp", "pwd=hunter-amqp"),
     ("pwd: hunter-amqp", "pwd hunter-amqp"),
     ("plugin: naive", "plugin: naiv"),
-    ("store_amqp", "store_csv"),
+    ("store_none", "store_csv"),
 ];
 
 /// An ldmsd that records its arguments, and exits with a secret in its log, as a real one does for a rejected line.

@@ -30,6 +30,7 @@ impl Reconciler {
         withheld: Vec<Withheld>,
         incompatible_aggregators: NameSet,
     ) -> Vec<Finding> {
+        let doubled_data = self.doubled_data(config, &withheld);
         let mut findings = withheld_objects(withheld);
         if !incompatible_aggregators.is_empty() {
             let is_v44 = self.view.is_v44;
@@ -43,7 +44,7 @@ impl Reconciler {
         findings.extend(self.gate.conflicts.finding());
         findings.extend(self.found.finding());
         findings.extend(self.unmanaged_objects(site, config));
-        findings.extend(self.doubled_data(config));
+        findings.extend(doubled_data);
         findings.extend(self.lack_of_plugins(site));
         findings.extend(self.sets_renamed_on_restart(site, config));
         findings.extend(self.ineffective_commands());
@@ -81,10 +82,12 @@ impl Reconciler {
     }
 
     /// Finds storage policies and plugins that maestro did not create, and that double the rows of its own.
-    fn doubled_data(&self, config: &DaemonConfig) -> Vec<Finding> {
+    fn doubled_data(&self, config: &DaemonConfig, withheld: &[Withheld]) -> Vec<Finding> {
         let mut findings = Vec::new();
-        let policies =
+        let mut policies =
             duplicate_policies(config, &self.observed, |policy| self.view.idle_policies.contains_key(policy));
+        // A withheld policy is missing from `config`, and is maestro's own all the same.
+        policies.retain(|policy| withheld.iter().all(|each| each.subject != Subject::StoragePolicy(policy.clone())));
         if !policies.is_empty() {
             let finding =
                 Finding::new(|all| DuplicateStoragePolicies { aggregators: all.places, policies: all.objects });

@@ -269,7 +269,7 @@ pub(super) static LIBRARIES: &[Entry] = &[
     plugin(
         "store_function_csv",
         Store,
-        &[Requires(&["derivedconf", "path"]), Reload, Rename, NeedsContainer, NeedsOwnFiles],
+        &[Requires(&["derivedconf", "path"]), JamsOnWrongRollover, Reload, Rename, NeedsContainer, NeedsOwnFiles],
     ),
     plugin("store_influx", Store, &[Requires(&["host_port"]), Reload, Rename, SendsRows, NeedsContainer])
         .on(SINCE_4_5, &[CrashesOnFlush]),

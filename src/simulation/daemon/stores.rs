@@ -66,6 +66,9 @@ impl Daemon {
             }
             return Err(errno::EINVAL);
         }
+        if self.store_residue.half_configured.contains(instance) {
+            return Err(errno::EINVAL);
+        }
         if value("rolltype=").is_some() && value("rollover=").is_none_or(|text| text.parse::<u32>().is_err()) {
             if self.imitation != LdmsVersion::V44 {
                 self.store_residue.half_configured.insert(instance.to_owned());

@@ -10,7 +10,7 @@ use super::{assert_has_remark, imported, imported_from, startup_files};
 use crate::read;
 
 /// An aggregator with an updater for each node, whose interval `interval_of` gives.
-fn updater_for_each(nodes: RangeInclusive<usize>, interval_of: fn(usize) -> &'static str) -> String {
+fn updater_for_each(nodes: RangeInclusive<usize>, interval_of: impl Fn(usize) -> &'static str) -> String {
     let mut text = String::new();
     for node in nodes {
         let (host, interval) = (format!("n{node:05}.site"), interval_of(node));
@@ -23,8 +23,8 @@ fn updater_for_each(nodes: RangeInclusive<usize>, interval_of: fn(usize) -> &'st
 
 #[test]
 fn aggregators_with_an_updater_for_each_node_form_one_group() {
-    let intervals: [(fn(usize) -> &'static str, usize); 2] = [(|_| "10s", 1), (|node| ["10s", "20s"][node % 2], 2)];
-    for (interval_of, updaters) in intervals {
+    for updaters in [1, 2] {
+        let interval_of = |node: usize| ["10s", "20s"][node % updaters];
         let (first, second) = (updater_for_each(1..=4, interval_of), updater_for_each(5..=8, interval_of));
         let (yaml, remarks) = imported(&[("agg1.conf", &first), ("agg2.conf", &second)]);
         let cluster = read("imported.yaml", &yaml);

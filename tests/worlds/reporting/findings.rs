@@ -280,7 +280,7 @@ fn objects_created_by_maestro_are_not_reported_as_foreign() {
     world.run_for(100 * SECOND_US);
     assert_eq!(reported_codes(&mut world), []);
     if world.variant == Variant::Sets {
-        // See troubleshooting.md: the share keeps the other sets of its sampler until it reconnects.
+        // See failover.md: the share keeps the other sets of its sampler until it reconnects.
         assert_eq!(world.sets_on(&aggregator).iter().filter(|set| set.starts_with("sampler-1/")).count(), 2);
         world.drain(&aggregator);
         world.run_for(20 * SECOND_US);

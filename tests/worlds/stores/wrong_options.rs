@@ -1,5 +1,7 @@
 //! A wrong option crashes no store, and costs no row that goes unreported.
 
+use maestro::controller::CheckpointEntries;
+use maestro::ldmsd::Verb;
 use maestro::report::catalog::daemon_settings::{CommandRejected, ConfigWithheld};
 use maestro::report::status::{Gaps, Verdict};
 use maestro::simulation::daemon::{Conditions, LdmsVersion};
@@ -8,7 +10,7 @@ use super::rows_in;
 use crate::harness::clusters::{TREE, read};
 use crate::harness::judgement::Rule;
 use crate::harness::problems::codes;
-use crate::harness::scenarios::{name, running_world};
+use crate::harness::scenarios::{name, running_world, sent};
 use crate::harness::variants::{Variant, use_variants};
 use crate::harness::world::{SECOND_US, World};
 
@@ -97,7 +99,8 @@ fn store_works_although_another_config_than_its_main_one_is_wrong() {
 #[test]
 fn policy_starts_once_a_retry_is_accepted() {
     use_variants(&[Variant::Peers]);
-    let mut world = running_world(LdmsVersion::V45, &with_config("{ path: /data }, { altheader: 1 }"));
+    let mut world =
+        running_world(LdmsVersion::V45, &with_config("{ path: /data, opt_file: /options }, { altheader: 1 }"));
     let missing_files = ["/data".to_owned()].into();
     world.set_conditions(&name("top"), Conditions { missing_files, ..Conditions::default() });
     restart_store(&mut world);
@@ -106,4 +109,54 @@ fn policy_starts_once_a_retry_is_accepted() {
     world.run_for(70 * SECOND_US);
     assert_eq!(rows_in(&mut world, 10, "memory"), 60);
     end_with_two_configs(world);
+}
+
+#[test]
+fn corrected_variable_cures_a_store_also_under_a_maestro_without_its_state() {
+    use_variants(&[Variant::Peers]);
+    let mut cluster = read(&with_config("{ path: /data, rolltype: 2, rollover: '${ROLLOVER}' }"));
+    let mut world = running_world(LdmsVersion::V45, TREE);
+    world.configure(cluster.clone());
+    world.run_for(20 * SECOND_US);
+    world.entries = CheckpointEntries::default();
+    world.start_maestro();
+    world.run_for(20 * SECOND_US);
+    assert!(world.is_up(&name("top")));
+    cluster.daemons.get_mut(&name("top")).unwrap().environment.insert("ROLLOVER".into(), "3600".into());
+    world.configure(cluster);
+    world.run_for(70 * SECOND_US);
+    assert_eq!(rows_in(&mut world, 10, "memory"), 60);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn withheld_policy_is_no_duplicate_of_one_with_another_path() {
+    use_variants(&[Variant::Peers]);
+    let with_copy = |options: &str| {
+        let plugin = format!("\nplugins:\n  copy: {{ plugin: store_csv, config: [ {{ path: /copy{options} }} ] }}\n");
+        let policy = "\nstores:\n  copy: { daemons: top, plugin: copy, container: all, schema: meminfo }\n";
+        TREE.replace("\nplugins:\n", &plugin).replace("\nstores:\n", policy)
+    };
+    let mut world = running_world(LdmsVersion::V45, &with_copy(""));
+    world.history.expected_findings = [ConfigWithheld::CODE].into();
+    world.configure(read(&with_copy(", bufer: 0")));
+    world.run_for(20 * SECOND_US);
+    assert_eq!(codes(&world), ["CONFIG_WITHHELD"]);
+    world.skip_convergence_check();
+}
+
+#[test]
+fn store_with_global_settings_gets_its_policy_back_after_a_rejected_change() {
+    use_variants(&[Variant::Peers]);
+    let with_path = |path: &str| {
+        with_config(&format!("{{ path: {path}, derivedconf: /derived }}")).replace("store_csv", "store_function_csv")
+    };
+    let mut world = running_world(LdmsVersion::V45, &with_path("/data"));
+    let missing_files = ["/missing".to_owned()].into();
+    world.set_conditions(&name("top"), Conditions { missing_files, ..Conditions::default() });
+    let changed_us = world.now_us();
+    world.configure(read(&with_path("/missing")));
+    world.run_for(10 * SECOND_US);
+    assert!(sent(&world, changed_us, Verb::StrgpStart).iter().any(|(_, policy)| policy == "memory"));
+    world.skip_convergence_check();
 }
