@@ -130,6 +130,8 @@ conditions! {
         unstopped: NameSet,
         /// Whether they store, and may only be blocked by their store.
         may_be_storing: bool,
+        /// Whether the group has storage policies.
+        stores: bool,
         /// Whether the group can survive another failure.
         has_spare: bool,
         now_ms: u64,
@@ -142,6 +144,9 @@ conditions! {
         };
         let down = count_daemons(aggregators);
         let is_auth_mismatch = reasons.iter().any(StatusReason::is_auth_mismatch);
+        let may_store_twice = *stores
+            && !matches!(failover, Failover::Impossible { .. } | Failover::Withheld)
+            && reasons.iter().any(StatusReason::may_be_running);
         let mut reasons: Vec<String> = reasons.iter().map(StatusReason::explain).collect();
         reasons.dedup();
         let action = if is_auth_mismatch {
@@ -160,6 +165,10 @@ conditions! {
                 "There is no failover, and it is unknown what is stored.".to_owned()
             }
             Failover::Impossible { .. } if *is_last_store => "No other storing aggregator is up.".to_owned(),
+            _ if unstopped.is_empty() && may_store_twice => {
+                let whose = plural(down, "its ldmsd is", "their ldmsds are");
+                format!("{} If {whose} still running, rows are stored twice.", failover.describe(down))
+            }
             _ if unstopped.is_empty() => failover.describe(down),
             _ => format!("{} Rows may be stored twice until you {}.", failover.describe(down), stop_ldmsd(unstopped)),
         };

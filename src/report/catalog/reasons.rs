@@ -47,6 +47,12 @@ impl StatusReason {
         words.starts_with(NO_HANDSHAKE) || words.starts_with(NO_RESPONSE)
     }
 
+    /// Returns whether nothing has come back from the daemon's host, so that the daemon may still be running.
+    pub(crate) fn may_be_running(&self) -> bool {
+        let words = self.explain();
+        self.may_be_busy() || ["timed out", "no route", "unreachable"].iter().any(|part| words.contains(part))
+    }
+
     /// Like [`DownReason::explain`].
     pub(crate) fn explain(&self) -> String {
         match self {
@@ -74,6 +80,16 @@ fn shorten_os_error(error: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_silence_leaves_open_whether_a_daemon_is_running() {
+        for words in ["connection timed out after 5s", "no route to host", "no response within 1s"] {
+            assert!(StatusReason::from(words).may_be_running(), "{words}");
+        }
+        for words in ["connection refused", "connection closed"] {
+            assert!(!StatusReason::from(words).may_be_running(), "{words}");
+        }
+    }
 
     #[test]
     fn published_reasons_are_translated_once() {

@@ -83,6 +83,7 @@ impl Examples {
                 is_last_store: false,
                 unstopped: NameSet::default(),
                 may_be_storing: false,
+                stores: false,
                 has_spare: true,
                 now_ms,
             },

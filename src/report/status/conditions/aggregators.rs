@@ -183,6 +183,7 @@ fn down_condition(group: &Group, members: &Members<'_>, status: &Status) -> Cond
             .cloned()
             .collect(),
         may_be_storing: !group.stores.is_empty() && members.down.iter().any(|down| down.may_be_busy()),
+        stores: !group.stores.is_empty(),
         has_spare: count_spares(group, status) > 1,
         now_ms,
     })
