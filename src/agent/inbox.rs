@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::{ApplyRequest, LeaseCheck, Message, Sections};
+use crate::config::model::MessagingService;
 use crate::util::Name;
 
 /// An order may have to wait behind the queries for this many metric sets. Further sets go with the next probe.
@@ -50,6 +51,7 @@ pub(super) struct SetListing {
     pub(super) include_stores: bool,
     pub(super) include_fetches: bool,
     pub(super) senders: Vec<Name>,
+    pub(super) services: Vec<MessagingService>,
 }
 
 impl Inbox {
@@ -63,8 +65,8 @@ impl Inbox {
             Message::QuerySets { session, sets, is_urgent } => {
                 self.add_work(session, Work { probe: SetProbe { sets, is_urgent }, ..Work::default() });
             }
-            Message::ListSets { session, stores, fetches, senders } => {
-                let listing = SetListing { include_stores: stores, include_fetches: fetches, senders };
+            Message::ListSets { session, stores, fetches, senders, services } => {
+                let listing = SetListing { include_stores: stores, include_fetches: fetches, senders, services };
                 self.add_work(session, Work { listing: Some(listing), ..Work::default() });
             }
             Message::ApplyRequest(request) => {

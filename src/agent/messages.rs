@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Collected, Observed, Scope, Sections};
+use crate::config::model::MessagingService;
 use crate::desired::Change;
 use crate::ldmsd::Numbering;
 use crate::ldmsd::codec::MetricList;
@@ -39,6 +40,8 @@ pub enum Message {
         fetches: bool,
         /// The storage policies whose plugins are to report how many rows they have sent (`strgp_pi_stats`).
         senders: Vec<Name>,
+        /// The services that are to report what they have received (`stream_status`, `msg_stats`).
+        services: Vec<MessagingService>,
     },
     /// Apply changes. The result is a [`Report::Done`], before which the connection must get no further order.
     ApplyRequest(ApplyRequest),

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
+use crate::config::model::MessagingService;
 use crate::ldmsd::observation::{
     NewestSample, ObservedListener, ObservedPlugin, ObservedPolicy, ObservedProducer, ObservedUpdater, PublishedSet,
     StartupSettings,
 };
-use crate::ldmsd::status::{CollectedSet, FetchStats, PolicyStats, SenderStats, SetMemory};
+use crate::ldmsd::status::{CollectedSet, FetchStats, PolicyStats, Received, SenderStats, SetMemory};
 use crate::ldmsd::{LdmsVersion, Observation};
 use crate::util::{MonoTime, Name};
 
@@ -76,6 +77,8 @@ pub struct Collected {
     pub fetches: Option<FetchStats>,
     /// The `strgp_pi_stats` of each queried storage policy whose plugin reports how many rows it has sent.
     pub senders: BTreeMap<Name, SenderStats>,
+    /// What each queried service has received, by stream or message tag. A service without a usable reply is missing.
+    pub received: BTreeMap<MessagingService, BTreeMap<String, Received>>,
 }
 
 /// The result of a status query. A field is `None` if it was not queried, or if the response could not be parsed.

@@ -206,10 +206,21 @@ impl StatusQuery {
 
 /// Returns whether a command lists all objects of a kind, which can take seconds on a large aggregator.
 pub(super) fn lists_all_objects(command: &Command) -> bool {
-    use Verb::{PlugnSets, PrdcrSetStatus, PrdcrStatus, StoreTimeStats, UpdateTimeStats, UpdtrMatchList, UpdtrStatus};
+    use Verb::{
+        MsgStats, PlugnSets, PrdcrSetStatus, PrdcrStatus, StoreTimeStats, StreamStatus, UpdateTimeStats,
+        UpdtrMatchList, UpdtrStatus,
+    };
     matches!(
         command.verb,
-        PrdcrStatus | PrdcrSetStatus | UpdtrStatus | UpdtrMatchList | PlugnSets | StoreTimeStats | UpdateTimeStats
+        PrdcrStatus
+            | PrdcrSetStatus
+            | UpdtrStatus
+            | UpdtrMatchList
+            | PlugnSets
+            | StoreTimeStats
+            | UpdateTimeStats
+            | StreamStatus
+            | MsgStats
     ) && command.get(Attribute::Name).is_none()
         && command.get(Attribute::Instance).is_none()
 }

@@ -399,6 +399,14 @@ impl Observation {
         if self.ldms.numbering() == numbering { self.ldms } else { numbering.into() }
     }
 
+    /// Returns whether the daemon has `msg_stats`, and survives it after a subscriber has left
+    /// ([`super::operations::deadly`]). A build that does not know its version may be too old.
+    pub(crate) fn survives_message_statistics(&self) -> bool {
+        const FIRST_CORRECTED: [u32; 4] = [4, 5, 1, 164];
+        let numbers = self.version.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
+        self.ldms == LdmsVersion::Main && numbers.ge(FIRST_CORRECTED)
+    }
+
     /// Returns whether the daemon stores, and can crash if a metric set is deleted during its fetch.
     pub(crate) fn is_fragile_store(&self) -> bool {
         self.ldms.deletion_can_crash_store() && !self.policies.is_empty()

@@ -163,6 +163,7 @@ impl Session {
             listing.include_stores && is_store_query_safe,
             listing.include_fetches,
             &listing.senders,
+            &listing.services,
         );
         Request { purpose: Purpose::SetListing, commands }
     }

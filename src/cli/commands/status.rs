@@ -53,7 +53,7 @@ pub struct StatusArguments {
     tolerate: u8,
 
     /// Keep running, and refresh the output every 2 seconds
-    #[arg(long, conflicts_with = "json")]
+    #[arg(short, long, conflicts_with = "json")]
     watch: bool,
 
     /// Print JSON
@@ -353,6 +353,7 @@ mod tests {
             not_stored: vec!["vmstat".into()],
             plugins: vec!["meminfo".into()],
             intervals: [("meminfo".into(), "1s".to_owned())].into(),
+            subscriptions: Vec::new(),
             paths: vec![way("node-3-ep", "l1-agg-1", &[], vec![way("l1-agg-1-ep", "l2-agg", &["csv"], Vec::new())])],
             refusals: Vec::new(),
             conditions: Vec::new(),

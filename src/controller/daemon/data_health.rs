@@ -9,7 +9,7 @@ use crate::controller::facts::copies::{ProducerProgress, SetCopies};
 use crate::controller::facts::view::{CollectionState, Flow, ProducerView};
 use crate::controller::sampling::{OverduePlugin, PluginStats, SamplingFault, SamplingTracker};
 use crate::desired::Subject;
-use crate::report::status::Refusal;
+use crate::report::status::{Refusal, Subscribed};
 use crate::util::{MonoTime, Name, Now, WallTime};
 
 /// A plugin that should be sampling and is not.
@@ -67,6 +67,10 @@ impl Reconciler {
             self.copies.record_stored(&self.observed.policies, &stored);
         }
         progress
+    }
+
+    pub(in crate::controller) fn set_subscriptions(&mut self, surveyed: Vec<Subscribed>) {
+        self.view.subscriptions = surveyed;
     }
 
     /// Records whether the list of all metric sets exceeds the limit on a response. Returns whether that has changed.

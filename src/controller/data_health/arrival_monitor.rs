@@ -33,6 +33,8 @@ use self::stalled_sets::StalledSets;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
+use super::subscriptions::services_to_query;
+use crate::config::model::MessagingService;
 use crate::config::model::Routes;
 use crate::controller::daemon::Reconciler;
 use crate::controller::data_health::{Cause, Missing, MissingSets, group_by_cause, producer_limits};
@@ -127,6 +129,7 @@ pub(in crate::controller) struct SurveyRequest {
     pub(in crate::controller) include_stores: bool,
     pub(in crate::controller) include_fetches: bool,
     pub(in crate::controller) senders: Vec<Name>,
+    pub(in crate::controller) services: Vec<MessagingService>,
 }
 
 /// The result of a completed survey.
@@ -194,6 +197,10 @@ impl ArrivalMonitor {
             // LDMS 4.4 has only sums, which cannot prove a loss.
             include_fetches: include_fetches && !daemon.view().is_v44,
             senders: daemon.reporting_senders(),
+            services: state
+                .site
+                .group_of(name)
+                .map_or_else(Vec::new, |group| services_to_query(&group.subscriptions, daemon.observed())),
         });
         Some(Survey::Started(requests.collect()))
     }

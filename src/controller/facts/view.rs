@@ -14,6 +14,7 @@ use crate::controller::facts::refusing_policies::RefusingPolicies;
 use crate::ldmsd::{Observation, StoreStatistics};
 use crate::placement::{Load, Weight};
 use crate::report::DownReason;
+use crate::report::status::Subscribed;
 use crate::util::time::timestamp;
 use crate::util::{MonoTime, Name, NameSet, WallTime};
 
@@ -48,6 +49,8 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) refusing_policies: RefusingPolicies,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
+    /// What the daemon's subscriptions had received at its last survey, for operators. No decision depends on it.
+    pub(in crate::controller) subscriptions: Vec<Subscribed>,
 }
 
 impl DaemonView {

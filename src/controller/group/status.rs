@@ -7,6 +7,7 @@ use super::diagnosis::Diagnosis;
 use super::state::{Cause, Moves};
 use super::{GroupPlanner, balancer, blockers, overdue_stops, uncollected};
 use crate::config::model::Exemption;
+use crate::controller::data_health::subscriptions;
 use crate::controller::facts::contact::{Health, Suspect};
 use crate::controller::facts::drains::DrainCause;
 use crate::controller::facts::view::{CollectionState, DaemonView, reports_rows_by_set};
@@ -124,6 +125,10 @@ impl GroupPlanner {
             producers: self.state.owned_by(name).cloned().collect(),
             newest: view.and_then(|view| sample_ages(view).min()).map(to_status),
             stalest: view.and_then(|view| sample_ages(view).max()).map(to_status),
+            subscriptions: subscriptions::status(
+                &context.group.subscriptions,
+                context.views.up(name).filter(|view| !view.is_silent()),
+            ),
         }
     }
 

@@ -4,7 +4,7 @@ use super::effects::Urgency;
 use crate::agent::{Collected, Message};
 use crate::controller::daemon::Activity;
 use crate::controller::data_health::arrival_monitor::{Evaluation, Inquiry, Survey, SurveyRequest};
-use crate::controller::data_health::sample_flow;
+use crate::controller::data_health::{sample_flow, subscriptions};
 use crate::controller::facts::update_schedule::{tick_duration, until_next_tick};
 use crate::controller::failover::last_delivery;
 use crate::controller::first_fetch::{boosting, late_ticks};
@@ -27,6 +27,9 @@ impl Controller {
         let ends_survey = queried.is_none() || collected.is_too_large;
         if ends_survey && reconciler.set_listing_too_large(collected.is_too_large) {
             self.scheduler.reconcile_by(aggregator, now.mono, "its findings have changed");
+        }
+        if ends_survey && let Some(group) = self.state.site.group_of(aggregator) {
+            reconciler.set_subscriptions(subscriptions::surveyed(&group.subscriptions, &collected.received));
         }
         if let Some(stats) = collected.fetches.take() {
             self.arrival_monitor.on_fetches_read(aggregator, stats, now.mono);
@@ -85,9 +88,16 @@ impl Controller {
             .set_plugins_with_sets(sets.filter_map(|set| Some((set.plugin.clone()?, set.has_earlier_options))));
         match survey {
             Survey::Started(requests) => {
-                for SurveyRequest { aggregator, session, include_stores, include_fetches, senders } in requests {
-                    let message =
-                        Message::ListSets { session, stores: include_stores, fetches: include_fetches, senders };
+                for SurveyRequest { aggregator, session, include_stores, include_fetches, senders, services } in
+                    requests
+                {
+                    let message = Message::ListSets {
+                        session,
+                        stores: include_stores,
+                        fetches: include_fetches,
+                        senders,
+                        services,
+                    };
                     self.actions.push(Action::Send { daemon: aggregator, message });
                 }
             }

@@ -175,12 +175,19 @@ mod tests {
     use super::*;
     use crate::report::catalog::instances::NoLeader;
     use crate::report::status::{
-        Aggregator, Assessment, Configuration, DaemonState, Gaps, Group, Maestro, Newest, Uncollected,
-        UncollectedReason,
+        Aggregator, Arrivals, Assessment, Configuration, DaemonState, Gaps, Group, Maestro, Newest, Subscribed,
+        SubscriptionKind, Uncollected, UncollectedReason,
     };
 
     fn aggregator(name: &str, state: DaemonState, weight_percent: u32) -> Aggregator {
+        let subscribed = |kind, name: &str, received| Subscribed { kind, name: name.into(), received, unlisted: 0 };
+        let arrivals = Some(vec![Arrivals { name: r#"app"} 1\"#.into(), count: 12, last_ms: 1 }]);
         Aggregator {
+            subscriptions: vec![
+                subscribed(SubscriptionKind::Stream, "io", Some(Vec::new())),
+                subscribed(SubscriptionKind::MessageTag, "ap", arrivals.clone()),
+                subscribed(SubscriptionKind::MessageTag, "app", arrivals),
+            ],
             weight_percent,
             sets: 2,
             load_bytes_per_s: Some(1000.0),
@@ -255,6 +262,8 @@ mod tests {
             "maestro_conditions{code=\"NO_LEADER\",severity=\"warning\"} 1.0\n",
             "maestro_conditions{code=\"SAMPLER_DOWN\",severity=\"critical\"} 0.0\n",
             "maestro_etcd_size_bytes 20480.0\n",
+            "maestro_received_messages_total{group=\"agg-[1-3]\",aggregator=\"agg-1\",kind=\"stream\",name=\"io\"} 0\n",
+            r#"aggregator="agg-1",kind="message_tag",name="app\"} 1\\"} 12"#,
             "maestro_refusals_total{command=\"prdcr_add\"} 1\n",
             "maestro_moved_producers_total{reason=\"drain\"} 0\n",
         ] {

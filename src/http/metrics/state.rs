@@ -1,7 +1,9 @@
-//! The gauges that are derived from the status of this maestro instance at each scrape.
+//! The metrics that are derived from the status of this maestro instance at each scrape.
 
 use std::collections::BTreeMap;
 
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 use serde::Serialize;
@@ -30,7 +32,40 @@ pub(super) fn registry(overview: &Overview, cluster: &Status) -> Registry {
     add_loss_gauges(&mut all, &overview.status);
     add_daemon_gauges(&mut all, &overview.status);
     add_group_gauges(&mut all, &overview.status.groups);
+    all.0.register(
+        "received_messages",
+        "Messages of a subscribed stream or message tag that the aggregator has received since its ldmsd started",
+        received_messages(&overview.status.groups),
+    );
     all.0
+}
+
+/// A subscription without messages has a series under its own name, so that an alert can tell it from an unknown one.
+fn received_messages(groups: &[Group]) -> Family<Labels, Counter> {
+    let mut counts: BTreeMap<Labels, u64> = BTreeMap::new();
+    for (group, aggregator) in groups.iter().flat_map(|group| group.aggregators.iter().map(move |one| (group, one))) {
+        for subscribed in &aggregator.subscriptions {
+            let Some(received) = &subscribed.received else { continue };
+            let labels = |name: &str| {
+                vec![
+                    ("group", group.name.to_string()),
+                    ("aggregator", aggregator.name.to_string()),
+                    ("kind", subscribed.kind.key().to_owned()),
+                    ("name", name.to_owned()),
+                ]
+            };
+            // Two expressions can match the same tag.
+            counts.extend(received.iter().map(|arrivals| (labels(&arrivals.name), arrivals.count)));
+            if received.is_empty() {
+                counts.insert(labels(&subscribed.name), 0);
+            }
+        }
+    }
+    let counters = Family::<Labels, Counter>::default();
+    for (labels, count) in counts {
+        counters.get_or_create(&labels).inc_by(count);
+    }
+    counters
 }
 
 struct GaugeRegistry(Registry);

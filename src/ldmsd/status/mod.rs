@@ -14,6 +14,8 @@
 //! | `set_stats` | [`SetMemory`] |
 //! | `store_time_stats` | a [`PolicyStats`] for each storage policy |
 //! | `update_time_stats` | [`FetchStats`] |
+//! | `stream_status` | [`StreamStats`] |
+//! | `msg_stats` | [`MessageStats`] |
 //! | `prdcr_listen_status` | `Vec<`[`ObservedListener`](super::observation::ObservedListener)`>` |
 //! | `updtr_status` | `Vec<`[`ObservedUpdater`](super::observation::ObservedUpdater)`>` |
 //! | `updtr_match_list` | `Vec<`[`UpdaterMatches`](super::observation::UpdaterMatches)`>` |
@@ -29,6 +31,7 @@ mod fetches;
 pub(super) mod field;
 mod json;
 mod producer;
+mod received;
 mod set;
 mod stored;
 
@@ -36,6 +39,7 @@ pub use daemon::DaemonVersion;
 pub use fetches::{CountedSet, FetchCounts, FetchStats};
 pub use json::{StatusError, parse};
 pub use producer::{CollectedSet, ProducerCounts, SetMemory, SetState};
+pub use received::{MessageStats, Received, StreamStats};
 pub(crate) use set::short_digest;
 pub use set::{SET_GROUP_SCHEMA, SetAccess, SetInfo, SetOrigin, UpdateHint};
 pub use stored::{PolicyStats, SenderStats, StoredSet};

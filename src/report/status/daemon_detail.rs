@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::affecting::{beyond_unmanaged, may_store, on_the_way, only_member};
 use super::nodes::{describe_exemption, findings_for, producers_of};
 use super::text::since;
-use super::{DaemonState, Group, Node, Refusal, Status, UncollectedReason, nodes, rejection};
+use super::{DaemonState, Group, Node, Refusal, Status, Subscribed, UncollectedReason, nodes, rejection};
 use crate::config::model::{Cluster, Exemption, Plugin, Relations, UnknownNames, share_name};
 use crate::report::catalog::daemon_settings::CommandRejected;
 use crate::report::catalog::daemons::{ClusterPaused, DaemonPaused, SamplerDrained};
@@ -42,6 +42,9 @@ pub struct DaemonDetail {
     /// The sampling interval of each plugin.
     #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
+    /// What the daemon's subscriptions have received, if it is an aggregator.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subscriptions: Vec<Subscribed>,
     /// The paths of the daemon's samples through the aggregators to the stores.
     #[serde(rename = "ways")]
     pub paths: Vec<DataPath>,
@@ -195,6 +198,7 @@ impl DetailBuilder<'_> {
                 .plugins_of(name)
                 .filter_map(|plugin| Some((plugin.instance.clone(), plugin.interval.as_ref()?.in_units())))
                 .collect(),
+            subscriptions: self.status.aggregator(name).map(|own| own.subscriptions.clone()).unwrap_or_default(),
             paths: self.paths(name, name, &findings_for(name, self.status), &mut Vec::new()),
             refusals: self.refusals_of_daemon(name).cloned().collect(),
             conditions: conditions_of(name, self.status),
@@ -348,6 +352,7 @@ pub(crate) fn about(detail: &DaemonDetail, status: &Status) -> Vec<String> {
         let names = if own.producers.is_empty() { String::new() } else { format!(": {}", own.producers.folded()) };
         lines.push(format!("collects from {}{names}", pluralize(own.producers.len(), "producer")));
     }
+    lines.extend(detail.subscriptions.iter().flat_map(|subscribed| subscribed.lines(status.at_ms)));
     lines
 }
 

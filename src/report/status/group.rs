@@ -5,8 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Status;
 use super::hold::Hold;
+use super::{Status, Subscribed};
 use crate::config::model::Exemption;
 use crate::placement::Readiness;
 use crate::report::Moving;
@@ -156,6 +156,9 @@ pub struct Aggregator {
     pub newest: Option<Newest>,
     /// The producer whose newest sample is the oldest.
     pub stalest: Option<Newest>,
+    /// What the aggregator's subscriptions have received.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subscriptions: Vec<Subscribed>,
 }
 
 impl Aggregator {
@@ -177,6 +180,7 @@ impl Aggregator {
             load_bytes_per_s: None,
             newest: None,
             stalest: None,
+            subscriptions: Vec::new(),
         }
     }
 

@@ -16,6 +16,7 @@ pub(crate) mod nodes;
 pub mod notifications;
 mod refusal;
 mod status_log;
+mod subscriptions;
 pub mod text;
 mod upgrades;
 
@@ -29,6 +30,7 @@ pub use join::PeerStatus;
 pub use refusal::Refusal;
 use serde::{Deserialize, Serialize};
 pub use status_log::StatusLog;
+pub use subscriptions::{Arrivals, Subscribed, SubscriptionKind};
 pub use upgrades::RunningVersion;
 
 use crate::report::StatusReason;

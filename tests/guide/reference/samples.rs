@@ -10,9 +10,9 @@ use maestro::dry_run::{self, AggregatorForecast, Collected, Forecast, Move, Stat
 use maestro::placement::{Candidate, PlacementInput, Reach, Tolerance, Unit, Weight};
 use maestro::report::catalog::daemons::SamplerDown;
 use maestro::report::status::{
-    AgeBucket, Aggregator, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail, DaemonState,
-    DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal, RunningVersion,
-    Samplers, Status, StatusText, Uncollected, UncollectedReason,
+    AgeBucket, Aggregator, Arrivals, Assessment, CodeSummary, Configuration, DaemonCondition, DaemonDetail,
+    DaemonState, DataPath, Down, Drained, Exempted, Gaps, Group, Hold, Maestro, Newest, Node, NodeRun, Refusal,
+    RunningVersion, Samplers, Status, StatusText, Subscribed, SubscriptionKind, Uncollected, UncollectedReason,
 };
 use maestro::report::{Condition, Gap, LoggedEvent, Moving, Severity};
 use maestro::util::NameSet;
@@ -119,7 +119,16 @@ fn aggregator(state: DaemonState) -> Aggregator {
         load_bytes_per_s: Some(1.5),
         newest: Some(newest.clone()),
         stalest: Some(newest),
+        subscriptions: subscriptions(),
     }
+}
+
+fn subscriptions() -> Vec<Subscribed> {
+    let arrivals = Arrivals { name: text(), count: 1, last_ms: 1 };
+    vec![
+        Subscribed { kind: SubscriptionKind::Stream, name: text(), received: None, unlisted: 0 },
+        Subscribed { kind: SubscriptionKind::MessageTag, name: text(), received: Some(vec![arrivals]), unlisted: 1 },
+    ]
 }
 
 fn group() -> Group {
@@ -242,6 +251,7 @@ fn daemon_detail() -> DaemonDetail {
         not_stored: vec![text()],
         plugins: vec!["meminfo".into()],
         intervals: [("meminfo".into(), text())].into(),
+        subscriptions: subscriptions(),
         paths: vec![data_path(vec![data_path(Vec::new())])],
         refusals: vec![refusal()],
         conditions: vec![DaemonCondition {

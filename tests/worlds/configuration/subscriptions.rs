@@ -9,7 +9,7 @@ use maestro::simulation::daemon::LdmsVersion;
 use maestro::util::Name;
 
 use crate::harness::clusters::fixture;
-use crate::harness::scenarios::{converged_world, name, sent, without_messages, without_streams};
+use crate::harness::scenarios::{converged_on, converged_world, name, sent, without_messages, without_streams};
 use crate::harness::variants::{Variant, not_in, use_variants, use_versions};
 use crate::harness::world::{SECOND_US, World};
 
@@ -175,4 +175,28 @@ fn subscription_added_to_the_configuration_takes_effect() {
     world.run_for(20 * SECOND_US);
     assert_eq!(sent(&world, begin_us, Verb::PrdcrStop), BTreeSet::new());
     world.assert_converges();
+}
+
+#[test]
+fn status_tells_a_silent_subscription_from_one_that_cannot_be_read() {
+    use_variants(&[Variant::Peers]);
+    let known = |world: &World, aggregator: &str| {
+        let status = world.status();
+        let own =
+            status.groups.iter().flat_map(|group| &group.aggregators).find(|each| each.name == *aggregator).unwrap();
+        Vec::from_iter(own.subscriptions.iter().filter(|each| each.received.is_some()).map(|each| each.name.clone()))
+    };
+    for (version, expected) in
+        [(LdmsVersion::V45, &["kokkos-perf-data"][..]), (LdmsVersion::Main, &["kokkos-perf-data", "darshan", "slurm"])]
+    {
+        let mut world = converged_on(version, 0, fixture("streams-current"));
+        world.run_for(10 * SECOND_US);
+        assert_eq!(known(&world, "l1-agg-1"), expected);
+        world.kill(&name("l1-agg-1"));
+        world.run_for(10 * SECOND_US);
+        assert_eq!(known(&world, "l1-agg-1"), [""; 0]);
+        assert_eq!(known(&world, "l1-agg-2"), expected);
+        world.restart(&name("l1-agg-1"));
+        world.assert_converges();
+    }
 }
