@@ -21,6 +21,7 @@ use crate::runtime::{EtcdSource, EtcdStart, EventLogWriter, FileStart, Outputs, 
 use crate::supervisor::{ThisHost, find_ldmsd, supervise_aggregators};
 use crate::util::Name;
 use crate::util::address::host_and_port;
+use crate::util::address::host_for_messages;
 use crate::{cli, controller, runtime};
 use anyhow::Context;
 use clap::{CommandFactory, Parser, ValueEnum};
@@ -271,7 +272,7 @@ async fn serve(arguments: Arguments, recorder: EventRecorder) -> anyhow::Result<
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        ClusterEvent::from(MaestroStopping {}).log();
+        ClusterEvent::from(MaestroStopping { host: host_for_messages() }).log();
     });
     let job = run_options(&arguments, recorder)?;
     let notify = arguments.notify.clone().map(|command| Notify { command, after: arguments.notify_after });

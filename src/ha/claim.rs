@@ -25,14 +25,16 @@ pub(crate) enum ClaimState {
 pub(crate) struct Claim {
     /// The name of the cluster.
     cluster: String,
+    /// The host of this instance.
+    host: String,
     state: ClaimState,
     recorder: EventRecorder,
 }
 
 impl Claim {
     /// Creates a claim in the state `Starting`.
-    pub(crate) fn on(cluster: &str, recorder: EventRecorder) -> Claim {
-        Claim { cluster: cluster.to_owned(), state: ClaimState::Starting, recorder }
+    pub(crate) fn on(cluster: &str, host: String, recorder: EventRecorder) -> Claim {
+        Claim { cluster: cluster.to_owned(), host, state: ClaimState::Starting, recorder }
     }
 
     pub(crate) fn state(&self) -> ClaimState {
@@ -48,7 +50,9 @@ impl Claim {
             Presence::Absent(Absence::Occupied { holder: other, .. }) => {
                 match self.state {
                     ClaimState::Starting => self.recorder.emit(ClusterInUse { holder: other.clone() }),
-                    ClaimState::Managing => self.recorder.emit(ClusterTakenOver { holder: other.clone() }),
+                    ClaimState::Managing => {
+                        self.recorder.emit(ClusterTakenOver { holder: other.clone(), host: self.host.clone() });
+                    }
                     ClaimState::Waiting => {}
                 }
                 self.state = ClaimState::Waiting;
@@ -62,7 +66,7 @@ impl Claim {
             Presence::Absent(Absence::Unknown(_) | Absence::Denied(_) | Absence::Starting) => return,
         };
         if self.state == ClaimState::Waiting {
-            self.recorder.emit(TakingOver { cluster: cluster.clone() });
+            self.recorder.emit(TakingOver { cluster: cluster.clone(), host: self.host.clone() });
         }
         self.state = ClaimState::Managing;
         match unregistered_reason {
@@ -100,7 +104,7 @@ mod tests {
 
     /// Returns the state of the claim after each of these inputs.
     fn states(seen: &[(Presence, bool)]) -> Vec<ClaimState> {
-        let mut claim = Claim::on("orion", EventRecorder::default());
+        let mut claim = Claim::on("orion", "mgmt-1".to_owned(), EventRecorder::default());
         let after = |(seen, is_overdue): &(Presence, bool)| {
             claim.review(seen, *is_overdue);
             claim.state()

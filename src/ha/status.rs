@@ -149,7 +149,7 @@ mod tests {
         let counts = with_subscriber(tracing_subscriber::registry().with(EventLogLayer(recorder.clone())), || {
             doubts.map(|doubt| {
                 coordinator.review(&Liveness { doubt: Some(doubt), ..Liveness::default() });
-                recorder.since(Duration::MAX, None).iter().filter(|event| event.code == Suspended::CODE).count()
+                recorder.since(Duration::MAX).iter().filter(|event| event.code == Suspended::CODE).count()
             })
         });
         assert_eq!(counts, [0, 1, 1, 2]);

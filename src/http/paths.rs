@@ -29,7 +29,7 @@ use super::{
 use crate::config::model::{Cluster, Relations, UnknownNames};
 use crate::report::status::text::overview;
 use crate::report::status::{NodeFilter, Status, alike, daemon_details};
-use crate::report::{Code, EventFilter, EventRecorder};
+use crate::report::{Code, EventFilter, EventRecorder, select};
 
 /// The response to an unknown path or an unsupported method.
 const USAGE: &str = "maestro serves only GET requests for these paths: / /livez /readyz /metrics /status /nodes?name=NAME \
@@ -274,8 +274,15 @@ async fn events(State(sources): Shared, Query(query): Query<EventsQuery>) -> Res
     };
     let name = resolve_names(name, &cluster).await;
     let search = move |_: &mut RelationsCache| {
-        let filter = name.map(|name| EventFilter::of(&cluster, &[name])).transpose()?;
-        let mut events = recorder.since(since, filter.as_ref());
+        let mut events = match name {
+            Some(name) => {
+                // An incident may have begun at any time.
+                let record = recorder.since(Duration::MAX);
+                let filter = EventFilter::of(&cluster, &[name], &record)?;
+                select(record, since, Some(&filter))
+            }
+            None => recorder.since(since),
+        };
         events.retain(|event| event.matches_codes(&codes));
         Ok::<_, UnknownNames>(events)
     };

@@ -1,5 +1,7 @@
 //! Filters events by time, by code, or by the daemons, producers and hosts that an operator names.
 
+use std::cell::LazyCell;
+use std::collections::HashSet;
 use std::iter::successors;
 use std::time::Duration;
 
@@ -8,7 +10,7 @@ use super::code::Code;
 use super::incidents;
 use super::logged_event::{LoggedEvent, now_ms};
 use super::way::{Problem, Way};
-use crate::config::model::{Cluster, UnknownNames, find_daemons};
+use crate::config::model::{Cluster, UnknownNames, find_daemons_or};
 use crate::config::model::{Relations, parse_share_name};
 use crate::util::time::millis;
 use crate::util::{Name, NameSet, excerpt};
@@ -39,6 +41,14 @@ impl LoggedEvent {
     pub(crate) fn matches_codes(&self, codes: &[Code]) -> bool {
         codes.is_empty() || codes.contains(&self.code)
     }
+
+    /// Returns the daemons and producers in the fields of the event.
+    fn listed_names(&self) -> impl Iterator<Item = &Name> {
+        let samplers = self.gap.iter().flat_map(|gap| &gap.samplers);
+        let moves =
+            self.moves.iter().flat_map(|moving| [&moving.from, &moving.to].into_iter().chain(&moving.producers));
+        self.daemons.iter().chain(&self.uncollected).chain(samplers).chain(moves)
+    }
 }
 
 /// Selects the events about certain daemons.
@@ -53,13 +63,26 @@ pub struct EventFilter {
 }
 
 impl EventFilter {
-    /// Creates a filter for the daemons that the hostlists match. A hostlist may name daemons, producers or hosts.
+    /// Creates a filter for the daemons that the hostlists match. A hostlist may name daemons, producers or hosts,
+    /// and retired daemons that an event of the `record` lists.
     ///
     /// # Errors
     /// [`UnknownNames`]
-    pub fn of<S: AsRef<str>>(cluster: &Cluster, hostlists: &[S]) -> Result<EventFilter, UnknownNames> {
+    pub fn of<S: AsRef<str>>(
+        cluster: &Cluster,
+        hostlists: &[S],
+        record: &[LoggedEvent],
+    ) -> Result<EventFilter, UnknownNames> {
         let mut names = NameSet::default();
-        for daemon in find_daemons(cluster, hostlists)? {
+        let listed = LazyCell::new(|| {
+            HashSet::<&str>::from_iter(record.iter().flat_map(LoggedEvent::listed_names).map(Name::as_str))
+        });
+        let daemons = find_daemons_or(cluster, hostlists, |name| {
+            let is_retired = listed.contains(name);
+            names.extend(is_retired.then(|| Name::from(name)));
+            is_retired
+        })?;
+        for daemon in daemons {
             names.insert(daemon.name.clone());
             for endpoint in &daemon.endpoints {
                 names.insert(endpoint.name.clone());
@@ -91,13 +114,7 @@ impl EventFilter {
 
     /// Returns whether an event is about any of the selected daemons, or about the path of a selected sampler.
     pub fn concerns(&self, event: &LoggedEvent) -> bool {
-        let samplers = event.gap.iter().flat_map(|gap| &gap.samplers);
-        event.daemons.iter().chain(&event.uncollected).chain(samplers).any(|name| self.contains(name))
-            || event.moves.iter().any(|moving| {
-                self.contains(&moving.from)
-                    || self.contains(&moving.to)
-                    || moving.producers.iter().any(|name| self.contains(name))
-            })
+        event.listed_names().any(|name| self.contains(name))
             || self.is_incident_on_path(event)
             // Some events have only their log message.
             || event.text.split_whitespace().any(|word| {
@@ -174,11 +191,21 @@ mod tests {
         let moved = LoggedEvent { moves: vec![moving], ..LoggedEvent::from_text(false, "it moves".into()) };
         let logged = LoggedEvent::from_text(false, "sampler-4: started again".into());
         for name in ["sampler-4", "sampler-4-ep", "10.0.0.4", "sampler-[3-5]"] {
-            let filter = EventFilter::of(&cluster(), &[name]).unwrap();
+            let filter = EventFilter::of(&cluster(), &[name], &[]).unwrap();
             assert!([&down, &moved, &logged].into_iter().all(|event| filter.concerns(event)), "{name}");
         }
-        let filter = EventFilter::of(&cluster(), &["sampler-5,top"]).unwrap();
+        let filter = EventFilter::of(&cluster(), &["sampler-5,top"], &[]).unwrap();
         assert!(![&down, &moved, &logged].into_iter().any(|event| filter.concerns(event)));
-        assert!(EventFilter::of(&cluster(), &["agg-1"]).unwrap().concerns(&moved));
+        assert!(EventFilter::of(&cluster(), &["agg-1"], &[]).unwrap().concerns(&moved));
+    }
+
+    #[test]
+    fn retired_daemon_is_accepted_only_if_an_event_lists_it() {
+        let record = [LoggedEvent { daemons: one("old-1"), text: "old-1 is down".into(), ..LoggedEvent::default() }];
+        let filter = EventFilter::of(&cluster(), &["old-1,sampler-1"], &record).unwrap();
+        assert!(filter.concerns(&record[0]) && filter.names.contains(&Name::from("sampler-1")));
+        for unknown in ["old-[1-2]", "down"] {
+            assert!(EventFilter::of(&cluster(), &[unknown], &record).is_err(), "{unknown}");
+        }
     }
 }

@@ -99,7 +99,7 @@ mod tests {
             warn!(target: LOG_ONLY, "`hunter2` is no variable with a value");
             info!("taken: password=hunter2");
         });
-        let texts: Vec<String> = recorder.since(Duration::MAX, None).into_iter().map(|event| event.text).collect();
+        let texts: Vec<String> = recorder.since(Duration::MAX).into_iter().map(|event| event.text).collect();
         assert_eq!(texts, [&*public("agg-1 has ended; its log ends", true), "taken: password=(hidden)"]);
     }
 }

@@ -13,11 +13,12 @@ use tracing::debug;
 use self::notification_state::StoredNotifications;
 use super::catalog::events::service::FirstInstanceStarted;
 use super::deferred_lines::{DeferredLines, FOLDING_PERIOD, Summary};
-use super::event_filter::{is_within, select};
+use super::event_filter::is_within;
 use super::logged_event::now_ms;
 use super::recent::{EntryRef, MergedEvent, RecentEvents};
-use super::{ClusterEvent, Condition, ConditionId, EventFilter, LoggedEvent};
+use super::{ClusterEvent, Condition, ConditionId, LoggedEvent};
 use crate::util::Name;
+use crate::util::address::host_for_messages;
 use crate::util::time::millis;
 
 /// The number of daemons that are logged individually for one merged event. One summary line covers the rest.
@@ -66,7 +67,8 @@ impl EventRecorder {
         {
             *started_ms = None;
             if leads {
-                self.record(LoggedEvent { at_ms, ..LoggedEvent::from(&ClusterEvent::from(FirstInstanceStarted {})) });
+                let started = ClusterEvent::from(FirstInstanceStarted { host: host_for_messages() });
+                self.record(LoggedEvent { at_ms, ..LoggedEvent::from(&started) });
             }
         }
     }
@@ -162,17 +164,11 @@ impl EventRecorder {
         all
     }
 
-    /// Returns the events that are at most `ago` old and match the filter, if there is one. The oldest comes first.
-    pub fn since(&self, ago: Duration, filter: Option<&EventFilter>) -> Vec<LoggedEvent> {
-        // Matching thousands of names is slow, so release the lock first.
+    /// Returns the events that are at most `ago` old. The oldest comes first.
+    pub fn since(&self, ago: Duration) -> Vec<LoggedEvent> {
         let all = lock(&self.0.recent).all();
-        // An incident may have begun at any time.
-        let is_needed = is_within(if filter.is_some() { Duration::MAX } else { ago });
-        select(
-            all.iter().filter(|recorded| is_needed(&recorded.event)).map(MergedEvent::to_event).collect(),
-            ago,
-            filter,
-        )
+        let is_selected = is_within(ago);
+        all.iter().filter(|recorded| is_selected(&recorded.event)).map(MergedEvent::to_event).collect()
     }
 
     /// Returns the events of this maestro instance that are at most `ago` old.
@@ -255,7 +251,7 @@ mod tests {
 
     /// Returns the number of daemons of each event, and whether it is a resolution.
     fn events(recorder: &EventRecorder) -> Vec<(usize, bool)> {
-        let events = recorder.since(Duration::MAX, None);
+        let events = recorder.since(Duration::MAX);
         assert!(events.iter().all(|event| event.code == ConflictingWriter::CODE));
         events.iter().map(|event| (event.daemons.len(), event.is_resolved)).collect()
     }

@@ -12,6 +12,7 @@ use crate::config_store::{Absence, EtcdStore, LiveKey, Presence, StoreError};
 use crate::controller::{CheckpointEntries, Event, Shard};
 use crate::ha::{Claim, ClaimState};
 use crate::report::EventRecorder;
+use crate::util::address::host_for_messages;
 
 /// How long the start waits for etcd to report whether another instance manages the cluster.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,7 +45,7 @@ impl SingleMaestro {
     ) -> Result<SingleMaestro, StoreError> {
         let key = store.claim(prefix, lease)?;
         Ok(SingleMaestro {
-            claim: Claim::on(prefix, recorder.clone()),
+            claim: Claim::on(prefix, host_for_messages(), recorder.clone()),
             presence: key.presence(),
             key,
             working_address: None,

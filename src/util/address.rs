@@ -44,6 +44,11 @@ pub(crate) fn host_name() -> std::io::Result<String> {
     nix::unistd::gethostname()?.into_string().map_err(|_| std::io::Error::other("the name is not valid UTF-8"))
 }
 
+/// Like [`host_name`], for a message that does not depend on it.
+pub(crate) fn host_for_messages() -> String {
+    host_name().unwrap_or_else(|_| "an unknown host".to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

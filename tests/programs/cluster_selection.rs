@@ -137,6 +137,24 @@ async fn in_namespace_load_uses_etcd_of_local_maestro_that_runs_the_cluster() {
 }
 
 #[tokio::test]
+async fn in_namespace_prefix_selects_the_local_maestro_for_a_rollback_but_not_for_delete() {
+    if ran_in_own_network() {
+        return;
+    }
+    let site = Site::without_daemons();
+    let etcd = site.start_etcd().await;
+    site.load();
+    let _maestro = site.configured_maestro(&WITH_ETCD).await;
+    site.write("cluster.yaml", &[SLOWER]);
+    site.load();
+    for command in ["rollback", "rollback --prefix other", "delete --prefix cluster --yes --force"] {
+        assert_refused(&site, command, &["127.0.0.1:2379"]);
+    }
+    site.ctrl_ok("rollback --prefix cluster");
+    assert_eq!(store(&etcd).editions("cluster").await.unwrap().len(), 3);
+}
+
+#[tokio::test]
 async fn in_namespace_stale_cluster_of_same_name_in_default_etcd_is_not_written() {
     if ran_in_own_network() {
         return;
@@ -150,7 +168,7 @@ async fn in_namespace_stale_cluster_of_same_name_in_default_etcd_is_not_written(
     let load = async || (site.ctrl("--ldms_config cluster.yaml").code == Some(0)).then_some(());
     eventually("the default etcd has the cluster", TIMEOUT, load).await;
     let maestro = site.configured_maestro(&["--cluster", "etcd.yaml", "--prefix", "cluster"]).await;
-    for command in ["--ldms_config cluster.yaml", "drain agg-1", "delete --yes"] {
+    for command in ["--ldms_config cluster.yaml", "drain agg-1", "delete --yes", "rollback"] {
         assert_refused(&site, &format!("--prefix cluster {command}"), &[&maestro.address, "127.0.0.1:2379"]);
     }
     assert_refused(&site, "--ldms_config cluster.yaml", &[&etcd.endpoint(), "127.0.0.1:2379", "--cluster"]);

@@ -53,6 +53,7 @@ mod setup_scripts;
 mod site;
 mod slurm;
 mod status_check;
+mod stored_files;
 mod stored_state;
 mod systemd;
 mod two_clusters;

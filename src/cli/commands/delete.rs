@@ -50,7 +50,7 @@ pub async fn delete(selection: &Selection, arguments: &DeleteArguments) -> anyho
         }
         (None, _) => {}
     }
-    let EtcdTarget { store, prefix, .. } = target::for_rollback_or_delete(&selection).await?;
+    let EtcdTarget { store, prefix, .. } = target::without_discovery(&selection).await?;
     outln!("{prefix}: {}", describe_stored(&store, &prefix).await?);
     if let Some(newest) = store.editions(&prefix).await?.first() {
         outln!("loaded {}", describe_origin(&newest.origin));

@@ -17,6 +17,7 @@ use crate::http::QueryError;
 use crate::report::status::Node;
 use crate::report::{Code, EventFilter, Gap, LoggedEvent, complete_since_ms, incidents, now_ms, select, utc};
 use crate::runtime::{cluster_name, read_event_log, read_from_etcd};
+use crate::util::hostlist::Hostlist;
 use crate::util::printable::printable_lines;
 use crate::util::time::millis;
 use crate::util::words::{compact_hostlist, pluralize};
@@ -55,7 +56,7 @@ pub struct EventsArguments {
     codes: Vec<Code>,
 
     /// Keep running, and print new events as they occur
-    #[arg(long, conflicts_with = "json")]
+    #[arg(short, long, conflicts_with = "json")]
     follow: bool,
 
     /// Print JSON
@@ -66,7 +67,7 @@ pub struct EventsArguments {
 /// Prints the events of a cluster, oldest first.
 ///
 /// # Errors
-/// Neither maestro nor etcd provides the events, or a name is not in the cluster.
+/// Neither maestro nor etcd provides the events, or a name is neither in the cluster nor in an event.
 pub async fn events(selection: &Selection, arguments: &EventsArguments) -> anyhow::Result<ExitCode> {
     let maestro = &selection.finder();
     // `--follow` must not print past events that `--since` excludes, so mark them as seen.
@@ -156,8 +157,7 @@ async fn read_record(maestro: &Finder, names: &[String]) -> anyhow::Result<Recor
     let error = match query(maestro, Duration::MAX, names).await {
         Ok(all) if names.is_empty() => return Ok(Record { selected: all.clone(), all, daemons: NameSet::default() }),
         Ok(selected) => {
-            let nodes: Vec<Node> = query_by_names(maestro, "/nodes?", names).await?;
-            let daemons = nodes.into_iter().map(|node| node.name).collect();
+            let daemons = daemons_named(maestro, names).await?;
             return Ok(Record { all: query(maestro, Duration::MAX, &[]).await?, selected, daemons });
         }
         Err(error) if matches!(error.downcast_ref(), Some(QueryError::Refused(_))) => return Err(error),
@@ -172,17 +172,29 @@ async fn read_record(maestro: &Finder, names: &[String]) -> anyhow::Result<Recor
     Ok(record)
 }
 
+/// Returns the daemons that `names` stand for. If one of them is no longer in the cluster, the names count as written.
+async fn daemons_named(maestro: &Finder, names: &[String]) -> anyhow::Result<NameSet> {
+    match query_by_names::<Node>(maestro, "/nodes?", names).await {
+        Ok(nodes) => Ok(nodes.into_iter().map(|node| node.name).collect()),
+        Err(error) if matches!(error.downcast_ref(), Some(QueryError::Refused(_))) => {
+            let lists = names.iter().filter_map(|list| Hostlist::parse(list).ok());
+            Ok(lists.flat_map(|list| list.expand()).map(Name::from).collect())
+        }
+        Err(error) => Err(error),
+    }
+}
+
 async fn read_saved_events(maestro: &Finder, names: &[String]) -> anyhow::Result<Record> {
     let store = maestro.store()?;
     let prefix = maestro.prefix.clone();
+    let all = read_event_log(&store, prefix.clone()).await?;
     let filter = match names {
         [] => None,
         names => {
-            let cluster = read_from_etcd(&store, &cluster_name(&store, prefix.clone()).await?).await?;
-            Some(EventFilter::of(&cluster, names)?)
+            let cluster = read_from_etcd(&store, &cluster_name(&store, prefix).await?).await?;
+            Some(EventFilter::of(&cluster, names, &all)?)
         }
     };
-    let all = read_event_log(&store, prefix).await?;
     let selected = select(all.clone(), Duration::MAX, filter.as_ref());
     Ok(Record { all, selected, daemons: filter.map(|filter| filter.names).unwrap_or_default() })
 }

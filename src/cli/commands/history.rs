@@ -82,7 +82,7 @@ fn format_edition(edition: &Edition, width: usize) -> String {
 }
 
 /// Returns the stored configurations of a cluster, newest first.
-async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
+pub(super) async fn editions(target: &EtcdTarget) -> anyhow::Result<Vec<Edition>> {
     let editions = target.store.editions(&target.prefix).await?;
     if editions.is_empty() {
         // If the cluster does not exist, this error lists the clusters that do.
@@ -137,7 +137,7 @@ pub(crate) struct RollbackArguments {
 /// The configuration is not in the history, its YAML is missing or no longer valid, it removes more than
 /// `--max-removed` allows, or it cannot be saved.
 pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
-    let target = target::for_rollback_or_delete(selection).await?;
+    let target = target::for_rollback(selection).await?;
     let EtcdTarget { store, prefix, .. } = &target;
     let all = editions(&target).await?;
     let edition = select_edition(&all, arguments.number)?;
@@ -165,7 +165,7 @@ pub(crate) async fn rollback(selection: &Selection, arguments: &RollbackArgument
 }
 
 /// Returns the configuration with this `number`, or by default the newest one that is not active.
-fn select_edition(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition> {
+pub(super) fn select_edition(editions: &[Edition], number: Option<u32>) -> anyhow::Result<&Edition> {
     let Some(number) = number else {
         return editions
             .iter()

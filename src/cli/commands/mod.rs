@@ -28,7 +28,7 @@ pub use delete::{DeleteArguments, delete};
 pub use diff::{DiffArguments, diff};
 pub use diff_live::diff_live;
 pub use drain::{DrainArguments, UndrainArguments, drain, undrain};
-pub use dump::dump;
+pub use dump::{DumpArguments, dump};
 pub use events::{EventsArguments, events};
 pub(crate) use explain::{ExplainArguments, explain};
 pub use generate::{GenerateArguments, generate, write_files};

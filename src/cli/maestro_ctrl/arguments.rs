@@ -59,7 +59,7 @@ pub(super) struct Arguments {
     pub(super) command: Option<Command>,
 
     /// The etcd.yaml file that lists the etcd members [default: the file of the maestro on this host, or etcd at
-    /// 127.0.0.1:2379]
+    /// 127.0.0.1:2379. `rollback` uses that file only with --prefix, and `delete` never]
     #[arg(long, value_name = "FILE", global = true, env = "MAESTRO_CLUSTER", hide_env_values = true)]
     #[arg(help_heading = SELECTION)]
     pub(super) cluster: Option<PathBuf>,
@@ -169,7 +169,7 @@ pub(super) enum Command {
     /// Convert existing ldmsd configuration files into a cluster YAML file
     Import(commands::ImportArguments),
     /// Print the configuration in etcd as YAML, including its passwords
-    Dump,
+    Dump(commands::DumpArguments),
     /// Delete a cluster and its history from etcd. The daemons keep running
     Delete(commands::DeleteArguments),
     /// Print the names of all daemons, for the completions of the shells

@@ -138,7 +138,7 @@ async fn run(invocation: &Invocation, started: Instant) -> anyhow::Result<ExitCo
         }
         Command::Local(_) => unreachable!("`local` runs as a daemon"),
         Command::Import(arguments) => commands::import(arguments).await?,
-        Command::Dump => commands::dump(selection).await?,
+        Command::Dump(arguments) => commands::dump(selection, arguments).await?,
         Command::Delete(arguments) => return commands::delete(selection, arguments).await,
         Command::Names => commands::names(selection).await?,
         Command::Unsupported { .. } => bail!("{COMMAND_SUGGESTIONS}"),

@@ -133,9 +133,52 @@ pub(in crate::cli) async fn for_comparing(selection: &Selection, cluster: &Clust
     Err(error)
 }
 
-/// Resolves the cluster in etcd that `rollback` or `delete` changes. These commands never rely on discovery.
-pub(in crate::cli) async fn for_rollback_or_delete(selection: &Selection) -> anyhow::Result<EtcdTarget> {
-    let finder = selection.finder_with(None);
+/// Resolves the cluster in etcd that `rollback` changes. A prefix alone stands for the cluster of the local maestro of
+/// that name, unless the default etcd has a cluster of that name too.
+pub(in crate::cli) async fn for_rollback(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+    let direct = without_discovery(selection).await;
+    let Some(local) = local_cluster_of_prefix(selection).await else { return direct };
+    if let Ok(target) = &direct
+        && target.store.clusters().await.is_ok_and(|clusters| clusters.contains(&target.prefix))
+    {
+        return direct;
+    }
+    let target = named_in_etcd(selection, selection.finder_with(Some(local))).await?;
+    if direct.is_err() && target.check_default_etcd_name_conflict().await.is_err() {
+        return direct;
+    }
+    errln!(
+        "{}: using the etcd at {}, as the maestro of this host does",
+        target.prefix,
+        target.store.endpoints().join(", ")
+    );
+    Ok(target)
+}
+
+/// Returns the only local cluster with an etcd file that has the name of `--prefix`, if nothing else is specified.
+async fn local_cluster_of_prefix(selection: &Selection) -> Option<&LocalCluster> {
+    let name = selection.prefix.as_ref().filter(|_| selection.etcd_file.is_none() && selection.address.is_none())?;
+    let mut found = Vec::new();
+    for local in &selection.local {
+        let LocalSource::Etcd { etcd_file: Some(_), prefix } = &local.source else { continue };
+        let own = match prefix {
+            Some(prefix) => Some(prefix.clone()),
+            None => RunningMaestro::find(&Selection::default().finder_with(Some(local)))
+                .await
+                .ok()
+                .and_then(|running| running.cluster()),
+        };
+        found.extend((own.as_ref() == Some(name)).then_some(local));
+    }
+    if let [only] = found[..] { Some(only) } else { None }
+}
+
+/// Resolves the cluster in etcd that the settings alone name, as `delete` requires.
+pub(in crate::cli) async fn without_discovery(selection: &Selection) -> anyhow::Result<EtcdTarget> {
+    named_in_etcd(selection, selection.finder_with(None)).await
+}
+
+async fn named_in_etcd(selection: &Selection, finder: Finder) -> anyhow::Result<EtcdTarget> {
     let store = finder.store()?;
     if !selection.specifies_etcd() {
         let there = store.clusters().await?;

@@ -22,6 +22,15 @@ pub struct UnknownNames(String);
 /// # Errors
 /// Returns [`UnknownNames`] if a name matches no daemon, or if the hostlists are too large.
 pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) -> Result<Vec<&'c Daemon>, UnknownNames> {
+    find_daemons_or(cluster, hostlists, |_| false)
+}
+
+/// Like [`find_daemons`], but a name that matches no daemon is no error if `accept` returns `true` for it.
+pub(crate) fn find_daemons_or<'c, S: AsRef<str>>(
+    cluster: &'c Cluster,
+    hostlists: &[S],
+    mut accept: impl FnMut(&str) -> bool,
+) -> Result<Vec<&'c Daemon>, UnknownNames> {
     let mut requested = BTreeSet::new();
     let mut parse_error = None;
     let mut bytes = 0;
@@ -60,6 +69,7 @@ pub fn find_daemons<'c, S: AsRef<str>>(cluster: &'c Cluster, hostlists: &[S]) ->
             is_match
         });
     }
+    unknown.retain(|name| !accept(name));
     if unknown.is_empty() {
         return Ok(found);
     }

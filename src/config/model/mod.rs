@@ -39,6 +39,7 @@ pub(crate) use coverage::{Coverage, ProducerCoverage, SetCoverage};
 pub use daemon::{AuthDomain, Daemon, Endpoint, MessagingService, Workload};
 pub use exemptions::{EVERY_DAEMON, Exemption, Exemptions};
 pub(crate) use exemptions::{ExemptionMap, UNTIL_UP_LIMIT};
+pub(crate) use lookup::find_daemons_or;
 pub use lookup::{UnknownNames, find_daemons};
 pub use offsets::Collision;
 pub(crate) use offsets::{Fetch, HINT_DELAY_VARIABLE, configured_hint_delay};

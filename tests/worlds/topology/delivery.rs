@@ -92,7 +92,7 @@ fn events_of_a_node_include_its_moves() {
         let begin_us = world.now_us();
         world.drain(&rows(&world)[&name("node-1")].aggregator.clone().unwrap());
         world.run_for(20 * SECOND_US);
-        let filter = EventFilter::of(&world.status().cluster_in_effect(&world.cluster), &["node-1"]).unwrap();
+        let filter = EventFilter::of(&world.status().cluster_in_effect(&world.cluster), &["node-1"], &[]).unwrap();
         let mut events = world.history.events.iter().filter(|(at_us, _)| *at_us >= begin_us);
         assert!(events.any(|(_, event)| filter.concerns(&LoggedEvent::from(event))));
         world.assert_converges();

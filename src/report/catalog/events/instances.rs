@@ -61,15 +61,15 @@ events! {
     }
 
     /// maestro runs without `maestro_members`, and another instance has taken over during an outage of etcd.
-    INSTANCE_WAITING = ClusterTakenOver { holder: String } => {
-        ClusterEvent::warning("another instance took over while this instance could not reach etcd")
+    INSTANCE_WAITING = ClusterTakenOver { holder: String, host: String } => {
+        ClusterEvent::warning(format!("another instance took over while this instance could not reach etcd from {host}"))
             .advice(format!("{}. {WAITING}", capitalize(holder)))
     }
 
     /// The instance for which this instance has been waiting no longer manages the cluster.
-    INSTANCE_WAITING = TakingOver { cluster: String } => {
+    INSTANCE_WAITING = TakingOver { cluster: String, host: String } => {
         ClusterEvent::resolved(format!("the other maestro instance of cluster `{cluster}` has stopped"))
-            .advice("This instance is taking over.")
+            .advice(format!("This instance is taking over on {host}."))
     }
 
     /// maestro has started with a YAML file that another maestro process on the same host is using.

@@ -12,14 +12,14 @@ events! {
     }
 
     /// The process has started while no other instance was running.
-    MAESTRO_STARTING = FirstInstanceStarted {} => {
-        ClusterEvent::info("maestro has started")
+    MAESTRO_STARTING = FirstInstanceStarted { host: String } => {
+        ClusterEvent::info(format!("maestro has started on {host}"))
             .advice("An outage while maestro was not running has no event. Check the stored data for that time.")
     }
 
     /// maestro is exiting on request.
-    MAESTRO_STOPPING = MaestroStopping {} => {
-        ClusterEvent::info("maestro is stopping").advice("All ldmsds keep running.")
+    MAESTRO_STOPPING = MaestroStopping { host: String } => {
+        ClusterEvent::info(format!("maestro is stopping on {host}")).advice("All ldmsds keep running.")
     }
 
     /// maestro exits, although an aggregator still runs temporary updaters.

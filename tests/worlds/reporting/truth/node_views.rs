@@ -36,7 +36,7 @@ impl Site {
         let mut all: Vec<_> =
             recorded.map(|(at_us, event)| LoggedEvent { at_ms: at_us / MS_US, ..event.into() }).collect();
         all.sort_by_key(|event| event.at_ms);
-        let filter = EventFilter::of(&self.world.topology, &[node]).unwrap();
+        let filter = EventFilter::of(&self.world.topology, &[node], &[]).unwrap();
         let selected = select(all.clone(), Duration::MAX, Some(&filter));
         incidents::overlapping(
             &all,
