@@ -33,7 +33,6 @@ use self::stalled_sets::StalledSets;
 use self::undelivered_sets::UndeliveredSets;
 use self::unfetched_sets::UnfetchedSets;
 use self::unstored_samples::UnstoredSamples;
-use super::subscriptions::services_to_query;
 use crate::config::model::MessagingService;
 use crate::config::model::Routes;
 use crate::controller::daemon::Reconciler;
@@ -41,6 +40,7 @@ use crate::controller::data_health::{Cause, Missing, MissingSets, group_by_cause
 use crate::controller::facts::copies::Columns;
 use crate::controller::facts::finding::Finding;
 use crate::controller::facts::refusing_policies::RefusedSets;
+use crate::controller::facts::subscriptions::services_to_query;
 use crate::controller::facts::view::{MAX_SETS_FOR_STORE_QUERY, offered_sets};
 use crate::controller::state::{ClusterState, Connection};
 use crate::ldmsd::codec::MetricList;

@@ -26,7 +26,6 @@ mod memory;
 pub(super) mod sample_flow;
 mod spare_stores;
 mod storage;
-pub(super) mod subscriptions;
 #[cfg(test)]
 mod tests;
 

@@ -7,6 +7,7 @@
 //! | [`contact`] | Answers whether a daemon responds |
 //! | [`sampler_report`] | The metric sets and the plugins of a sampler |
 //! | [`copies`], [`store_progress`], [`sender_progress`] | Track the metric sets that an aggregator holds and stores |
+//! | [`subscriptions`] | Picks what the subscriptions of an aggregator have received |
 //! | [`drains`] | Holds the drains and pauses |
 //! | [`refusing_policies`] | Tracks the storage policies that refuse the current metrics |
 //! | [`update_schedule`] | Computes when updaters tick, and when sets can be deleted safely |
@@ -25,6 +26,7 @@ pub(super) mod sampler_report;
 pub(super) mod sender_progress;
 pub(super) mod settings;
 pub(super) mod store_progress;
+pub(super) mod subscriptions;
 pub(super) mod update_schedule;
 pub(super) mod view;
 pub(super) mod workload;

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::view::DaemonView;
 use crate::config::model::{MessagingService, Subscription};
-use crate::controller::facts::view::DaemonView;
 use crate::ldmsd::Observation;
 use crate::ldmsd::status::Received;
 use crate::report::status::{Arrivals, Subscribed, SubscriptionKind};
