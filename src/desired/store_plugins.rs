@@ -39,6 +39,11 @@ fn unconfigured_entry(instance: &str) -> AppliedEntry {
     AppliedEntry::new(AppliedKey::Unconfigured(instance.to_owned()), "")
 }
 
+fn has_rejected_main_config(instance: &Name, last_applied: &LastApplied) -> bool {
+    last_applied.remembers(&unconfigured_entry(instance))
+        && !last_applied.was_accepted(&Subject::Plugin(instance.clone()))
+}
+
 /// Lets the storage policies wait for the main `config` among the steps of a store. That costs a round trip, which is
 /// needless if the options are proven, or if the store works in spite of a rejection. It does on LDMS 4.4, and if its
 /// settings are global, and outlast a reload.
@@ -75,6 +80,7 @@ pub(super) fn may_be_half_configured(
     let uses_another = |policy: &ObservedPolicy| {
         policy.plugin != wanted.plugin || config.policies.get(&policy.name).is_some_and(|own| own.instance != *instance)
     };
+    let is_new_to_maestro = !last_applied.knows(&Subject::Plugin(instance.clone()));
     version != LdmsVersion::V44
         && library.has(PluginProperty::ChecksCsvOptions)
         && wanted
@@ -82,8 +88,9 @@ pub(super) fn may_be_half_configured(
             .get(library.main_config(&wanted.configs))
             .is_some_and(|options| csv_options::hides_rollover(options))
         && config.has_policy_for(instance)
-        && !last_applied.is_active(&Subject::Plugin(instance.clone()))
-        && (last_applied.remembers(&unconfigured_entry(instance)) || observed.policies.values().all(uses_another))
+        && observed.plugins.contains_key(instance)
+        && (has_rejected_main_config(instance, last_applied)
+            || (is_new_to_maestro && observed.policies.values().all(uses_another)))
 }
 
 pub(super) fn is_configured_once(library: &str) -> bool {
@@ -200,6 +207,7 @@ pub(super) fn restriction(
 pub(crate) fn is_premature_policy(
     change: &Change,
     config: &DaemonConfig,
+    observed: &Observation,
     last_applied: &LastApplied,
     numbering: Numbering,
 ) -> bool {
@@ -210,7 +218,14 @@ pub(crate) fn is_premature_policy(
     if PluginLibrary::named(&wanted.library).has(PluginProperty::NeedsConfig) {
         !has_permanent_config(&wanted.library, last_applied) && !last_applied.is_active(&plugin)
     } else {
-        last_applied.remembers(&unconfigured_entry(&name)) && !last_applied.was_accepted(&plugin)
+        has_rejected_main_config(&name, last_applied)
+            || may_be_half_configured(
+                &wanted.instance,
+                config,
+                observed,
+                last_applied,
+                observed.ldms_version(numbering),
+            )
     }
 }
 

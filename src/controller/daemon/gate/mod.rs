@@ -78,7 +78,7 @@ impl Gate {
         let now = context.now.mono;
         let mut changes: GatedChanges = needs.changes.into_iter().collect();
         changes.hold(|change| {
-            is_premature_policy(change, config, context.last_applied, context.numbering)
+            is_premature_policy(change, config, context.observed, context.last_applied, context.numbering)
                 .then(|| Wait::new(Reason::StoreConfig, Span::Indefinite, None))
         });
         self.hung_plugins.review(changes.due(), context.sampling, now);
