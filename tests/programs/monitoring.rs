@@ -158,8 +158,10 @@ const ONE_SET_TWICE: [(&str, &str); 2] = [
 #[tokio::test]
 #[ignore = "needs Prometheus; `tests/run.sh --all` runs it"]
 async fn prometheus_finds_all_queried_metrics_and_alerts_on_no_aggregator() {
-    // Some series exist only after a daemon has rejected a command or an aggregator has failed.
-    let site = Site::of(&ONE_SET_TWICE).await;
+    // Some series exist only with a subscription, after a daemon has rejected a command, or after an aggregator has failed.
+    let subscription =
+        ("  - daemons: *first-level\n", "  - daemons: *first-level\n    subscribe: [ { stream: io } ]\n");
+    let site = Site::of(&[&ONE_SET_TWICE[..], &[subscription]].concat()).await;
     let _etcd = site.start_etcd().await;
     site.load();
     let mut maestro = site.maestro(&[&WITH_ETCD[..], &["--rebalance", "sets"]].concat());
