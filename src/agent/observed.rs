@@ -77,7 +77,7 @@ pub struct Collected {
     pub fetches: Option<FetchStats>,
     /// The `strgp_pi_stats` of each queried storage policy whose plugin reports how many rows it has sent.
     pub senders: BTreeMap<Name, SenderStats>,
-    /// What each queried service has received, by stream or message tag. A service without a usable reply is missing.
+    /// The message counters of each queried service, by stream or tag. A service without a usable reply is missing.
     pub received: BTreeMap<MessagingService, BTreeMap<String, Received>>,
 }
 

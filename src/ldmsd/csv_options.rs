@@ -37,7 +37,7 @@ const OPTIONS: [&str; 26] = [
 /// The least `rollagain` for `rolltype=5`, in seconds.
 const MIN_ROLLAGAIN: i64 = 10;
 
-/// What a CSV store rejects in a `config` command.
+/// A mistake for which a CSV store rejects a `config` command.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum CsvMistake {
     #[error("the option `{0}`")]

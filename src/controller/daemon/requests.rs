@@ -116,7 +116,7 @@ impl Reconciler {
         self.moved_hosts.insert(producer.clone(), age, now.mono);
     }
 
-    /// Restarts a connected producer whose daemon has started anew at another address. The connection is dead, or leads
+    /// Restarts a connected producer whose daemon has restarted at another address. The connection is dead, or leads
     /// to whichever daemon has the previous address now.
     pub(in crate::controller) fn leave_previous_address(&mut self, producer: &Name, now: Now) {
         if self.view.producers.get(producer).is_some_and(|view| view.is_connected && !view.is_advertised) {

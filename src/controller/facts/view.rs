@@ -49,7 +49,7 @@ pub(in crate::controller) struct DaemonView {
     pub(in crate::controller) refusing_policies: RefusingPolicies,
     /// The producers that the daemon has started, and those that have advertised themselves to it.
     pub(in crate::controller) producers: BTreeMap<Name, ProducerView>,
-    /// What the daemon's subscriptions had received at its last survey, for operators. No decision depends on it.
+    /// The message counts of the subscriptions at the last survey, for the status. No decision depends on it.
     pub(in crate::controller) subscriptions: Vec<Subscribed>,
 }
 

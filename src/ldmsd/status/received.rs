@@ -10,7 +10,7 @@ use crate::util::WallTime;
 /// The entry of `stream_status` that sums up the streams.
 const ALL_STREAMS: &str = "_OVERALL_";
 
-/// What a daemon has received of one stream or message tag since it started.
+/// The counters of one stream or message tag since the daemon's start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Received {
     pub count: u64,

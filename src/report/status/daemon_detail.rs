@@ -42,7 +42,7 @@ pub struct DaemonDetail {
     /// The sampling interval of each plugin.
     #[serde(default)]
     pub intervals: BTreeMap<Name, String>,
-    /// What the daemon's subscriptions have received, if it is an aggregator.
+    /// The subscriptions of an aggregator, with their message counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subscriptions: Vec<Subscribed>,
     /// The paths of the daemon's samples through the aggregators to the stores.

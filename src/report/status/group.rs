@@ -156,7 +156,7 @@ pub struct Aggregator {
     pub newest: Option<Newest>,
     /// The producer whose newest sample is the oldest.
     pub stalest: Option<Newest>,
-    /// What the aggregator's subscriptions have received.
+    /// The aggregator's subscriptions, with their message counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subscriptions: Vec<Subscribed>,
 }

@@ -1,4 +1,4 @@
-//! What the subscriptions of an aggregator receive. It is only shown, because silence is normal between jobs.
+//! The message counts of an aggregator's subscriptions. They raise no condition, because silence is normal between jobs.
 
 use serde::{Deserialize, Serialize};
 

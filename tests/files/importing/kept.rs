@@ -1,4 +1,4 @@
-//! What the import keeps of a site, what it merges, and what it leaves where it is.
+//! Tests that `import` keeps selections, hosts and authentication, merges updaters, and omits search paths.
 
 use std::fmt::Write;
 use std::ops::RangeInclusive;
