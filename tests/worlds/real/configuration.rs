@@ -14,7 +14,7 @@ use crate::harness::world::Samplers;
 
 pub(crate) const MANAGEMENT_PORT: u16 = 411;
 /// The worlds expect this port in the name of an advertised producer.
-const DATA_PORT: u16 = 1;
+pub(crate) const DATA_PORT: u16 = 1;
 /// The folder with the CSV files, in the working directory of each storing daemon.
 pub(crate) const CONTAINER: &str = "rows";
 /// These plugins are optional, need files, or have lists, which `store_csv` spreads over several rows.
@@ -91,7 +91,7 @@ pub(crate) fn schema_of(plugin: &Plugin) -> &str {
     plugin.option("schema").unwrap_or(&plugin.plugin)
 }
 
-fn stand_in(library: &str, schema: &str, model: &Plugin) -> Plugin {
+pub(crate) fn stand_in(library: &str, schema: &str, model: &Plugin) -> Plugin {
     let config = PluginConfig::Attributes(BTreeMap::from([("schema".to_owned(), vec![schema.to_owned()])]));
     Plugin { plugin: library.to_owned(), config: vec![config], ..model.clone() }
 }

@@ -3,7 +3,9 @@
 //! | Module | Job |
 //! |---|---|
 //! | `selection`, `table` | Choose the timelines |
-//! | `runs` | Plays them side by side, repeats failures, and prints the results |
+//! | `runs` | Plays them, repeats failures, and prints the results |
+//! | `alternatives` | Plays the same outages under maestro and under its alternatives |
+//! | `side_by_side` | Runs plays in parallel |
 //! | `sandbox` | Gives each play a process with namespaces of its own |
 //! | `configuration` | Adapts a simulated cluster to real daemons |
 //! | `player`, `clock` | Inject the faults of one timeline on time |
@@ -12,6 +14,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on shall fail")]
 
 mod alarms;
+mod alternatives;
 mod clock;
 mod configuration;
 #[path = "../harness/mod.rs"]
@@ -23,6 +26,7 @@ mod rows;
 mod runs;
 mod sandbox;
 mod selection;
+mod side_by_side;
 mod site;
 mod table;
 
@@ -33,13 +37,15 @@ use std::process::ExitCode;
 
 use anyhow::{Context, ensure};
 use clap::Parser;
+use maestro::ldmsd::LdmsVersion;
 use maestro::simulation::testbed::real_ldmsd;
 
 /// Play timelines on the ldmsd that MAESTRO_TEST_LDMSD names. Without a selection, measure the table of expected data loss
 #[derive(Parser)]
 #[command(bin_name = "tests/real.sh")]
 struct Options {
-    /// A scenario file, or a part of the name of a stored scenario or of a timeline of the table
+    /// A scenario file, or a part of the name of a stored scenario or of a timeline of the table. With
+    /// --alternatives, a part of the name of a trial
     scenarios: Vec<String>,
     /// Play all stored scenarios of the installed LDMS version
     #[arg(long)]
@@ -47,6 +53,10 @@ struct Options {
     /// Play random timelines, such as 100..110
     #[arg(long, value_name = "FIRST..END", value_parser = parse_seeds)]
     seeds: Option<Range<u64>>,
+    /// Measure the comparison with the alternatives. It includes the Python maestro if MAESTRO_TEST_PYTHON_MAESTRO names
+    /// its scripts/maestro
+    #[arg(long, conflicts_with_all = ["stored", "seeds", "against"])]
+    alternatives: bool,
     /// Only list the selected timelines
     #[arg(long)]
     list: bool,
@@ -62,6 +72,13 @@ struct Options {
     /// Keep the scenario, commands, logs and rows of each play in DIR
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
+}
+
+impl Options {
+    /// Returns the directory of the tested programs.
+    fn programs(&self) -> &Path {
+        self.programs.as_deref().unwrap_or_else(|| Path::new(env!("CARGO_BIN_EXE_maestro")).parent().unwrap())
+    }
 }
 
 fn parse_seeds(text: &str) -> anyhow::Result<Range<u64>> {
@@ -84,13 +101,22 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     let options = Options::parse();
     let version = sandbox::ldms_version()?;
-    let cases = selection::select(&options, version)?;
+    let has_passed = if options.alternatives {
+        alternatives::compare(&options, version)?
+    } else {
+        play_timelines(&options, version)?
+    };
+    Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn play_timelines(options: &Options, version: LdmsVersion) -> anyhow::Result<bool> {
+    let cases = selection::select(options, version)?;
     if options.list {
         for case in &cases {
             println!("{}: healed after {:.0} s", case.name, f64::from(case.timeline.healed));
         }
-        return Ok(ExitCode::SUCCESS);
+        return Ok(true);
     }
     println!("timelines: {}; LDMS: {version:?}, {}", cases.len(), real_ldmsd().display());
-    Ok(if runs::play_all(&cases, &options) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(runs::play_all(&cases, options))
 }

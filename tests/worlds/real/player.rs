@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::Path;
 
+use maestro::config::model::Cluster;
 use maestro::util::Name;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,7 @@ use crate::harness::timeline::{Step, Timeline};
 use crate::harness::world::{SECOND_US, World};
 use crate::rows::Rows;
 use crate::site::Site;
+use crate::site::manager::Manager;
 use crate::site::relay::Seen;
 use crate::table::{self, Measurement};
 
@@ -40,13 +42,15 @@ pub(crate) struct Player {
     pub(crate) world: World,
     pub(crate) site: Site,
     pub(crate) polls: Vec<Poll>,
-    clock: Clock,
+    pub(crate) clock: Clock,
+    /// The processes that have exited without an injected fault.
+    pub(crate) exited: Vec<String>,
     rows: Rows,
     trace: File,
 }
 
 pub(crate) fn play(timeline: &Timeline, programs: &Path) -> Outcome {
-    let mut player = Player::start(timeline, programs);
+    let mut player = Player::start(timeline, cluster_of(timeline), programs, &Manager::Maestro);
     let delay = player.clock.watch_delay();
     player.play_faults(timeline);
     if player.recover() {
@@ -67,10 +71,10 @@ pub(crate) fn play(timeline: &Timeline, programs: &Path) -> Outcome {
 }
 
 impl Player {
-    fn start(timeline: &Timeline, programs: &Path) -> Player {
-        let mut world = timeline.world_of(cluster_of(timeline));
+    pub(crate) fn start(timeline: &Timeline, cluster: Cluster, programs: &Path, manager: &Manager) -> Player {
+        let mut world = timeline.world_of(cluster);
         world.history.reply_delays_us = world.slow.clone();
-        let mut site = Site::build(&world, programs, if timeline.three_instances { 3 } else { 1 });
+        let mut site = Site::build(&world, programs, manager, if timeline.three_instances { 3 } else { 1 });
         let edited_us = timeline.faults.iter().filter_map(|incident| match incident.fault {
             Fault::SampleEvery(seconds) => Some(seconds.unsigned_abs() * SECOND_US),
             _ => None,
@@ -79,7 +83,8 @@ impl Player {
         let clock = Clock::start(world.now_us(), intervals_us.chain(edited_us));
         site.restore_instances();
         let trace = File::create("trace").unwrap();
-        let mut player = Player { world, site, polls: Vec::new(), clock, rows: Rows::default(), trace };
+        let mut player =
+            Player { world, site, polls: Vec::new(), clock, exited: Vec::new(), rows: Rows::default(), trace };
         player.record_management();
         player
     }
@@ -116,6 +121,13 @@ impl Player {
         self.observe();
     }
 
+    /// Observes the site once a second.
+    pub(crate) fn watch_until(&mut self, until_us: u64) {
+        while self.world.now_us() < until_us {
+            self.run_for(SECOND_US.min(until_us - self.world.now_us()));
+        }
+    }
+
     pub(crate) fn inject(&mut self, fault: Fault, on: &[Name]) {
         if FaultKind::FAILURES.map(Fault::from).contains(&fault) {
             on.iter().for_each(|daemon| self.record_sets_on(daemon));
@@ -136,7 +148,7 @@ impl Player {
         self.site.follow(&self.world);
     }
 
-    fn revert(&mut self, fault: Fault, on: &[Name]) {
+    pub(crate) fn revert(&mut self, fault: Fault, on: &[Name]) {
         self.log(self.world.now_us(), &format!("*** {fault:?} ends on {on:?}"));
         match fault {
             Fault::MaestroDown => self.inject_peer_fault(PeerFault::Start(1)),
@@ -222,11 +234,14 @@ impl Player {
     fn record_crashes(&mut self) {
         for name in self.site.take_crashed_instances() {
             self.world.violation(Rule::Panic, format!("{name} has exited"));
+            self.log(self.world.now_us(), &format!("*** {name} has exited"));
+            self.exited.push(name);
         }
         for (name, daemon) in &mut self.site.daemons {
             if daemon.has_crashed() {
                 self.world.violation(Rule::DaemonCrashed, format!("{name} has died"));
                 self.world.kill(name);
+                self.exited.push(name.to_string());
             }
         }
         self.site.follow(&self.world);

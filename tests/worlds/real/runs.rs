@@ -1,20 +1,11 @@
 //! Plays cases side by side, repeats each failure once, and prints the results.
 
-use std::num::NonZero;
 use std::path::Path;
-use std::sync::Mutex;
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::{Duration, Instant};
 
 use crate::player::Outcome;
 use crate::selection::Case;
+use crate::side_by_side::play_side_by_side;
 use crate::{Options, sandbox, table};
-
-/// The clusters need little CPU time, but all at the same ticks.
-const JOBS_PER_CORE: usize = 5;
-/// Starting all clusters at once would overload the machine.
-const START_EVERY: Duration = Duration::from_secs(2);
-const PROGRESS_EVERY: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, PartialEq)]
 struct Build<'a> {
@@ -31,46 +22,16 @@ struct Run<'a> {
 
 /// Returns whether the tested build has passed.
 pub(crate) fn play_all(cases: &[Case], options: &Options) -> bool {
-    let own = Path::new(env!("CARGO_BIN_EXE_maestro")).parent().unwrap();
-    let tested = Build { label: "this", programs: options.programs.as_deref().unwrap_or(own) };
+    let tested = Build { label: "this", programs: options.programs() };
     let other = options.against.as_deref().map(|programs| Build { label: "other", programs });
     let builds: Vec<_> = other.into_iter().chain([tested]).collect();
-    let runs = play_side_by_side(cases, &builds, options);
+    let plays: Vec<_> = cases.iter().flat_map(|case| builds.iter().map(move |build| (case, *build))).collect();
+    let keep = options.keep.as_deref();
+    let runs = play_side_by_side(&plays, options.jobs, |&(case, build)| Run::play(case, build, keep), Run::print);
     for build in builds {
         print_summary(build, &Vec::from_iter(runs.iter().filter(|run| run.build == build)));
     }
     runs.iter().all(|run| run.build != tested || run.has_passed() || run.is_open())
-}
-
-fn play_side_by_side<'a>(cases: &'a [Case], builds: &[Build<'a>], options: &Options) -> Vec<Run<'a>> {
-    let waiting = Mutex::new(cases.iter().flat_map(|case| builds.iter().map(move |build| (case, *build))));
-    let next = || waiting.lock().unwrap().next();
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let jobs = options.jobs.map_or(JOBS_PER_CORE * cores, NonZero::get);
-    let (begin, total) = (Instant::now(), cases.len() * builds.len());
-    let progress = |done: usize| format!("[{done}/{total}, {} s]", begin.elapsed().as_secs());
-    let (sender, finished) = mpsc::channel();
-    std::thread::scope(|scope| {
-        for (number, sender) in (0..).zip(vec![sender; jobs.min(total)]) {
-            scope.spawn(move || {
-                std::thread::sleep(number * START_EVERY);
-                while let Some((case, build)) = next() {
-                    sender.send(Run::play(case, build, options.keep.as_deref())).unwrap();
-                }
-            });
-        }
-        let mut runs = Vec::new();
-        loop {
-            match finished.recv_timeout(PROGRESS_EVERY) {
-                Ok(run) => {
-                    run.print(&progress(runs.len() + 1));
-                    runs.push(run);
-                }
-                Err(RecvTimeoutError::Timeout) => println!("{} playing", progress(runs.len())),
-                Err(RecvTimeoutError::Disconnected) => return runs,
-            }
-        }
-    })
 }
 
 impl<'a> Run<'a> {

@@ -2,6 +2,7 @@
 //! kernel removes all its daemons, hosts and files.
 
 use std::io::{self, Write};
+use std::panic::UnwindSafe;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -12,8 +13,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::alternatives::trial::{Count, Trial};
 use crate::harness::replay::as_file;
 use crate::harness::timeline::{Timeline, VersionText};
+use crate::harness::variants::{Variant, use_variants};
 use crate::player::{self, Outcome};
 
 const INSIDE: &str = "--inside-sandbox";
@@ -24,6 +27,7 @@ const SCRATCH: &str = "/run";
 enum Task {
     FindVersion,
     Play { timeline: Box<Timeline>, programs: PathBuf, keep: Option<PathBuf> },
+    Count { trial: Trial, programs: PathBuf, keep: Option<PathBuf> },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -38,6 +42,12 @@ pub(crate) fn play(timeline: &Timeline, programs: &Path, keep: Option<PathBuf>) 
     let keep = keep.map(|keep| std::path::absolute(keep).unwrap());
     request(&Task::Play { timeline: Box::new(timeline.clone()), programs: programs.to_owned(), keep })
         .unwrap_or_else(|error| Outcome { failures: vec![format!("{error:#}")], ..Outcome::default() })
+}
+
+pub(crate) fn count(trial: &Trial, programs: &Path, keep: Option<PathBuf>) -> Result<Count, String> {
+    let keep = keep.map(|keep| std::path::absolute(keep).unwrap());
+    request(&Task::Count { trial: trial.clone(), programs: programs.to_owned(), keep })
+        .unwrap_or_else(|error| Err(format!("{error:#}")))
 }
 
 fn request<T: DeserializeOwned>(task: &Task) -> anyhow::Result<T> {
@@ -80,14 +90,23 @@ pub(crate) fn serve() {
         }
         Task::Play { timeline, programs, keep } => {
             std::fs::write("scenario.yaml", as_file(&*timeline, "timeline")).unwrap();
-            let outcome = std::panic::catch_unwind(|| player::play(&timeline, &programs));
-            if let Some(keep) = keep {
-                std::fs::create_dir_all(&keep).unwrap();
-                run(Command::new("cp").args(["-r", "."]).arg(keep), "");
-            }
-            println!("{}", json!(outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic))));
+            print_result(|| player::play(&timeline, &programs), keep);
+        }
+        Task::Count { trial, programs, keep } => {
+            use_variants(&[Variant::Peers]);
+            print_result(|| trial.play(&programs), keep);
         }
     }
+}
+
+/// Copies the files of the play to `keep`, even if it panics.
+fn print_result<T: Serialize>(play: impl FnOnce() -> T + UnwindSafe, keep: Option<PathBuf>) {
+    let result = std::panic::catch_unwind(play);
+    if let Some(keep) = keep {
+        std::fs::create_dir_all(&keep).unwrap();
+        run(Command::new("cp").args(["-r", "."]).arg(keep), "");
+    }
+    println!("{}", json!(result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))));
 }
 
 /// Runs a command that must succeed.

@@ -7,11 +7,12 @@ use std::time::Duration;
 use maestro::ldmsd::auth::{Auth, AuthMethod};
 use maestro::ldmsd::observation::ObservedProducer;
 use maestro::ldmsd::{Client, Command, ConnectOptions, Observation, Response, Verb};
-use maestro::simulation::testbed::{Process, RealDaemon, real_ldmsd};
+use maestro::simulation::testbed::{Process, RealDaemon, TIMEOUT, real_ldmsd};
 use maestro::util::Name;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::manager::Manager;
 use super::network::{Host, management_address};
 use super::relay::Relay;
 use crate::configuration::MANAGEMENT_PORT;
@@ -22,6 +23,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Daemon {
     name: Name,
+    options: Vec<String>,
     process: Option<Process>,
     pub(super) host: Host,
     pub(crate) relay: Relay,
@@ -31,11 +33,21 @@ pub(crate) struct Daemon {
 }
 
 impl Daemon {
-    pub(super) fn new(name: &Name, host: Host, world: &World) -> Daemon {
+    pub(super) fn new(name: &Name, host: Host, world: &World, manager: &Manager) -> Daemon {
         std::fs::create_dir(name.as_str()).unwrap();
         let reply_delay = Duration::from_micros(world.slow.get(name).copied().unwrap_or(0));
         let relay = Relay { numbering: world.numbering(), reply_delay, state: Arc::default() };
-        Daemon { name: name.clone(), process: None, host, relay, relaying: None, is_hung: false, is_powered_off: false }
+        let options = manager.prepare_ldmsd(name, world);
+        Daemon {
+            name: name.clone(),
+            options,
+            process: None,
+            host,
+            relay,
+            relaying: None,
+            is_hung: false,
+            is_powered_off: false,
+        }
     }
 
     /// Gives the daemon the faults that it has in the world. The router must have cut off a host without power.
@@ -67,8 +79,15 @@ impl Daemon {
     fn start(&mut self) {
         let directory = std::path::absolute(self.name.as_str()).unwrap();
         let mut command = RealDaemon::command(&real_ldmsd(), MANAGEMENT_PORT, &directory);
-        command.args(["-a", "none"]);
+        command.args(["-a", "none"]).args(&self.options);
         self.process = Some(self.host.run(async move { Process::start(&mut command, "check MAESTRO_TEST_LDMSD") }));
+    }
+
+    /// Stops the process cleanly. The next [`Daemon::follow`] restarts it, unless it is dead in the world.
+    pub(crate) fn terminate(&mut self) {
+        let mut process = self.process.take().unwrap();
+        process.signal("TERM");
+        self.host.wait_for(process.exit_code_within(TIMEOUT));
     }
 
     /// Returns whether the process has exited without an injected fault.

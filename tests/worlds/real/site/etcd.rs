@@ -15,9 +15,9 @@ use tempfile::TempDir;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
+use super::manager::Manager;
 use super::network::Host;
 use super::{instance, start_with_log};
-use crate::configuration::as_deployed;
 use crate::harness::world::World;
 use crate::sandbox::run;
 
@@ -32,12 +32,13 @@ pub(super) struct Etcd {
     /// No instance reaches etcd. As in the worlds, the operator's changes still succeed.
     pub(super) is_down: bool,
     maestro_ctrl: PathBuf,
+    manager: Manager,
     cluster: Arc<Cluster>,
     exemptions: Exemptions,
 }
 
 impl Etcd {
-    pub(super) fn start(host: Host, programs: &Path, instances: &[String]) -> Etcd {
+    pub(super) fn start(host: Host, programs: &Path, manager: &Manager, instances: &[String]) -> Etcd {
         let mut file = json!({ "members": [{ "host": "etcd", "port": 2379 }] });
         if instances.len() > 1 {
             file["maestro_members"] =
@@ -60,6 +61,7 @@ impl Etcd {
             host,
             is_down: false,
             maestro_ctrl: programs.join("maestro_ctrl"),
+            manager: manager.clone(),
             cluster: Arc::default(),
             exemptions: Exemptions::default(),
         }
@@ -69,7 +71,7 @@ impl Etcd {
     pub(super) fn follow(&mut self, world: &World) {
         if !Arc::ptr_eq(&self.cluster, &world.cluster) {
             self.cluster = Arc::clone(&world.cluster);
-            let keys = layout::write(&as_deployed(&self.cluster, world.numbering()));
+            let keys = layout::write(&self.manager.cluster(world));
             self.host.run(async move {
                 let options = EtcdOptions { endpoints: vec![ENDPOINT.to_owned()], ..EtcdOptions::default() };
                 let store = EtcdStore::new(&options).unwrap();
@@ -78,19 +80,21 @@ impl Etcd {
             });
         }
         let (old, new) = (&self.exemptions, &world.exemptions);
-        self.ctrl(&["drain", "--force"], &new.drained, &old.drained);
-        self.ctrl(&["undrain"], &old.drained, &new.drained);
-        self.ctrl(&["pause"], &new.paused, &old.paused);
-        self.ctrl(&["resume"], &old.paused, &new.paused);
+        self.ctrl_each(&["drain", "--force"], &new.drained, &old.drained);
+        self.ctrl_each(&["undrain"], &old.drained, &new.drained);
+        self.ctrl_each(&["pause"], &new.paused, &old.paused);
+        self.ctrl_each(&["resume"], &old.paused, &new.paused);
         self.exemptions = new.clone();
     }
 
-    fn ctrl(&self, words: &[&str], daemons: &BTreeMap<Name, Exemption>, except: &BTreeMap<Name, Exemption>) {
-        for daemon in daemons.keys().filter(|daemon| !except.contains_key(*daemon)) {
-            let mut command = Command::new("timeout");
-            command.arg(TIMEOUT.as_secs().to_string()).arg(&self.maestro_ctrl);
-            command.args(words).arg(daemon.as_str()).args(CLUSTER_OPTIONS);
-            self.host.run(async move { run(&mut command, "") });
-        }
+    fn ctrl_each(&self, words: &[&str], daemons: &BTreeMap<Name, Exemption>, except: &BTreeMap<Name, Exemption>) {
+        daemons.keys().filter(|daemon| !except.contains_key(*daemon)).for_each(|daemon| self.ctrl(words, daemon));
+    }
+
+    pub(super) fn ctrl(&self, words: &[&str], daemon: &Name) {
+        let mut command = Command::new("timeout");
+        command.arg(TIMEOUT.as_secs().to_string()).arg(&self.maestro_ctrl);
+        command.args(words).arg(daemon.as_str()).args(CLUSTER_OPTIONS);
+        self.host.run(async move { run(&mut command, "") });
     }
 }

@@ -33,18 +33,26 @@ pub(super) struct Instance {
 }
 
 impl Instance {
-    pub(super) fn new(name: String, host: Host, programs: &Path, settings: &Settings, is_member: bool) -> Instance {
+    pub(super) fn maestro(name: &str, host: Host, programs: &Path, settings: &Settings, is_member: bool) -> Instance {
         let address_option = if is_member { "--member" } else { "--listen" };
         let mut arguments = vec![format!("{address_option}={name}:{PORT}"), format!("--state-dir={name}")];
         arguments.push("--max-removed=100".to_owned());
         arguments.extend(settings.standby.then(|| "--standby".to_owned()));
         arguments.extend((settings.rebalance == Rebalance::Sets).then(|| "--rebalance=sets".to_owned()));
-        let program = programs.join("maestro");
+        Instance::new(name, host, programs.join("maestro"), arguments)
+    }
+
+    /// The timeout is the Python maestro's quickest setting.
+    pub(super) fn python(name: &str, host: Host, script: &Path) -> Instance {
+        Instance::new(name, host, script.to_owned(), vec!["--timeout=1".to_owned()])
+    }
+
+    fn new(name: &str, host: Host, program: PathBuf, arguments: Vec<String>) -> Instance {
         Instance {
             process: None,
             resigning: None,
             host,
-            name,
+            name: name.to_owned(),
             program,
             arguments,
             is_paused: false,
@@ -71,6 +79,8 @@ impl Instance {
             self.resigning = None;
             let mut command = Command::new(&self.program);
             command.args(CLUSTER_OPTIONS).args(&self.arguments);
+            // The Python maestro's client for etcd would use the machine's proxy.
+            command.env("no_grpc_proxy", "etcd");
             self.process = Some(start_with_log(&self.host, command, &self.name));
         }
     }

@@ -3,6 +3,7 @@
 mod daemon;
 mod etcd;
 mod instance;
+pub(crate) mod manager;
 mod network;
 pub(crate) mod relay;
 
@@ -19,6 +20,7 @@ use maestro::util::Name;
 use self::daemon::Daemon;
 use self::etcd::Etcd;
 use self::instance::Instance;
+use self::manager::Manager;
 use self::network::{Host, Router, Traffic, data_address, management_address};
 use crate::configuration::data_name;
 use crate::harness::cuts::{Cut, Direction, Towards};
@@ -36,8 +38,8 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Starts etcd and the unconfigured daemons, but no maestro.
-    pub(crate) fn build(world: &World, programs: &Path, instance_count: usize) -> Site {
+    /// Starts etcd and the daemons, but no maestro.
+    pub(crate) fn build(world: &World, programs: &Path, manager: &Manager, instance_count: usize) -> Site {
         let router = Router::start();
         let mut hosts_file = vec!["127.0.0.1 localhost\n".to_owned()];
         let mut boot = |name: &str, own_name: &str| {
@@ -50,20 +52,28 @@ impl Site {
         let mut daemons = BTreeMap::new();
         for (name, daemon) in world.cluster.daemons.iter() {
             let host = boot(&daemon.host, &world.variant.host_name(&daemon.host));
-            daemons.insert(name.clone(), Daemon::new(name, host, world));
+            daemons.insert(name.clone(), Daemon::new(name, host, world, manager));
         }
         let names: Vec<String> = (1..=instance_count).map(|number| format!("maestro-{number}")).collect();
         let (sender, statuses) = mpsc::channel();
         let mut instances = Vec::new();
         for name in &names {
-            let instance = Instance::new(name.clone(), boot(name, name), programs, &world.settings, names.len() > 1);
-            instance.poll_status(sender.clone());
-            instances.push(instance);
+            let host = boot(name, name);
+            match manager {
+                Manager::Maestro => {
+                    let instance = Instance::maestro(name, host, programs, &world.settings, names.len() > 1);
+                    instance.poll_status(sender.clone());
+                    instances.push(instance);
+                }
+                Manager::Python(script) => instances.push(Instance::python(name, host, script)),
+                Manager::Pairs | Manager::Files => {}
+            }
         }
         let etcd_host = boot("etcd", "etcd");
         std::fs::write("hosts", hosts_file.concat()).unwrap();
         run(Command::new("mount").args(["--bind", "hosts", "/etc/hosts"]), "");
-        let mut site = Site { instances, daemons, etcd: Etcd::start(etcd_host, programs, &names), router, statuses };
+        let mut site =
+            Site { instances, daemons, etcd: Etcd::start(etcd_host, programs, manager, &names), router, statuses };
         site.follow(world);
         site
     }
@@ -73,6 +83,10 @@ impl Site {
         self.router.drop_only(self.dropped_traffic(world));
         self.daemons.values_mut().for_each(|daemon| daemon.follow(world));
         self.etcd.follow(world);
+    }
+
+    pub(crate) fn wait_for_drain(&self, daemon: &Name) {
+        self.etcd.ctrl(&["drain", "--wait"], daemon);
     }
 
     /// Cuts take effect with the next [`Site::follow`].

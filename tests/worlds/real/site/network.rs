@@ -101,7 +101,12 @@ impl Host {
     }
 
     pub(super) fn run<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> T {
-        self.runtime.block_on(self.spawn(task)).unwrap()
+        self.wait_for(self.spawn(task)).unwrap()
+    }
+
+    /// Polls the future on the calling thread, and so outside the host's namespaces.
+    pub(super) fn wait_for<T>(&self, future: impl Future<Output = T>) -> T {
+        self.runtime.block_on(future)
     }
 }
 
