@@ -200,7 +200,7 @@ impl OffsetPass {
                     pass.offsets.extend(ticks.map(|ticks| (updater.name.clone(), ticks)));
                 }
                 let passed_on = relations.groups_below(name).filter_map(|group| assumed.get(group)).flatten();
-                let may_be_later = || choice::chooses_all_downstream(cluster, relations, name);
+                let may_be_later = || choice::may_be_later(cluster, relations, name, updater, level);
                 let likely = choice::likely_sources(updater, &below, passed_on.copied().collect(), level, may_be_later);
                 if below.is_empty() && updater.mode != UpdaterMode::Pull {
                     let delay =
@@ -429,6 +429,36 @@ plugins: {{ m: {{ name: meminfo, {sampler} }} }}
         }
         let below_unlisted_store = first_offset_above_undescribed_ms("interval: 2s", "interval: 2s", "");
         assert_eq!(below_unlisted_store, 200);
+    }
+
+    /// Returns the default offsets of a chain of `updaters` above undescribed samplers, in microseconds.
+    fn chain_offsets_us(updaters: &[String], has_store: bool) -> Vec<Option<i64>> {
+        let last = updaters.len();
+        let daemons = format!("{{ names: 'd-[0-{last}]', hosts: 'd-[0-{last}]', endpoints: [ {{ ports: 1 }} ] }}");
+        let group = |(below, updater): (usize, &String)| {
+            let peers = format!("{{ daemons: d-{below}, updaters: [ {{ {updater} }} ] }}");
+            format!("  - {{ daemons: d-{}, peers: [ {peers} ] }}\n", below + 1)
+        };
+        let groups = String::from_iter(updaters.iter().enumerate().map(group));
+        let stores = if has_store { STORE.replace("daemons: b", &format!("daemons: d-{last}")) } else { String::new() };
+        let mut cluster = parse::parse_valid(&format!("daemons: [ {daemons} ]\naggregators:\n{groups}{stores}"));
+        cluster.fill_in_omitted_offsets();
+        cluster.groups.values().map(|group| group.updaters[0].offset.as_ref().and_then(Interval::us)).collect()
+    }
+
+    #[test]
+    fn shift_above_undescribed_sources_makes_no_level_earlier() {
+        let intervals_ms = [100, 250, 500, 700, 750, 1_000, 2_000, 10_000, 18_000];
+        for (first_ms, later_ms) in intervals_ms.into_iter().flat_map(|ms| [(ms, ms), (ms, 1_000), (ms, 10_000)]) {
+            for (mode, levels) in ["pull", "auto"].into_iter().flat_map(|mode| (1..=4).map(move |count| (mode, count)))
+            {
+                let mut updaters = vec![format!("interval: {later_ms}ms"); levels];
+                updaters[0] = format!("interval: {first_ms}ms, mode: {mode}");
+                let (shifted, unshifted) = (chain_offsets_us(&updaters, true), chain_offsets_us(&updaters, false));
+                let is_later = shifted.iter().zip(&unshifted).all(|(shifted, unshifted)| shifted >= unshifted);
+                assert!(is_later, "{updaters:?}: {shifted:?} instead of {unshifted:?}");
+            }
+        }
     }
 
     #[test]

@@ -65,14 +65,30 @@ pub(super) fn for_unhinted_sets(updater: &Updater, below: &BTreeSet<Ticks>, hint
     Some(delayed(Ticks { offset_us: latest_us, interval_us }, hint_delay))
 }
 
-/// Returns whether maestro chooses every offset from a group to a store. Otherwise a later fetch of the group could
-/// overtake one that is written in this file, or in that of a store elsewhere.
-pub(super) fn chooses_all_downstream(cluster: &Cluster, relations: &Relations, group: &Name) -> bool {
+/// Returns whether all levels from `updater` of `group` to a store can fetch half a gap later, and stay in their order.
+///
+/// maestro must choose every later offset, or the updater could overtake one that is written in this file, or in that of a
+/// store elsewhere. The levels must also still fit into half of the interval. Otherwise one of them would move to the
+/// start of the next, where the sources probably sample.
+pub(super) fn may_be_later(
+    cluster: &Cluster,
+    relations: &Relations,
+    group: &Name,
+    updater: &Updater,
+    level: Level,
+) -> bool {
+    let Some(Ticks { interval_us, .. }) = Ticks::of(Some(&updater.interval), None) else { return false };
     let downstream = || {
         cluster.groups.iter().filter(|(name, _)| *name == group || relations.all_upstream_groups(name).contains(group))
     };
     let mut later_updaters = downstream().filter(|(name, _)| *name != group).flat_map(|(_, each)| &each.updaters);
-    downstream().any(|(_, each)| !each.stores.is_empty()) && later_updaters.all(|updater| updater.offset.is_none())
+    let can_follow = |later: &Updater| later.offset.is_none() && later.interval.us() >= updater.interval.us();
+    let gap_us = level.gap_us(interval_us);
+    let hint_delays_us = downstream().map(|(_, each)| micros(cluster.hint_delay(each)));
+    let min_gap_us = hint_delays_us.fold(LEVEL_DELAY_US.min(gap_us), u64::max);
+    gap_us / 2 + level.remaining * min_gap_us <= interval_us / 2
+        && downstream().any(|(_, each)| !each.stores.is_empty())
+        && later_updaters.all(can_follow)
 }
 
 /// Returns the schedules of an updater's sources: those that are `known`, or else those that are `assumed` for the level
