@@ -42,7 +42,9 @@ struct Move {
     /// The connection from before the move has ended, so the next connection proves that the address works.
     was_disconnected: bool,
     retries: u32,
+    /// Outlasts a stop, because a search stops the producer more often than the backoff allows a retry.
     retry_at: Option<MonoTime>,
+    is_started: bool,
 }
 
 impl MovedHosts {
@@ -89,7 +91,8 @@ impl MovedHosts {
     }
 
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
-        self.moves.values().flat_map(|entry| [entry.recent_until, entry.retry_at]).flatten().min()
+        let deadlines = |entry: &Move| [entry.recent_until, entry.retry_at.filter(|_| entry.is_started)];
+        self.moves.values().flat_map(deadlines).flatten().min()
     }
 }
 
@@ -97,6 +100,7 @@ impl Move {
     /// Records the producer's state, which is `None` if it does not exist. Returns whether to keep tracking the move.
     fn advance(&mut self, state: Option<ProducerState>, is_down: bool, reconnect: Duration, now: MonoTime) -> bool {
         let retry_at = self.retry_at.take();
+        self.is_started = state.is_some_and(ProducerState::is_started);
         let is_no_longer_recent = self.recent_until.is_some_and(|until| until <= now);
         if is_no_longer_recent {
             self.recent_until = None;
@@ -108,7 +112,9 @@ impl Move {
             }
             // The next `prdcr_add` resolves the host.
             None => self.is_stale = false,
-            Some(state) if state.is_started() && !self.is_stale && !is_down => {
+            Some(_) if self.is_stale || is_down => {}
+            Some(_) if !self.is_started => self.retry_at = retry_at,
+            Some(_) => {
                 if self.retries == MAX_RETRIES {
                     return false;
                 }
@@ -120,7 +126,6 @@ impl Move {
                     self.retries += 1;
                 }
             }
-            Some(_) => {}
         }
         self.was_disconnected = true;
         true
@@ -161,5 +166,21 @@ mod tests {
         assert!(!entry.is_stale);
         advance(&mut entry, Some(ProducerState::Disconnected), 16);
         assert!(entry.is_stale);
+    }
+
+    #[test]
+    fn stop_postpones_a_retry_only_until_the_next_start() {
+        for has_failed in [true, false] {
+            let mut entry = move_of_age(RECENT_MOVE_PERIOD);
+            advance(&mut entry, Some(if has_failed { ProducerState::Disconnected } else { ProducerState::Stopped }), 0);
+            advance(&mut entry, Some(ProducerState::Stopped), 10);
+            advance(&mut entry, Some(ProducerState::Stopped), 20);
+            let mut hosts = MovedHosts { moves: BTreeMap::from([(name("s-1"), entry)]), ..MovedHosts::default() };
+            assert_eq!(hosts.next_deadline(), None);
+            let entry = hosts.moves.get_mut(&name("s-1")).unwrap();
+            assert!(!entry.is_stale);
+            advance(entry, Some(ProducerState::Disconnected), 30);
+            assert_eq!(entry.is_stale, has_failed);
+        }
     }
 }

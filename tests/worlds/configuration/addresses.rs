@@ -183,6 +183,20 @@ fn readdressed_host_is_collected_when_the_resolver_cache_expires() {
 }
 
 #[test]
+fn scouts_do_not_end_the_retries_for_a_resolver_that_caches_for_long() {
+    use_variants(&[Variant::Peers]);
+    use_versions(&[LdmsVersion::V45]);
+    let mut world = converged_world(1, read(TREE));
+    world.network.cached_hosts.insert("h-2".to_owned());
+    world.readdress(&name("node-2"));
+    world.run_for(30 * 60 * SECOND_US);
+    world.network.cached_hosts.clear();
+    world.run_for(10 * 60 * SECOND_US);
+    assert_eq!(world.samples_missing(world.now_us() - 10 * SECOND_US), [""; 0]);
+    world.skip_convergence_check();
+}
+
+#[test]
 fn readdressed_host_is_collected_regardless_of_cache_ip() {
     use_variants(&[Variant::Sets]);
     use_versions(&[LdmsVersion::V45]);
