@@ -11,7 +11,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Target;
 use super::address_survey::{AddressSurveys, Survey};
-use crate::ldmsd::{Lookup, look_up_host};
+use super::process_mark::ProcessMark;
+use crate::ldmsd::{Client, ConnectOptions, Lookup, look_up_host};
 use crate::util::{Name, Shared};
 
 /// How long an attempt to connect waits for a survey.
@@ -41,18 +42,22 @@ pub(super) struct Fallback {
 
 impl Fallback {
     /// Checks a new connection. An ldmsd has been responding at the address since `responds_since`.
-    pub(super) async fn admit(&self, responds_since: Instant) -> Result<(), Objection> {
+    ///
+    /// A known process need not wait for the name of a new daemon. It still needs a survey, because a new daemon that
+    /// is already configured under its own name can look the same.
+    pub(super) async fn admit(&self, responds_since: Instant, is_known_process: bool) -> Result<(), Objection> {
         let is_settled = responds_since.elapsed() >= NAME_DELAY;
         let wanted_since = if is_settled { responds_since + NAME_DELAY } else { responds_since };
         let survey = timeout(SURVEY_TIMEOUT, self.surveys.since(wanted_since)).await.ok();
         if let Some(objection) = survey.as_ref().and_then(|survey| self.objection(survey)) {
             return Err(objection);
         }
-        let is_outage = survey.is_some_and(|survey| !survey.resolves_peers_of(&self.target.daemon));
-        if is_outage || is_settled { Ok(()) } else { Err(Objection::Doubt) }
+        let is_cleared =
+            survey.is_some_and(|survey| is_known_process || !survey.resolves_peers_of(&self.target.daemon));
+        if is_cleared || is_settled { Ok(()) } else { Err(Objection::Doubt) }
     }
 
-    /// Returns when the connection must be given up. Never returns once the name resolves to the address again.
+    /// Returns when the connection must be given up. Never returns once the name leads to the same ldmsd again.
     pub(super) async fn watch(self) -> Objection {
         loop {
             sleep(CHECK_INTERVAL).await;
@@ -61,16 +66,34 @@ impl Fallback {
                 (found, Lookup::Resolved) if found.iter().any(|address| self.addresses.contains(&address.ip())) => {
                     return std::future::pending().await;
                 }
-                (_, Lookup::Resolved) => return Objection::Moved,
-                (_, Lookup::TimedOut) => {}
-                (_, Lookup::Failed) => {
-                    let survey = self.surveys.since(checked_at).await;
-                    if let Some(objection) = self.objection(&survey) {
-                        return objection;
-                    }
-                }
+                (found, Lookup::Resolved) => match self.has_same_process(found.iter().map(SocketAddr::ip)).await {
+                    Some(true) => return std::future::pending().await,
+                    Some(false) => return Objection::Moved,
+                    None => {}
+                },
+                (_, Lookup::TimedOut) => continue,
+                (_, Lookup::Failed) => {}
+            }
+            if let Some(objection) = self.objection(&*self.surveys.since(checked_at).await) {
+                return objection;
             }
         }
+    }
+
+    /// Returns whether the previous and the new addresses lead to one ldmsd, or `None` unless both respond.
+    async fn has_same_process(&self, new: impl Iterator<Item = IpAddr>) -> Option<bool> {
+        let earlier = self.process_at(self.addresses.iter().copied()).await?;
+        Some(self.process_at(new).await?.continues(earlier))
+    }
+
+    async fn process_at(&self, addresses: impl Iterator<Item = IpAddr>) -> Option<ProcessMark> {
+        for address in addresses {
+            let options = ConnectOptions { host: address.to_string(), ..self.target.connect_options().ok()? };
+            if let Ok(mut client) = Client::connect(options).await {
+                return ProcessMark::read(&mut client).await.ok();
+            }
+        }
+        None
     }
 
     fn objection(&self, survey: &Survey) -> Option<Objection> {

@@ -31,6 +31,7 @@ mod lease;
 mod mailbox;
 mod messages;
 mod observed;
+mod process_mark;
 pub mod query;
 mod reconnect_backoff;
 mod report_queue;
