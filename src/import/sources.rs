@@ -200,7 +200,8 @@ fn without_installation(environment: &[String], lines: &[Line], at: &Location, r
     let name_of = |word: &str| word.split('=').next().unwrap_or_default().to_owned();
     let is_path = |word: &&String| name_of(word).ends_with("PATH") && name_of(word) != PLUGIN_SEARCH_PATH;
     let is_used = |word: &&String| {
-        let reference = format!("${{{}}}", name_of(word));
+        // Also matches the `%{NAME}` of a store's `rename_template`.
+        let reference = format!("{{{}}}", name_of(word));
         let others = environment.iter().filter(|word| !is_path(word));
         lines.iter().flat_map(|line| &line.words).chain(others).any(|word| word.contains(&reference))
     };

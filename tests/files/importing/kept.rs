@@ -101,6 +101,15 @@ fn invalid_expression_survives_a_merge_for_the_check_to_report() {
 }
 
 #[test]
+fn path_that_a_store_reads_itself_is_imported() {
+    let unit = "[Service]\nEnvironment=ARCHIVE_PATH=/archive\nExecStart=/usr/sbin/ldmsd -x sock:411:top -c top.conf\n";
+    let file = "load name=store_csv\nconfig name=store_csv path=/data rename_template=%{ARCHIVE_PATH}/%B\n\
+                strgp_add name=all plugin=store_csv container=c schema=meminfo\nstrgp_start name=all\n";
+    let (yaml, _) = imported_from(&[("ldmsd.service", unit), ("top.conf", file)], &["ldmsd.service"]);
+    assert!(yaml.contains("ARCHIVE_PATH: /archive"), "{yaml}");
+}
+
+#[test]
 fn search_paths_stay_in_the_unit_unless_a_command_uses_them() {
     let unit = "[Service]\nEnvironment=LDMSD_PLUGIN_LIBPATH=/opt/old PATH=/opt/bin DATA_PATH=/data ID=7\n\
                 Environment=LDMSD_CRAY_NVIDIA_PLUGIN_LIBPATH=/opt/nvidia\n\
