@@ -169,6 +169,33 @@ fn undrain_succeeds_for_an_aggregator_whose_rack_is_off_but_not_for_one_that_is_
 }
 
 #[test]
+fn undrain_names_its_wait_for_attempts_to_connect_that_hang() {
+    for is_cut_off in [true, false] {
+        let (mut world, member, rack) = (started(SITE, Samplers::Unmanaged), name("agg-1"), names("node", 2));
+        world.inject(FaultKind::WithoutPower.into(), &rack);
+        world.run_for(70 * SECOND_US);
+        if is_cut_off {
+            world.inject(CUT, &[std::slice::from_ref(&member), &rack[..]].concat());
+            world.revert(FaultKind::WithoutPower.into(), &rack);
+        }
+        world.request_trial(&member);
+        let mut waits = BTreeSet::new();
+        let result = (0..180).find_map(|_| {
+            world.run_for(SECOND_US);
+            match world.poll_undrain(&member) {
+                Progress::Waits(text) => {
+                    waits.insert(text);
+                    None
+                }
+                result => Some(result),
+            }
+        });
+        assert_eq!(result.map(|result| matches!(result, Progress::Fails(_))), Some(is_cut_off));
+        assert!(waits.iter().any(|text| text.contains("whether agg-1 is cut off")), "{waits:?}");
+    }
+}
+
+#[test]
 fn with_standbys_only_a_connected_one_is_tried_before_the_hour_is_over() {
     let (shape, node) = (Shape { aggregators: 2, ..SITE }, [name("node-1")]);
     let mut world = unstarted(shape, Samplers::Managed);

@@ -30,6 +30,8 @@ pub enum Awaited {
     Aggregator(Name),
     /// A downstream aggregator is not connected to this undrained aggregator.
     Downstream(Name),
+    /// Scouts are finding out whether this undrained aggregator is cut off.
+    Scouts(Name),
     /// This aggregator lacks a storage policy that another member of its group runs.
     Policies(Name),
     /// maestro still keeps this store drained for its slowness.
@@ -56,6 +58,10 @@ impl fmt::Display for Awaited {
             Awaited::Policies(name) => write!(f, "waiting for all storage policies of {name} to work"),
             Awaited::SlowStore(name) => write!(f, "waiting for maestro to try {name} again, which was too slow"),
             Awaited::Downstream(name) => write!(f, "waiting for the downstream aggregator to connect to {name}"),
+            Awaited::Scouts(name) => write!(
+                f,
+                "waiting to learn whether {name} is cut off, or its nodes are down. That can take a few minutes"
+            ),
             Awaited::Resume(paused) => write!(
                 f,
                 "the handover is waiting because {} {} paused. Run `maestro_ctrl resume {}` to continue",
@@ -229,7 +235,8 @@ pub fn pending_return(
         let elsewhere = reached.into_iter().filter(|producer| !aggregator.producers.contains(*producer));
         let (mut staying, mut awaited): (Vec<&Name>, Vec<&Name>) =
             elsewhere.partition(|producer| group.pinned.contains(*producer));
-        if delivers_nothing && group.under_test.contains(name) {
+        let is_under_test = delivers_nothing && group.under_test.contains(name) && !unreached.is_empty();
+        if is_under_test {
             awaited.extend(unreached);
         } else if delivers_nothing && is_bypassed(status, name) {
             if is_on_trial(status, group, aggregator) {
@@ -248,6 +255,9 @@ pub fn pending_return(
         }
         if missing > 0 && !group.blocked_by.is_empty() {
             return Ok(Some(Awaited::Blockers(group.blocked_by.clone())));
+        }
+        if is_under_test {
+            return Ok(Some(Awaited::Scouts(name.clone())));
         }
         if missing > 0 {
             return Ok(Some(Awaited::Producers { aggregator: name.clone(), count: missing }));
