@@ -272,6 +272,25 @@ mod tests {
     }
 
     #[test]
+    fn only_a_silent_store_with_a_substitute_may_store_twice() {
+        let warns = |stores: &[&str], reason: &str, down: usize| {
+            let mut status = healthy();
+            status.groups[0].stores = names(stores).iter().cloned().collect();
+            for aggregator in &mut status.groups[0].aggregators[..down] {
+                aggregator.state = DaemonState::Down { reason: reason.into() };
+            }
+            if down == 3 {
+                status.groups[0].uncollected = vec![missing(UncollectedReason::NoAggregator, LONG_AGO_MS, &["n1"])];
+            }
+            Assessment::of(&status).conditions.iter().any(|condition| condition.line().contains("stored twice"))
+        };
+        assert!(warns(&["csv"], "no route to host", 1));
+        assert!(!warns(&["csv"], "connection refused", 1));
+        assert!(!warns(&["csv"], "no route to host", 3));
+        assert!(!warns(&[], "no route to host", 1));
+    }
+
+    #[test]
     fn cluster_without_a_store_is_critical_at_once() {
         let mut status = healthy();
         status.groups[1].stores = names(&["csv"]);
