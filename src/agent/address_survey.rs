@@ -5,32 +5,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::FutureExt;
+use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
-use rand::seq::SliceRandom;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::Target;
+use super::witnesses::{MAX_WITNESSES, WitnessGuard, Witnesses};
 use crate::config::model::Cluster;
 use crate::ldmsd::{Lookup, look_up_host};
-use crate::util::Name;
+use crate::util::{Name, Shared};
 
 const CONCURRENT_LOOKUPS: usize = 16;
 /// The pause after a survey, as a multiple of its duration. It limits the load on the name servers.
 const REST_FACTOR: u32 = 4;
-/// A survey ends once lookups have only failed for this long, because restarted daemons wait for its result.
-const OUTAGE_TIME: Duration = Duration::from_millis(300);
-/// That also takes this many failures, because a busy maestro can delay a few lookups for as long.
-const OUTAGE_FAILURES: usize = 2 * CONCURRENT_LOOKUPS;
 
 #[derive(Debug)]
 pub struct AddressSurveys {
     cluster: watch::Sender<Arc<Cluster>>,
     requested: Arc<Notify>,
     latest: watch::Receiver<Arc<Survey>>,
+    witnesses: Arc<Witnesses>,
     /// Aborted on drop.
     _task: JoinSet<()>,
 }
@@ -45,13 +42,6 @@ pub(super) struct Survey {
     resolving_entries: BTreeSet<Name>,
 }
 
-struct Listener {
-    daemon: Name,
-    /// The daemon's entry of `daemons`.
-    entry: Name,
-    port: u16,
-}
-
 impl AddressSurveys {
     /// Needs a running tokio runtime.
     pub fn start() -> Arc<AddressSurveys> {
@@ -63,16 +53,44 @@ impl AddressSurveys {
             loop {
                 requests.notified().await;
                 let (began_at, cluster) = (Instant::now(), Arc::clone(&configured.borrow()));
-                let look_up = |host: String| async move { look_up_host(&host, 0, false).await };
-                results.send_replace(Arc::new(Survey::take(cluster, began_at, look_up).await));
+                results.send_replace(Arc::new(Survey::take(cluster, began_at).await));
                 sleep(REST_FACTOR * began_at.elapsed()).await;
             }
         };
-        Arc::new(AddressSurveys { cluster, requested, latest, _task: JoinSet::from_iter([run]) })
+        Arc::new(AddressSurveys {
+            cluster,
+            requested,
+            latest,
+            witnesses: Arc::default(),
+            _task: JoinSet::from_iter([run]),
+        })
     }
 
     pub fn configure(&self, cluster: &Arc<Cluster>) {
         self.cluster.send_replace(Arc::clone(cluster));
+    }
+
+    /// Records that a daemon with a host name is connected.
+    pub(super) fn add_witness(&self, target: &Shared<Target>) -> Option<WitnessGuard> {
+        Some(self.witnesses.add(self.entry_of(&target.daemon)?, target))
+    }
+
+    /// Returns whether the names of connected daemons fail too, or without any, those of a few others in the entry of
+    /// `daemon`. That takes a few lookups, however large the cluster is.
+    pub(super) async fn witnesses_see_outage(&self, daemon: &Name) -> bool {
+        let Some(entry) = self.entry_of(daemon) else { return false };
+        let mut hosts = self.witnesses.hosts_for(&entry);
+        if hosts.is_empty() {
+            let cluster = self.cluster.borrow();
+            let peers = cluster.daemons.values().filter(|peer| peer.group == entry && peer.name != *daemon);
+            hosts.extend(peers.take(MAX_WITNESSES).map(|peer| peer.host.clone()));
+        }
+        let lookups = join_all(hosts.iter().map(|host| look_up_host(host, 0, false))).await;
+        lookups.iter().all(|(_, lookup)| *lookup == Lookup::Failed)
+    }
+
+    fn entry_of(&self, daemon: &Name) -> Option<Name> {
+        self.cluster.borrow().daemons.get(daemon).map(|daemon| daemon.group.clone())
     }
 
     /// Waits for a survey that has begun at `time` or later.
@@ -92,27 +110,26 @@ impl AddressSurveys {
 }
 
 impl Survey {
-    async fn take<F>(cluster: Arc<Cluster>, began_at: Instant, look_up: impl Fn(String) -> F) -> Survey
-    where
-        F: Future<Output = (Vec<SocketAddr>, Lookup)>,
-    {
-        let lookups =
-            hosts_in_turns(&cluster).into_iter().map(|(host, on_host)| look_up(host).map(|found| (found, on_host)));
-        let mut lookups = stream::iter(lookups).buffer_unordered(CONCURRENT_LOOKUPS);
-        let mut survey = Survey { began_at: Some(began_at), cluster, ..Survey::default() };
-        let (mut timeouts, mut failures_in_a_row, mut resolved_at) = (0, 0, began_at);
-        while let Some(((addresses, lookup), on_host)) = lookups.next().await {
-            match lookup {
-                Lookup::Resolved => (failures_in_a_row, resolved_at) = (0, Instant::now()),
-                Lookup::Failed => failures_in_a_row += 1,
-                Lookup::TimedOut => timeouts += 1,
+    async fn take(cluster: Arc<Cluster>, began_at: Instant) -> Survey {
+        let mut listeners: BTreeMap<String, Vec<(Name, Name, u16)>> = BTreeMap::new();
+        for daemon in cluster.daemons.values() {
+            for endpoint in &daemon.endpoints {
+                let listener = (daemon.name.clone(), daemon.group.clone(), endpoint.port);
+                listeners.entry(daemon.host_of(endpoint).to_owned()).or_default().push(listener);
             }
-            let is_outage = failures_in_a_row >= OUTAGE_FAILURES && resolved_at.elapsed() >= OUTAGE_TIME;
+        }
+        let mut survey = Survey { began_at: Some(began_at), cluster, ..Survey::default() };
+        let lookups =
+            listeners.into_iter().map(|(host, on_host)| async move { (look_up_host(&host, 0, false).await, on_host) });
+        let mut lookups = stream::iter(lookups).buffer_unordered(CONCURRENT_LOOKUPS);
+        let mut timeouts = 0;
+        while let Some(((addresses, lookup), on_host)) = lookups.next().await {
             // Each lookup that hangs holds a thread, which the agents need.
-            if is_outage || timeouts >= CONCURRENT_LOOKUPS {
+            timeouts += usize::from(lookup == Lookup::TimedOut);
+            if timeouts >= CONCURRENT_LOOKUPS {
                 break;
             }
-            for Listener { daemon, entry, port } in on_host {
+            for (daemon, entry, port) in on_host {
                 for address in &addresses {
                     survey.owners.entry(SocketAddr::new(address.ip(), port)).or_default().push(daemon.clone());
                     survey.resolving_entries.insert(entry.clone());
@@ -133,67 +150,63 @@ impl Survey {
     }
 }
 
-/// Returns each host with its endpoints. The entries of `daemons` take turns, and each has its hosts in random order, so
-/// that the start of a survey is a fair sample.
-fn hosts_in_turns(cluster: &Cluster) -> Vec<(String, Vec<Listener>)> {
-    let mut by_host: BTreeMap<String, Vec<Listener>> = BTreeMap::new();
-    for daemon in cluster.daemons.values() {
-        for endpoint in &daemon.endpoints {
-            let listener = Listener { daemon: daemon.name.clone(), entry: daemon.group.clone(), port: endpoint.port };
-            by_host.entry(daemon.host_of(endpoint).to_owned()).or_default().push(listener);
-        }
-    }
-    let mut hosts = Vec::from_iter(by_host);
-    hosts.shuffle(&mut rand::rng());
-    let mut turns: BTreeMap<Name, usize> = BTreeMap::new();
-    let with_turn = |(host, on_host): (String, Vec<Listener>)| {
-        let turn = turns.entry(on_host[0].entry.clone()).and_modify(|turn| *turn += 1).or_default();
-        (*turn, (host, on_host))
-    };
-    let mut hosts: Vec<_> = hosts.into_iter().map(with_turn).collect();
-    hosts.sort_by_key(|(turn, _)| *turn);
-    hosts.into_iter().map(|(_, host)| host).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
-
     use super::*;
+    use crate::agent::Sections;
+    use crate::config::model::AuthDomain;
     use crate::config::parse::parse_valid;
 
-    const ADDRESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1)), 411);
+    /// Its lookup fails without a name server.
+    const FAILING: &str = "no\0name";
 
-    /// Surveys 1,000 nodes and two aggregators with a slow name service. Returns the number of lookups too.
-    async fn survey(resolves: impl Fn(&str) -> bool) -> (Survey, usize) {
-        let yaml = "daemons:
-  - { names: 'node-[1-1000]', hosts: 'node-[1-1000]', endpoints: [ { ports: 411 } ] }
-  - { names: 'top-[1-2]', hosts: 'top-[1-2]', endpoints: [ { ports: 411 } ] }";
-        let count = Cell::new(0);
-        let look_up = |host: String| {
-            count.set(count.get() + 1);
-            let found = if resolves(&host) { (vec![ADDRESS], Lookup::Resolved) } else { (Vec::new(), Lookup::Failed) };
-            sleep(Duration::from_millis(20)).map(|()| found)
+    /// Returns whether a daemon is in an outage, if some others are connected under these host names.
+    async fn is_outage(daemon: &str, connected: &[(&str, &str)]) -> bool {
+        let surveys = AddressSurveys::start();
+        surveys.configure(&Arc::new(parse_valid(
+            "daemons:
+  - { names: 'node-[1-3]', hosts: '127.0.0.[1-3]', endpoints: [ { ports: 411 } ] }
+  - { names: agg, hosts: agg, endpoints: [ { ports: 411 } ] }",
+        )));
+        let connect = |(daemon, host): &(&str, &str)| {
+            let (daemon, host) = (Name::from(*daemon), (*host).to_owned());
+            let target = Target {
+                daemon,
+                host,
+                port: 411,
+                auth: AuthDomain::none(),
+                sections: Sections {
+                    aggregates: false,
+                    samples: false,
+                    advertises: false,
+                    listens: false,
+                    starts_with: false,
+                    is_sole: false,
+                },
+            };
+            surveys.add_witness(&target.into())
         };
-        let survey = Survey::take(Arc::new(parse_valid(yaml)), Instant::now(), look_up).await;
-        (survey, count.get())
+        drop(connect(&("node-3", "localhost")));
+        let _guards = Vec::from_iter(connected.iter().map(connect));
+        surveys.witnesses_see_outage(&daemon.into()).await
     }
 
     #[tokio::test]
-    async fn outage_of_the_name_service_ends_a_survey_early() {
-        let (survey, lookups) = survey(|_| false).await;
-        assert!(lookups < 500 && !survey.resolves_peers_of(&"node-1".into()), "{lookups}");
+    async fn outage_needs_connected_daemons_whose_names_all_fail() {
+        assert!(is_outage("node-1", &[("node-2", FAILING)]).await);
+        assert!(!is_outage("node-1", &[("node-2", FAILING), ("node-3", "localhost")]).await);
     }
 
     #[tokio::test]
-    async fn removed_names_of_a_large_entry_do_not_hide_a_small_one() {
-        let (survey, _) = survey(|host| host == "top-2").await;
-        assert_eq!(survey.other_owner(ADDRESS, &"top-1".into()), Some(&"top-2".into()));
+    async fn without_connected_daemons_the_other_hosts_of_the_entry_decide() {
+        assert!(!is_outage("node-1", &[]).await);
+        assert!(is_outage("agg", &[]).await);
     }
 
     #[tokio::test]
-    async fn survey_is_complete_while_some_names_resolve() {
-        let (survey, lookups) = survey(|host| !host.ends_with('7')).await;
-        assert_eq!((lookups, survey.owners[&ADDRESS].len()), (1_002, 902));
+    async fn other_entries_are_asked_only_if_the_own_has_no_connected_daemon() {
+        assert!(is_outage("node-1", &[("node-2", FAILING), ("agg", "localhost")]).await);
+        assert!(is_outage("node-1", &[("agg", FAILING)]).await);
+        assert!(!is_outage("node-1", &[("agg", "localhost")]).await);
     }
 }

@@ -48,17 +48,21 @@ impl Fallback {
     pub(super) async fn admit(&self, responds_since: Instant, is_known_process: bool) -> Result<(), Objection> {
         let is_settled = responds_since.elapsed() >= NAME_DELAY;
         let wanted_since = if is_settled { responds_since + NAME_DELAY } else { responds_since };
-        let survey = timeout(SURVEY_TIMEOUT, self.surveys.since(wanted_since)).await.ok();
-        if let Some(objection) = survey.as_ref().and_then(|survey| self.objection(survey)) {
-            return Err(objection);
-        }
-        let is_cleared =
-            survey.is_some_and(|survey| is_known_process || !survey.resolves_peers_of(&self.target.daemon));
+        let daemon = &self.target.daemon;
+        let is_cleared = match timeout(SURVEY_TIMEOUT, self.surveys.since(wanted_since)).await {
+            Ok(survey) => {
+                self.objection(&survey).map_or(Ok(()), Err)?;
+                is_known_process || !survey.resolves_peers_of(daemon)
+            }
+            // A failing name service can take minutes for all hosts of a large cluster.
+            Err(_) => self.surveys.witnesses_see_outage(daemon).await,
+        };
         if is_cleared || is_settled { Ok(()) } else { Err(Objection::Doubt) }
     }
 
-    /// Returns when the connection must be given up. Never returns once the name leads to the same ldmsd again.
+    /// Returns when the connection must be given up. Never returns once the name resolves to the address again.
     pub(super) async fn watch(self) -> Objection {
+        let mut is_same_process = false;
         loop {
             sleep(CHECK_INTERVAL).await;
             let checked_at = Instant::now();
@@ -66,14 +70,17 @@ impl Fallback {
                 (found, Lookup::Resolved) if found.iter().any(|address| self.addresses.contains(&address.ip())) => {
                     return std::future::pending().await;
                 }
-                (found, Lookup::Resolved) => match self.has_same_process(found.iter().map(SocketAddr::ip)).await {
-                    Some(true) => return std::future::pending().await,
-                    Some(false) => return Objection::Moved,
-                    None => {}
-                },
+                (found, Lookup::Resolved) if !is_same_process => {
+                    match self.has_same_process(found.iter().map(SocketAddr::ip)).await {
+                        Some(true) => is_same_process = true,
+                        Some(false) => return Objection::Moved,
+                        None => {}
+                    }
+                }
                 (_, Lookup::TimedOut) => continue,
-                (_, Lookup::Failed) => {}
+                (_, Lookup::Resolved | Lookup::Failed) => {}
             }
+            // Two daemons that have swapped their addresses can look like one process.
             if let Some(objection) = self.objection(&*self.surveys.since(checked_at).await) {
                 return objection;
             }
@@ -83,7 +90,7 @@ impl Fallback {
     /// Returns whether the previous and the new addresses lead to one ldmsd, or `None` unless both respond.
     async fn has_same_process(&self, new: impl Iterator<Item = IpAddr>) -> Option<bool> {
         let earlier = self.process_at(self.addresses.iter().copied()).await?;
-        Some(self.process_at(new).await?.continues(earlier))
+        Some(self.process_at(new).await?.is_same_as(earlier))
     }
 
     async fn process_at(&self, addresses: impl Iterator<Item = IpAddr>) -> Option<ProcessMark> {

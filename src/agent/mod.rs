@@ -40,6 +40,7 @@ mod settings;
 pub(crate) mod snapshot;
 mod target;
 mod throttle;
+mod witnesses;
 
 pub use address_survey::AddressSurveys;
 pub use connection_limiter::ConnectionLimiter;

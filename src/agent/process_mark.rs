@@ -3,7 +3,7 @@
 use super::Report;
 use crate::ldmsd::{Client, ClientError, Command, Verb};
 
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct ProcessMark {
     /// `None` on LDMS 4.4. In containers, different daemons have the same ID.
     pid: Option<u32>,
@@ -28,9 +28,10 @@ impl ProcessMark {
         }
     }
 
-    /// Returns whether both marks are of one process. Nothing tells a process without commands from a new one.
-    pub(super) fn continues(self, earlier: ProcessMark) -> bool {
-        self.pid == earlier.pid && earlier.command_count > 0 && self.command_count >= earlier.command_count
+    /// Returns whether both marks are of one process. A higher count can be that of a new daemon with a longer file, and
+    /// nothing tells a process without commands from a new one.
+    pub(super) fn is_same_as(self, other: ProcessMark) -> bool {
+        self == other && self.command_count > 0
     }
 }
 
@@ -41,10 +42,10 @@ mod tests {
     #[test]
     fn new_container_with_the_same_pid_is_another_process() {
         let mark = |pid, command_count| ProcessMark { pid: Some(pid), command_count };
-        assert!(mark(1, 9).continues(mark(1, 9)));
-        assert!(mark(1, 12).continues(mark(1, 9)));
-        assert!(!mark(1, 0).continues(mark(1, 9)));
-        assert!(!mark(1, 0).continues(mark(1, 0)));
-        assert!(!mark(2, 9).continues(mark(1, 9)));
+        assert!(mark(1, 9).is_same_as(mark(1, 9)));
+        assert!(!mark(1, 12).is_same_as(mark(1, 9)));
+        assert!(!mark(1, 0).is_same_as(mark(1, 9)));
+        assert!(!mark(1, 0).is_same_as(mark(1, 0)));
+        assert!(!mark(2, 9).is_same_as(mark(1, 9)));
     }
 }
