@@ -51,7 +51,9 @@ impl Fallback {
         let daemon = &self.target.daemon;
         let is_cleared = match timeout(SURVEY_TIMEOUT, self.surveys.since(wanted_since)).await {
             Ok(survey) => {
-                self.objection(&survey).map_or(Ok(()), Err)?;
+                if let Some(objection) = self.objection(&survey) {
+                    return Err(objection);
+                }
                 is_known_process || !survey.resolves_peers_of(daemon)
             }
             // A failing name service can take minutes for all hosts of a large cluster.

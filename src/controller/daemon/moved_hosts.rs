@@ -44,6 +44,7 @@ struct Move {
     retries: u32,
     /// Outlasts a stop, because a search stops the producer more often than the backoff allows a retry.
     retry_at: Option<MonoTime>,
+    /// Only a started producer is retried, so `retry_at` is no deadline for a stopped one.
     is_started: bool,
 }
 
