@@ -21,6 +21,8 @@ const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 const NAME_DELAY: Duration = Duration::from_secs(15);
 /// How often a connection to a previous address is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// The longest pause between the surveys for one connection.
+const MAX_SURVEY_PAUSE: Duration = Duration::from_hours(1);
 
 /// Why the ldmsd at a previous address is left alone.
 #[derive(Debug, thiserror::Error)]
@@ -43,9 +45,9 @@ pub(super) struct Fallback {
 impl Fallback {
     /// Checks a new connection. An ldmsd has been responding at the address since `responds_since`.
     ///
-    /// A known process need not wait for the name of a new daemon. It still needs a survey, because a new daemon that
-    /// is already configured under its own name can look the same.
-    pub(super) async fn admit(&self, responds_since: Instant, is_known_process: bool) -> Result<(), Objection> {
+    /// A process that looks like the known one need not wait for the name of a new daemon. It still needs a survey,
+    /// because it can be a new daemon that is already configured under its own name.
+    pub(super) async fn admit(&self, responds_since: Instant, looks_known: bool) -> Result<(), Objection> {
         let is_settled = responds_since.elapsed() >= NAME_DELAY;
         let wanted_since = if is_settled { responds_since + NAME_DELAY } else { responds_since };
         let daemon = &self.target.daemon;
@@ -54,8 +56,10 @@ impl Fallback {
                 if let Some(objection) = self.objection(&survey) {
                     return Err(objection);
                 }
-                is_known_process || !survey.resolves_peers_of(daemon)
+                looks_known || !survey.resolves_peers_of(daemon)
             }
+            // A sampler loses nothing by waiting, but an aggregator that counts as down stores its rows twice.
+            Err(_) if looks_known && self.target.sections.aggregates => true,
             // A failing name service can take minutes for all hosts of a large cluster.
             Err(_) => self.surveys.witnesses_see_outage(daemon).await,
         };
@@ -65,16 +69,20 @@ impl Fallback {
     /// Returns when the connection must be given up. Never returns once the name resolves to the address again.
     pub(super) async fn watch(self) -> Objection {
         let mut is_same_process = false;
+        let mut schedule = SurveySchedule::new(Instant::now());
         loop {
             sleep(CHECK_INTERVAL).await;
-            let checked_at = Instant::now();
             match look_up_host(&self.target.host, self.target.port, false).await {
                 (found, Lookup::Resolved) if found.iter().any(|address| self.addresses.contains(&address.ip())) => {
                     return std::future::pending().await;
                 }
                 (found, Lookup::Resolved) if !is_same_process => {
                     match self.has_same_process(found.iter().map(SocketAddr::ip)).await {
-                        Some(true) => is_same_process = true,
+                        // Two daemons that have swapped their addresses can look like one process.
+                        Some(true) => {
+                            is_same_process = true;
+                            schedule = SurveySchedule::new(Instant::now());
+                        }
                         Some(false) => return Objection::Moved,
                         None => {}
                     }
@@ -82,8 +90,9 @@ impl Fallback {
                 (_, Lookup::TimedOut) => continue,
                 (_, Lookup::Resolved | Lookup::Failed) => {}
             }
-            // Two daemons that have swapped their addresses can look like one process.
-            if let Some(objection) = self.objection(&*self.surveys.since(checked_at).await) {
+            if let Some(since) = schedule.take_due(Instant::now())
+                && let Some(objection) = self.objection(&*self.surveys.since(since).await)
+            {
                 return objection;
             }
         }
@@ -92,7 +101,7 @@ impl Fallback {
     /// Returns whether the previous and the new addresses lead to one ldmsd, or `None` unless both respond.
     async fn has_same_process(&self, new: impl Iterator<Item = IpAddr>) -> Option<bool> {
         let earlier = self.process_at(self.addresses.iter().copied()).await?;
-        Some(self.process_at(new).await?.is_same_as(earlier))
+        Some(self.process_at(new).await?.looks_like(earlier))
     }
 
     async fn process_at(&self, addresses: impl Iterator<Item = IpAddr>) -> Option<ProcessMark> {
@@ -109,5 +118,44 @@ impl Fallback {
         let Target { daemon, port, .. } = &*self.target;
         let other = self.addresses.iter().find_map(|ip| survey.other_owner(SocketAddr::new(*ip, *port), daemon))?;
         Some(Objection::Taken(other.clone()))
+    }
+}
+
+/// When a connection needs another survey. Each one looks up all hosts of the cluster, and a doubt can last as long as the
+/// connection, so the pause doubles.
+struct SurveySchedule {
+    doubted_since: Instant,
+    due_at: Instant,
+}
+
+impl SurveySchedule {
+    fn new(now: Instant) -> SurveySchedule {
+        SurveySchedule { doubted_since: now, due_at: now }
+    }
+
+    /// If a survey is due, returns when it must have begun. A recent one will do, so that connections share them.
+    fn take_due(&mut self, now: Instant) -> Option<Instant> {
+        if now < self.due_at {
+            return None;
+        }
+        let pause = (now - self.doubted_since).min(MAX_SURVEY_PAUSE);
+        self.due_at = now + pause;
+        Some(now - pause / 4)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn surveys_find_a_late_name_soon_and_then_become_rare() {
+        let start = Instant::now();
+        let mut schedule = SurveySchedule::new(start);
+        let checks = (1..).map(|count| CHECK_INTERVAL * count).take_while(|age| *age <= Duration::from_hours(24));
+        let surveys: Vec<Duration> = checks.filter_map(|age| Some(schedule.take_due(start + age)? - start)).collect();
+        assert!(surveys.iter().any(|age| (NAME_DELAY..=NAME_DELAY + CHECK_INTERVAL).contains(age)), "{surveys:?}");
+        assert!(surveys.len() < 40, "{surveys:?}");
+        assert!(surveys.last() > Some(&Duration::from_hours(22)), "{surveys:?}");
     }
 }

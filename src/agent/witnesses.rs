@@ -9,6 +9,8 @@ use crate::util::{Name, Shared};
 
 /// A few, because a daemon can lose its name shortly before it exits.
 pub(super) const MAX_WITNESSES: usize = 4;
+/// Limits the lookups in a file that has an entry for each daemon.
+const MAX_ENTRIES: usize = 16;
 
 /// The connected daemons that have a host name, by their entry of `daemons` and their name.
 #[derive(Debug, Default)]
@@ -27,13 +29,19 @@ impl Witnesses {
         WitnessGuard { witnesses: Arc::clone(self), key }
     }
 
-    /// Returns some hosts of an entry. Without any, returns those of other entries, which may use another name service.
-    pub(super) fn hosts_for(&self, entry: &Name) -> Vec<String> {
+    /// Returns the hosts of a few connected daemons of an entry.
+    pub(super) fn hosts_of(&self, entry: &Name) -> Vec<String> {
         let all = self.lock();
         let own = all.range((entry.clone(), Name::default())..).take_while(|((other, _), _)| other == entry);
-        let own: Vec<_> = own.take(MAX_WITNESSES).collect();
-        let chosen = if own.is_empty() { all.iter().take(MAX_WITNESSES).collect() } else { own };
-        chosen.into_iter().map(|(_, target)| target.host.clone()).collect()
+        own.take(MAX_WITNESSES).map(|(_, target)| target.host.clone()).collect()
+    }
+
+    /// Returns the host of one connected daemon from each of the first entries.
+    pub(super) fn one_host_per_entry(&self) -> Vec<String> {
+        let all = self.lock();
+        let mut previous = None;
+        let firsts = all.iter().filter(|((entry, _), _)| previous.replace(entry) != Some(entry));
+        firsts.take(MAX_ENTRIES).map(|(_, target)| target.host.clone()).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(Name, Name), Shared<Target>>> {
