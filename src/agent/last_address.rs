@@ -13,7 +13,7 @@ use super::Target;
 use super::address_survey::{AddressSurveys, Survey};
 use super::process_mark::ProcessMark;
 use crate::ldmsd::{Client, ConnectOptions, Lookup, look_up_host};
-use crate::util::{Name, Shared};
+use crate::util::{ExponentialBackoff, Name, Shared};
 
 /// How long an attempt to connect waits for a survey.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -21,8 +21,9 @@ const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 const NAME_DELAY: Duration = Duration::from_secs(15);
 /// How often a connection to a previous address is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// The longest pause between the surveys for one connection.
-const MAX_SURVEY_PAUSE: Duration = Duration::from_hours(1);
+/// Spaces the surveys for one connection. Each looks up all hosts, and a doubt can last as long as the connection.
+const SURVEY_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff { free_retries: 0, initial: CHECK_INTERVAL, max: Duration::from_hours(1) };
 
 /// Why the ldmsd at a previous address is left alone.
 #[derive(Debug, thiserror::Error)]
@@ -121,16 +122,15 @@ impl Fallback {
     }
 }
 
-/// When a connection needs another survey. Each one looks up all hosts of the cluster, and a doubt can last as long as the
-/// connection, so the pause doubles.
+/// When a connection needs another survey.
 struct SurveySchedule {
-    doubted_since: Instant,
+    surveys: u32,
     due_at: Instant,
 }
 
 impl SurveySchedule {
     fn new(now: Instant) -> SurveySchedule {
-        SurveySchedule { doubted_since: now, due_at: now }
+        SurveySchedule { surveys: 0, due_at: now }
     }
 
     /// If a survey is due, returns when it must have begun. A recent one will do, so that connections share them.
@@ -138,7 +138,8 @@ impl SurveySchedule {
         if now < self.due_at {
             return None;
         }
-        let pause = (now - self.doubted_since).min(MAX_SURVEY_PAUSE);
+        self.surveys += 1;
+        let pause = SURVEY_BACKOFF.delay(self.surveys);
         self.due_at = now + pause;
         Some(now - pause / 4)
     }

@@ -38,10 +38,18 @@ impl Witnesses {
 
     /// Returns the host of one connected daemon from each of the first entries.
     pub(super) fn one_host_per_entry(&self) -> Vec<String> {
-        let all = self.lock();
-        let mut previous = None;
-        let firsts = all.iter().filter(|((entry, _), _)| previous.replace(entry) != Some(entry));
-        firsts.take(MAX_ENTRIES).map(|(_, target)| target.host.clone()).collect()
+        let mut hosts = Vec::new();
+        let mut previous_entry = None;
+        for ((entry, _), target) in self.lock().iter() {
+            if hosts.len() == MAX_ENTRIES {
+                break;
+            }
+            if previous_entry != Some(entry) {
+                hosts.push(target.host.clone());
+            }
+            previous_entry = Some(entry);
+        }
+        hosts
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(Name, Name), Shared<Target>>> {
