@@ -108,6 +108,11 @@ impl ObservedProducer {
         let connected = self.state == ProducerState::Connected;
         self.sets.iter().filter(move |set| connected && set.state.is_ready()).map(|set| set.instance.as_str())
     }
+
+    /// Returns whether a lookup or an update of one of the producer's sets is outstanding.
+    pub(crate) fn is_fetching(&self) -> bool {
+        self.sets.iter().any(|set| matches!(set.state, SetState::LookingUp | SetState::Updating))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]

@@ -27,7 +27,7 @@ use crate::config::model::Updater;
 use crate::controller::facts::boost_request::{BoostKind, BoostRequest};
 use crate::controller::facts::update_schedule::ExactTiming;
 use crate::controller::facts::view::offered_sets;
-use crate::desired::BoostConfig;
+use crate::desired::{BoostConfig, boosts_in};
 use crate::ldmsd::Observation;
 use crate::ldmsd::observation::ObservedUpdater;
 use crate::ldmsd::status::CollectedSet;
@@ -59,6 +59,8 @@ pub(in crate::controller) struct Boosts {
     bridges: Bridges,
     /// The number of boosts so far, which makes their names unique.
     created: u64,
+    /// The temporary updaters that ran at the last poll.
+    running: BTreeSet<Name>,
     next_poll_at: MonoTime,
     /// When the daemon last started a regular updater.
     regular_started_at: Option<WallTime>,
@@ -115,6 +117,10 @@ impl Boosts {
     /// Applies a stage of the exit, from the next poll on. Returns whether the stage is new.
     pub(super) fn set_exit(&mut self, stage: ExitStage) -> bool {
         self.exit.replace(stage) != Some(stage)
+    }
+
+    pub(super) fn is_exiting(&self) -> bool {
+        self.exit.is_some()
     }
 
     /// Ends the boosts that await new copies from this producer alone. Returns whether there were any.
@@ -206,9 +212,22 @@ impl Boosts {
             None => {}
         }
         let has_ended = self.active.len() < count;
+        self.rename_stopped(observed, now);
         self.issue_due(sources, now);
         self.active.iter_mut().for_each(|boost| boost.observe(observed, now.mono));
         has_ended
+    }
+
+    /// Gives a new name to each boost whose updater has been stopped, so that it can resume before that is deleted.
+    fn rename_stopped(&mut self, observed: &Observation, now: Now) {
+        let running = boosts_in(observed).filter(|found| found.running).map(|found| found.name.clone()).collect();
+        let ran = std::mem::replace(&mut self.running, running);
+        for name in self.active.iter_mut().map(Boost::name_mut).chain(self.bridges.names_mut()) {
+            if ran.contains(name) && !self.running.contains(name) {
+                self.created += 1;
+                *name = boost_name(self.created, now);
+            }
+        }
     }
 
     /// Gives each boost that is due its interval.

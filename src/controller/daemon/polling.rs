@@ -149,11 +149,36 @@ impl Reconciler {
     pub(super) fn poll_boosts(&mut self, outcome: &mut ReconcileOutcome, now: Now) {
         let abandoned = self.abandoned.take_query();
         for scope in [self.boosts.take_query(&self.observed, now.mono), abandoned].into_iter().flatten() {
-            let session = self.session;
-            let query = || ApplyRequest { session, changes: Arc::default(), scope: Scope::default(), within: None };
-            outcome.order.get_or_insert_with(query).scope.include(scope);
+            self.add_query(scope, outcome);
         }
         outcome.requeue_by(self.boosts.next_query_at());
+    }
+
+    /// Adds the query that shows whether the boosts have finished fetching from `producers`. It follows the stop of the
+    /// boosts in the same order, because a further round trip can cost a sample.
+    pub(super) fn poll_last_fetches(
+        &mut self,
+        producers: BTreeSet<Name>,
+        outcome: &mut ReconcileOutcome,
+        now: MonoTime,
+    ) {
+        let has_changes = outcome.order.as_ref().is_some_and(|order| !order.changes.is_empty());
+        if producers.is_empty() || (!has_changes && self.runs_boost()) {
+            return;
+        }
+        if has_changes || now >= self.poller.next_fetch_poll_at {
+            let found = producers.iter().filter_map(|name| self.observed.producers.get(name));
+            let cooldown = times(COOLDOWN_PER_ENTRY, found.map(|producer| 1 + producer.sets.len()).sum());
+            self.poller.next_fetch_poll_at = now + cooldown.max(RESTART_POLL_INTERVAL);
+            self.add_query(scope_of_producers(producers, &self.observed), outcome);
+        }
+        outcome.requeue_by(self.poller.next_fetch_poll_at);
+    }
+
+    fn add_query(&self, scope: Scope, outcome: &mut ReconcileOutcome) {
+        let query =
+            || ApplyRequest { session: self.session, changes: Arc::default(), scope: Scope::default(), within: None };
+        outcome.order.get_or_insert_with(query).scope.include(scope);
     }
 }
 
@@ -187,6 +212,8 @@ pub(super) struct ProducerPoller {
     all_polled_since: MonoTime,
     /// The producers that are stopping, and since when.
     stopping_since: BTreeMap<Name, MonoTime>,
+    /// When the producers whose stop waits for the last fetch of a boost may be polled again.
+    next_fetch_poll_at: MonoTime,
 }
 
 impl ProducerPoller {
@@ -274,8 +301,17 @@ fn fill_batch(candidates: &[&Name], observed: &Observation) -> Batch {
     Batch { scope: Scope { producers, ..Scope::default() }, entries }
 }
 
+/// Returns the cheapest query that covers `producers`.
+pub(super) fn scope_of_producers(producers: BTreeSet<Name>, observed: &Observation) -> Scope {
+    if is_full_query_cheaper(producers.len(), observed) {
+        Scope { all_producers: true, ..Scope::default() }
+    } else {
+        Scope { producers: producers.into_iter().collect(), ..Scope::default() }
+    }
+}
+
 /// Returns whether one query for all producers of a daemon costs less than `count` queries by name.
-pub(super) fn is_full_query_cheaper(count: usize, observed: &Observation) -> bool {
+fn is_full_query_cheaper(count: usize, observed: &Observation) -> bool {
     let is_majority = count > ALWAYS_BY_NAME_PRODUCERS.max(observed.producers.len() / 2);
     count > MAX_PRODUCERS_BY_NAME || (is_majority && count_status_entries(observed) <= MAX_ENTRIES_PER_BATCH)
 }

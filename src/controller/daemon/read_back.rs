@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::polling::is_full_query_cheaper;
+use super::polling::scope_of_producers;
 use crate::agent::Scope;
 use crate::desired::{Change, DaemonConfig, Run, Subject};
 use crate::ldmsd::observation::ProducerState;
@@ -41,11 +41,7 @@ pub(super) fn read_back_scope(changes: &[Change], config: &DaemonConfig, observe
             | Subject::Subscription(_) => {}
         }
     }
-    if is_full_query_cheaper(producers.len(), observed) {
-        scope.all_producers = true;
-    } else {
-        scope.producers = producers.into_iter().collect();
-    }
+    scope.include(scope_of_producers(producers, observed));
     scope
 }
 

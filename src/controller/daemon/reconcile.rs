@@ -129,7 +129,9 @@ impl Reconciler {
         self.gate.log.update(&self.target.daemon, &release.waiting);
         outcome.requeue_by(release.next_deadline());
         let span = release.shortest_span();
-        let is_changing = !release.changes.is_empty() || release.waits_for(&Reason::Disconnection);
+        let to_query = release.producers_to_query();
+        let is_changing =
+            !release.changes.iter().all(Change::only_deletes_boost) || release.waits_for(&Reason::Disconnection);
         if is_changing || self.boosts.is_fetching_new_copies(now.mono) {
             self.view.responsiveness.given_work_at = now.mono;
         }
@@ -155,6 +157,7 @@ impl Reconciler {
             self.poll(site, &assignment, outcome, now);
             self.poll_boosts(outcome, now);
         }
+        self.poll_last_fetches(to_query, outcome, now.mono);
     }
 
     /// Marks a request as in flight, and returns it with this cluster's prefix, if any, added to the object names.

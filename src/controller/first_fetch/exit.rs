@@ -68,7 +68,7 @@ impl Exit {
 
 /// Returns whether an aggregator has just the boosts that may stay.
 fn is_settled(daemon: &Reconciler, stage: ExitStage, now: MonoTime) -> bool {
-    if !daemon.is_boosted() {
+    if !daemon.is_boosted() && boosts_in(daemon.observed()).next().is_none() {
         return true;
     }
     let wanted: BTreeSet<Name> = daemon.boosts().due(now).into_iter().map(|boost| boost.name).collect();

@@ -55,6 +55,9 @@ pub struct Conditions {
     /// On 4.5, each lookup for the leftover entry of a deleted set comes before the producer has the set's metadata. On
     /// real daemons, about a third do.
     pub looks_leftovers_up_early: bool,
+    /// How long the timer thread is preempted after it has picked the timer of an updater. A stop in that time does not
+    /// wait for the timer, and a deletion then frees it.
+    pub timer_delay_us: u64,
     /// The daemon is still reading its `-c` file, or runs its own failover. It responds to most commands with "Daemon
     /// busy", including `cfg_cntr`. On 4.4 and 4.5, `failover_start` and `failover_stop` change this field.
     pub is_busy: bool,

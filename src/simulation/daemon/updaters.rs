@@ -10,7 +10,7 @@ use super::producers::{Producer, ProducerSet};
 use super::quantity::{interval_us, last_multiple_us};
 use super::request::{Attributes, Outcome, Reply, errno, regular_expression};
 use super::sets::hint_us;
-use super::{Daemon, LdmsVersion};
+use super::{Action, Daemon, LdmsVersion};
 use crate::ldmsd::Attribute;
 use crate::simulation::posix_regex::PosixRegex;
 use crate::util::UpdaterMode;
@@ -44,6 +44,8 @@ pub(super) struct Updater {
     auto_delay_us: i64,
     /// The time up to which ticks have been processed.
     ticked_us: u64,
+    /// Until when the timer thread still refers to the stopped updater.
+    timer_pending_until_us: u64,
     pub(super) producers: BTreeSet<String>,
     /// The expressions of `updtr_prdcr_add`, for producers that will advertise themselves.
     pub(super) producer_regexes: Vec<Arc<PosixRegex>>,
@@ -210,6 +212,7 @@ impl Daemon {
             running: false,
             auto_delay_us: AUTO_DELAY_US,
             ticked_us: 0,
+            timer_pending_until_us: 0,
             producers: BTreeSet::new(),
             producer_regexes: Vec::new(),
             matches: Vec::new(),
@@ -218,7 +221,7 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    pub(super) fn updtr_del(&mut self, attributes: &Attributes) -> Outcome {
+    pub(super) fn updtr_del(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The updater name must be specified.")?;
         let running = self.updater_mut(name)?.running;
         // An outstanding update holds a reference, so a deletion immediately after the stop can be refused.
@@ -226,7 +229,9 @@ impl Daemon {
         if running || sets.any(|set| set.state.awaits(name)) {
             return Err(Reply::error(errno::EBUSY, "The updater is in use."));
         }
-        self.updaters.remove(name);
+        if self.updaters.remove(name).is_some_and(|deleted| now_us < deleted.timer_pending_until_us) {
+            self.actions.push(Action::Exit { reason: "the timer of a deleted updater has run" });
+        }
         Ok(Reply::ok())
     }
 
@@ -265,9 +270,14 @@ impl Daemon {
         Ok(Reply::ok())
     }
 
-    pub(super) fn updtr_stop(&mut self, attributes: &Attributes) -> Outcome {
+    pub(super) fn updtr_stop(&mut self, attributes: &Attributes, now_us: u64) -> Outcome {
         let name = attributes.require(Attribute::Name, "The updater name must be specified.")?;
-        let was_running = std::mem::take(&mut self.updater_mut(name)?.running);
+        let timer_delay_us = self.conditions.timer_delay_us;
+        let updater = self.updater_mut(name)?;
+        let was_running = std::mem::take(&mut updater.running);
+        if was_running && updater.schedule.first_us() <= now_us {
+            updater.timer_pending_until_us = updater.schedule.last_us(now_us) + timer_delay_us;
+        }
         // The stop cancels the pushes of all its sets, whichever updater has asked for them (measured).
         let updater = &self.updaters[name];
         for producer in updater.producers.iter().filter(|_| was_running && updater.mode.push().is_some()) {

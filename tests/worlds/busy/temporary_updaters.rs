@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maestro::ldmsd::{Attribute, Verb};
-use maestro::simulation::daemon::LdmsVersion;
+use maestro::simulation::daemon::{Conditions, LdmsVersion};
 
 use super::{rows_by_tick, with_many_sets};
 use crate::harness::scenarios::name;
@@ -42,13 +42,15 @@ fn silent_aggregator_gets_a_slower_updater_that_still_saves_the_sample() {
     SITE.settle(&mut world, SECOND_US);
     let begin_us = world.now_us();
     world.kill(&name("agg-1"));
-    world.run_for(200 * MS_US);
+    // The producer connects at a random moment. The hang must come before the first tick can look its sets up.
+    world.run_for(20 * MS_US);
     let before = temporary_updaters(&mut world, "agg-2");
     world.hang(&name("agg-2"));
     world.run_for(2_500 * MS_US);
     world.resume(&name("agg-2"));
     world.run_for(100 * MS_US);
-    let after = temporary_updaters(&mut world, "agg-2");
+    let mut after = temporary_updaters(&mut world, "agg-2");
+    after.retain(|(updater, _)| world.updaters_on(&name("agg-2"))[&name(updater)].running);
     assert!(after.len() == 1 && after[0].1 > before[0].1, "{before:?}, then {after:?}");
     world.run_for(100 * SECOND_US);
     assert_eq!(Vec::from_iter(rows_by_tick(&world).split_off(&(begin_us - SECOND_US)).into_values()), [20, 20]);
@@ -86,4 +88,25 @@ fn exit_names_the_slow_updaters_that_it_leaves_for_moved_sets() {
     world.run_for(100 * SECOND_US);
     assert_eq!(Vec::from_iter(rows_by_tick(&world).split_off(&(begin_us - SECOND_US)).into_values()), [1_200; 2]);
     world.skip_convergence_check();
+}
+
+#[test]
+fn restarts_of_nodes_do_not_crash_an_aggregator_whose_timer_thread_is_preempted() {
+    let site = Shape { nodes: 4, interval_us: 10 * SECOND_US, ..SITE };
+    let mut world = World::in_variant(1, LdmsVersion::V45, Variant::Peers, with_many_sets(site, 1));
+    site.settle(&mut world, SECOND_US);
+    for aggregator in site.all_aggregators() {
+        world.set_conditions(&name(&aggregator), Conditions { timer_delay_us: 90 * MS_US, ..Conditions::default() });
+    }
+    let begin_us = world.now_us();
+    for node in (1..=4).cycle().take(12).map(|number| name(&format!("node-{number}"))) {
+        world.kill(&node);
+        world.run_for(SECOND_US);
+        world.restart(&node);
+        world.run_for(12_340 * MS_US);
+    }
+    let deletions = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == Verb::UpdtrDel);
+    let deletions = deletions.count();
+    world.assert_converges();
+    assert!(deletions >= 12, "{deletions}");
 }

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use maestro::ldmsd::{Command, Verb};
+use maestro::ldmsd::{Attribute, Command, Verb};
 use maestro::report::{ClusterEvent, Code};
 use maestro::simulation::Sample;
 use maestro::simulation::daemon::StoredRow;
@@ -16,7 +16,7 @@ use super::judgement::{Failure, Rule};
 use super::ldmsd_defects::LdmsdDefect;
 use super::repeated_commands::Repetitions;
 use super::routes::Route;
-use super::world::World;
+use super::world::{SECOND_US, World};
 
 /// The environment variable that enables a trace, for debugging a single seed.
 const TRACE: &str = "MAESTRO_SIMULATION_TRACE";
@@ -65,6 +65,8 @@ pub(crate) struct History {
     pub(crate) lost_daemons: Vec<Name>,
     pub(crate) routes: Vec<Route>,
     pub(crate) repetitions: Repetitions,
+    /// When each temporary updater was stopped, by daemon and name.
+    boosts_stopped_us: BTreeMap<(Name, String), u64>,
     /// The findings that the test causes on purpose, throughout the world.
     pub(crate) expected_findings: Vec<Code>,
     pub(crate) violations: Vec<Failure>,
@@ -160,6 +162,7 @@ impl Default for History {
             lost_daemons: Vec::new(),
             routes: Vec::new(),
             repetitions: Repetitions::default(),
+            boosts_stopped_us: BTreeMap::new(),
             expected_findings: Vec::new(),
             violations: Vec::new(),
             ldmsd_defects: BTreeMap::new(),
@@ -187,8 +190,24 @@ impl History {
         if let Some(text) = self.repetitions.sent(at_us, daemon, command) {
             self.fail(Rule::RepeatedCommand, format!("at {:.3} s: {text}", World::seconds_at(at_us)));
         }
+        if !refused {
+            self.check_pause_after_stop(at_us, daemon, command);
+        }
         if !is_own_command(daemon, command) {
             self.commands.push(Sent { at_us, instance, daemon: daemon.clone(), command: command.clone(), refused });
+        }
+    }
+
+    fn check_pause_after_stop(&mut self, at_us: u64, daemon: &Name, command: &Command) {
+        let Some(boost) = command.get(Attribute::Name).filter(|name| name.contains("boost-")) else { return };
+        let key = (daemon.clone(), boost.to_owned());
+        if command.verb == Verb::UpdtrStop {
+            self.boosts_stopped_us.insert(key, at_us);
+        } else if matches!(command.verb, Verb::UpdtrDel | Verb::UpdtrStart)
+            && let Some(pause_us) = self.boosts_stopped_us.remove(&key).map(|stopped_us| at_us - stopped_us)
+            && pause_us < SECOND_US
+        {
+            self.fail(Rule::HazardousDeletion, format!("{daemon} is sent `{command}` {pause_us} µs after the stop"));
         }
     }
 

@@ -32,6 +32,8 @@ pub(crate) enum Rule {
     /// An instance sends a command without the lease, the quorum or the shard that permits it.
     UnauthorizedCommand,
     HazardousLookup,
+    /// A temporary updater is deleted or started again within a second of its stop, which can crash ldmsd.
+    HazardousDeletion,
     /// A command is repeated without backoff.
     RepeatedCommand,
     MemoryGrows,
@@ -76,8 +78,8 @@ impl Rule {
     pub(crate) fn class(self) -> Class {
         use Rule::*;
         match self {
-            Panic | DaemonCrashed | ForeignObjectChanged | UnauthorizedCommand | HazardousLookup | RepeatedCommand
-            | MemoryGrows => Class::Safety,
+            Panic | DaemonCrashed | ForeignObjectChanged | UnauthorizedCommand | HazardousLookup
+            | HazardousDeletion | RepeatedCommand | MemoryGrows => Class::Safety,
             RowsStayMissing | RowsStayDoubled | WrongState | StatusStaysWrong | UpdaterLacksProducer | NoRest
             | RestartChanges | LostBeyondCeiling => Class::Recovery,
             HarmfulStart | LostBeyondTable | LostWithoutCause | DoubledBeyondTable | DoubledWithoutCause

@@ -151,6 +151,10 @@ impl Bridges {
         self.all.iter().map(|bridge| &bridge.config)
     }
 
+    pub(super) fn names_mut(&mut self) -> impl Iterator<Item = &mut Name> {
+        self.all.iter_mut().map(|bridge| &mut bridge.config.name)
+    }
+
     pub(super) fn next_deadline(&self) -> Option<MonoTime> {
         self.all.iter().filter_map(|bridge| bridge.phase.end()).min()
     }

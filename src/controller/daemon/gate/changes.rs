@@ -1,12 +1,12 @@
 //! The changes of one daemon on their way through the gate.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::wait::{Reason, Span, Wait};
 use crate::controller::facts::finding::Finding;
 use crate::desired::{Change, Subject};
 use crate::report::catalog::daemon_settings::{SetDeletionAwaitsStore, SetDeletionDeferred};
-use crate::util::MonoTime;
+use crate::util::{MonoTime, Name};
 
 /// The needed changes in order, each with the first reason for which it waits.
 #[derive(Debug, Default)]
@@ -102,6 +102,15 @@ impl Release {
             }
             _ => None,
         })
+    }
+
+    /// Returns the producers whose stop waits for a report about them.
+    pub(in crate::controller) fn producers_to_query(&self) -> BTreeSet<Name> {
+        let producers = self.waiting.iter().filter_map(|(subject, wait)| match (subject, &wait.reason) {
+            (Subject::ProducerStopped(producer), Reason::LastFetch) => Some(producer.clone()),
+            _ => None,
+        });
+        producers.collect()
     }
 
     pub(in crate::controller) fn waits_for(&self, reason: &Reason) -> bool {

@@ -13,6 +13,7 @@
 //! | Removes an updater that is being replaced | The first tick of its successor, or a bridge for its pushes | [`succession`] |
 //! | Deletes metric sets | A gap between ticks, or the end of a store's updates | [`ticks`] |
 //! | Stops something during a conflict with another writer | The end of the backoff | [`conflicts`] |
+//! | Deletes a temporary updater | At least a second after its stop | [`stopped_boosts`] |
 //!
 //! The filters that need the state of other daemons come last. [`crate::controller::routing`] applies them.
 //!
@@ -29,6 +30,7 @@ mod hung_plugins;
 mod intents;
 mod log;
 mod retries;
+mod stopped_boosts;
 mod succession;
 mod ticks;
 mod wait;
@@ -44,6 +46,7 @@ use self::hung_plugins::HungPluginGuard;
 pub(super) use self::intents::Intents;
 use self::log::WaitLog;
 use self::retries::Retries;
+use self::stopped_boosts::StoppedBoosts;
 use self::ticks::StopPriority;
 use crate::desired::{Change, DaemonConfig, WriteAhead, is_premature_policy};
 
@@ -53,6 +56,7 @@ pub(super) struct Gate {
     pub(super) hung_plugins: HungPluginGuard,
     pub(super) intents: Intents,
     pub(super) retries: Retries,
+    stopped_boosts: StoppedBoosts,
     pub(super) stop_priority: StopPriority,
     pub(super) conflicts: ConflictBackoff,
     pub(super) log: WaitLog,
@@ -96,6 +100,9 @@ impl Gate {
         changes.hold(self.stop_priority.filter(context));
         let backoff = self.conflicts.wait_of_stops(changes.releasable(), context.view.in_sync, now);
         changes.hold(|change| backoff.clone().filter(|_| change.stops_something()));
+        self.stopped_boosts.review(context.observed, now);
+        let may_hurry = context.boosts.is_exiting() || !changes.releasable().all(Change::only_deletes_boost);
+        changes.hold(|change| self.stopped_boosts.wait_of(change, may_hurry, now));
         changes
     }
 

@@ -4,8 +4,8 @@
 //! ([`crate::ldmsd::operations::deadly`]). A deletion therefore waits for a gap between the ticks of all levels.
 //!
 //! A stop on the storing aggregator itself can also lose samples on 4.5. It waits until the regular tick has had the time
-//! to store all sets. No moment is far enough from the ticks of a boost, so boosts are removed for the stop, and added
-//! again after it.
+//! to store all sets. No moment is far enough from the ticks of a boost, so boosts end for the stop, and resume
+//! after it. The stop follows as soon as a report shows that their last fetches from its producer are over.
 //!
 //! A stuck producer is the exception: its fetch hangs, so none of its samples is on the way to a store, and every moment
 //! of waiting loses samples. An overdue stop does not wait either, because its slow store has no gaps.
@@ -30,7 +30,7 @@ pub(in crate::controller::daemon) struct StopPriority {
     /// Since when a stop has been due.
     since: Option<MonoTime>,
     /// When the daemon was last known to run a boost.
-    boost_ran_at: MonoTime,
+    boost_ran_at: Option<MonoTime>,
 }
 
 impl StopPriority {
@@ -42,7 +42,7 @@ impl StopPriority {
     ) -> Option<MonoTime> {
         let now = context.now.mono;
         if boosts_in(context.observed).any(|boost| boost.running) {
-            self.boost_ran_at = now;
+            self.boost_ran_at = Some(now);
         }
         let is_due = to_stop.any(|producer| is_storing(producer, context))
             && until_gap(ready_set_count(context), context).is_zero();
@@ -53,14 +53,19 @@ impl StopPriority {
     /// Returns the filter for the changes that delete metric sets.
     pub(super) fn filter(&self, context: GateContext<'_>) -> impl Fn(&Change) -> Option<Wait> {
         let any = LazyCell::new(move || until_gap(0, context));
-        let while_storing = LazyCell::new(move || self.until_updates_are_over(context));
+        let ready_sets = LazyCell::new(move || ready_set_count(context));
+        let while_storing = LazyCell::new(move || until_gap(ready_set_count(context), context));
         move |change| {
             let (reason, delay) = match &change.subject {
                 _ if !change.deletes_sets() => return None,
                 Subject::ProducerStopped(producer) if is_stuck(producer, context) => return None,
                 Subject::ProducerStopped(_) if context.has_overdue_stops => (Reason::TickGap, catch_up(context)),
                 Subject::ProducerStopped(producer) if is_storing(producer, context) => {
-                    (Reason::EndOfUpdates, *while_storing)
+                    if while_storing.is_zero() {
+                        (Reason::LastFetch, self.until_last_fetch_is_over(producer, *ready_sets, context))
+                    } else {
+                        (Reason::EndOfUpdates, *while_storing)
+                    }
                 }
                 _ => (Reason::TickGap, *any),
             };
@@ -68,13 +73,12 @@ impl StopPriority {
         }
     }
 
-    fn until_updates_are_over(&self, context: GateContext<'_>) -> Duration {
-        let sets = ready_set_count(context);
-        // A daemon deletes an updater only when its updates are over. If it still cannot after a tick, one of them hangs.
-        let has_boosts = boosts_in(context.observed).next().is_some();
-        let boosts_done_at = self.boost_ran_at + tick_duration(sets);
-        let after_boosts = if has_boosts { boosts_done_at - context.now.mono } else { Duration::ZERO };
-        after_boosts.max(until_gap(sets, context))
+    /// Returns for how long a boost may still be fetching from a producer. A fetch that outlasts a tick of `sets` hangs.
+    fn until_last_fetch_is_over(&self, producer: &Name, sets: usize, context: GateContext<'_>) -> Duration {
+        let Some(ran_at) = self.boost_ran_at else { return Duration::ZERO };
+        let is_reported = context.view.producers.get(producer).is_some_and(|view| view.seen_at > Some(ran_at));
+        let is_idle = || context.observed.producers.get(producer).is_none_or(|found| !found.is_fetching());
+        if is_reported && is_idle() { Duration::ZERO } else { ran_at + tick_duration(sets) - context.now.mono }
     }
 }
 

@@ -15,6 +15,8 @@ pub(in crate::controller) enum Reason {
     HungPlugin,
     /// The checkpoint does not show yet that the change has begun.
     Checkpoint,
+    /// A timer of a stopped updater may still be about to run.
+    LastTimer,
     Retry,
     /// The successor of an updater misses a tick.
     SuccessorTick,
@@ -23,6 +25,8 @@ pub(in crate::controller) enum Reason {
     TickGap,
     /// A storing aggregator is still fetching.
     EndOfUpdates,
+    /// No report has shown yet that a temporary updater of a storing aggregator has finished fetching from the producer.
+    LastFetch,
     /// A temporary updater downstream fetches the sets that the change deletes.
     Boost,
     /// As above, but maestro cannot reach this store to remove the updater.
@@ -46,11 +50,13 @@ impl fmt::Display for Reason {
             Reason::PluginReport => "a report that shows whether a plugin hangs",
             Reason::HungPlugin => "a plugin that hangs",
             Reason::Checkpoint => "a write of the checkpoint",
+            Reason::LastTimer => "the end of its last timer",
             Reason::Retry => "its retry",
             Reason::SuccessorTick => "the first tick of the new updater",
             Reason::Bridge => "a temporary updater that pulls its metric sets",
             Reason::TickGap => "a gap between updater ticks",
             Reason::EndOfUpdates => "the end of the running updates",
+            Reason::LastFetch => "the last fetch of a temporary updater",
             Reason::Boost => "the end of a temporary updater downstream",
             Reason::LookupRace => "a moment at which the downstream aggregators can disconnect",
             Reason::WriterConflict => "the end of the backoff from another writer",
