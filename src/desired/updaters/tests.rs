@@ -196,30 +196,38 @@ fn updater_is_removed_after_the_stops_of_the_producers_that_only_it_fetches() {
 }
 
 #[test]
-fn boost_among_few_producers_names_only_the_others_and_starts_once_they_are_removed() {
-    let steps_among = |count: usize| {
-        let producers = names(&["agg-1"]);
+fn boost_names_no_producer_to_add_unless_the_removal_of_the_others_takes_long() {
+    let steps = |wanted: usize, all: usize, saves_memory: bool| {
+        let name = |number: usize| Name::from(format!("n{number}"));
         let boost = BoostConfig {
             name: "b".into(),
-            producers,
+            producers: (1..=wanted).map(name).collect(),
             sets: Vec::new(),
             interval_us: 1,
             follows_hints: false,
-            saves_memory: true,
+            saves_memory,
         };
         let config = DaemonConfig { boosts: vec![boost], ..DaemonConfig::default() };
         let producer: ObservedProducer = serde_json::from_str(r#"{"name":"n","state":"CONNECTED"}"#).unwrap();
-        let producers = (1..=count).map(|number| (format!("agg-{number}").into(), producer.clone())).collect();
+        let producers = (1..=all).map(|number| (name(number), producer.clone())).collect();
         let observed = Observation { producers, ..Observation::default() };
         let mut all = Vec::new();
         changes(&config, &observed, &LastApplied::default(), &BTreeSet::new(), &mut all);
         all.remove(0).steps
     };
-    let few = steps_among(3);
+    let one = steps(1, 10_000, true);
     assert_eq!(
-        Vec::from_iter(few[1..].iter().map(|step| step.command.to_string())),
-        ["updtr_prdcr_add name=b regex=.*", "updtr_prdcr_del name=b regex=^(agg-2|agg-3)$", "updtr_start name=b"]
+        Vec::from_iter(one[1..].iter().map(|step| step.command.to_string())),
+        [
+            "updtr_prdcr_add name=b regex=.*",
+            "updtr_prdcr_del name=b regex=^($|[^n]|n($|[^1]|1(.)))",
+            "updtr_start name=b"
+        ]
     );
-    assert!(few[3].needs_earlier);
-    assert_eq!(steps_among(1_000)[1].command.to_string(), "updtr_prdcr_add name=b regex=^agg-1$");
+    assert!(one[3].needs_earlier);
+    assert_eq!(steps(250, 1_000, true)[1], one[1]);
+    for steps in [steps(1, 3, false), steps(250, 10_000, true), steps(1_000, 1_000, true)] {
+        assert!(steps[1].command.to_string().starts_with("updtr_prdcr_add name=b regex=^"));
+        assert!(steps.iter().all(|step| !step.needs_earlier));
+    }
 }

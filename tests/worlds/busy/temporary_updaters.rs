@@ -110,3 +110,40 @@ fn restarts_of_nodes_do_not_crash_an_aggregator_whose_timer_thread_is_preempted(
     world.assert_converges();
     assert!(deletions >= 12, "{deletions}");
 }
+
+/// ldmsd never frees the expression of `updtr_prdcr_add`, and a name in it costs ten times as much as `.*`.
+#[test]
+fn restart_of_a_node_is_boosted_without_its_name_and_a_failover_with_it() {
+    for variant in [Variant::Peers, Variant::Advertise] {
+        let site = Shape { nodes: 80, interval_us: 10 * SECOND_US, ..SITE };
+        let mut world = World::in_variant(1, LdmsVersion::V45, variant, with_many_sets(site, 1));
+        site.settle(&mut world, SECOND_US);
+        let added_since = |world: &World, since_us| -> BTreeSet<String> {
+            let added = world.history.commands_since(since_us).filter(|sent| sent.command.verb == Verb::UpdtrPrdcrAdd);
+            added.map(|sent| sent.command.get(Attribute::Regex).unwrap().to_owned()).collect()
+        };
+        let begin_us = world.now_us();
+        world.kill(&name("node-1"));
+        world.run_for(SECOND_US);
+        world.restart(&name("node-1"));
+        let mut boosted = BTreeSet::new();
+        for _ in 0..100 {
+            world.run_for(100 * MS_US);
+            for updater in
+                ["agg-1", "agg-2"].into_iter().flat_map(|daemon| world.updaters_on(&name(daemon)).into_values())
+            {
+                boosted.extend(
+                    updater.producers.into_iter().filter(|_| updater.running && updater.interval_us < 1_000_000),
+                );
+            }
+        }
+        assert_eq!(boosted.len(), 1, "{boosted:?}");
+        assert_eq!(Vec::from_iter(added_since(&world, begin_us)), [".*"]);
+
+        let begin_us = world.now_us();
+        world.kill(&name("agg-1"));
+        world.run_for(15 * SECOND_US);
+        assert!(added_since(&world, begin_us).iter().any(|regex| regex.contains("node-")));
+        world.skip_convergence_check();
+    }
+}

@@ -314,5 +314,6 @@ fn scouts_add_nothing_once_each_member_has_their_producers() {
     }
     assert_eq!(Vec::from_iter(verbs.keys()), ["prdcr_start_regex", "prdcr_stop"], "{verbs:?}");
     assert_eq!(checkpoint(&world), before);
-    assert!(world.history.checkpoint_writes - writes <= verbs["prdcr_stop"]);
+    let orders = BTreeSet::from_iter(world.history.commands_since(begin_us).map(|sent| (&sent.daemon, sent.at_us)));
+    assert!(world.history.checkpoint_writes - writes <= orders.len());
 }
