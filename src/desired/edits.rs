@@ -43,7 +43,10 @@ pub(crate) fn edits(
         let found = observed.producers.get(name).map(|found| {
             let mut differences = producers::address_differences(config, wanted, found);
             differences.extend(producers::attribute_differences(config, wanted, found, Default::default()));
-            differences.extend(producers::reconnect_difference(config, wanted, found));
+            // maestro's own choice waits for the next outage of the producer, which may be months away.
+            if !(wanted.producer.has_shortened_reconnect && found.state == ProducerState::Connected) {
+                differences.extend(producers::reconnect_difference(config, wanted, found));
+            }
             (differences, true)
         });
         add(Subject::Producer(name.clone()), found);

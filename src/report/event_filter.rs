@@ -124,8 +124,8 @@ impl EventFilter {
 
     /// An event that lists its victims, with a counted loss or a failover on the first level, concerns only those.
     fn is_incident_on_path(&self, event: &LoggedEvent) -> bool {
-        let LoggedEvent { code, daemons, group, object, .. } = event;
-        let is_on = |way: &Way| way.is_obstructed_by(Problem { code, daemons, group: group.as_ref(), object });
+        let LoggedEvent { code, daemons, object, .. } = event;
+        let is_on = |way: &Way| way.is_obstructed_by(Problem { code, daemons, object });
         let is_problem = event.is_loss_unknown || (event.is_warning && event.gap.is_none());
         is_problem && (is_on(&self.downstream) || (is_on(&self.collectors) && event.moves.is_empty()))
     }

@@ -9,7 +9,7 @@ use super::catalog::daemon_settings::{CommandRejected, ConfigWithheld, Conflicti
 use super::catalog::daemons::AggregatorDown;
 use super::catalog::events::failover::{CrashLoop, FailoverComplete, FailoverIncomplete, FailoverRetried};
 use super::catalog::host::{DiskFull, DiskReadOnly, DiskUnresponsive, StorePathMissing};
-use super::catalog::metric_sets::{SlowStore, UpdaterOffsetConflict};
+use super::catalog::metric_sets::SlowStore;
 use super::catalog::storage::{StoragePolicyCrashes, StoreChangeBlocked, StoreLocked};
 use crate::util::{Name, NameSet};
 
@@ -46,16 +46,12 @@ pub(super) struct Way {
 pub(super) struct Problem<'a> {
     pub(super) code: &'a Code,
     pub(super) daemons: &'a NameSet,
-    pub(super) group: Option<&'a Name>,
     pub(super) object: &'a str,
 }
 
 impl Way {
-    pub(super) fn is_obstructed_by(&self, Problem { code, daemons, group, object }: Problem<'_>) -> bool {
-        if *code == UpdaterOffsetConflict::CODE {
-            // The conflict of several groups names none.
-            self.groups.iter().any(|own| group.is_none_or(|group| group == own))
-        } else if *code == SlowStore::CODE {
+    pub(super) fn is_obstructed_by(&self, Problem { code, daemons, object }: Problem<'_>) -> bool {
+        if *code == SlowStore::CODE {
             daemons.is_empty() && self.aggregators.contains(&Name::from(object))
         } else {
             (code.is_empty() || OF_CARRIERS.contains(code)) && !self.aggregators.is_disjoint(daemons)

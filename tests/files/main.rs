@@ -18,6 +18,7 @@ mod generated;
 mod importing;
 mod offsets;
 mod reading;
+mod replaced_times;
 mod startup_files;
 mod yaml_keys;
 mod yaml_round_trip;

@@ -70,6 +70,20 @@ impl Chain {
         }
     }
 
+    /// Returns the chain without the written offsets that maestro replaces.
+    fn without_replaced(&self) -> Chain {
+        let levels = self.levels.iter().enumerate().map(|(index, level)| match level {
+            Level::Written(offset_us) if self.offset_us(index) != *offset_us => Level::Chosen,
+            other => *other,
+        });
+        Chain { levels: levels.collect(), ..self.clone() }
+    }
+
+    fn is_simultaneous(&self, arrival_us: i64, fetch_us: i64) -> bool {
+        let delay_us = (fetch_us - arrival_us).rem_euclid(self.interval_us);
+        delay_us.min(self.interval_us - delay_us) < (50 * MS_US).min(self.interval_us / 16)
+    }
+
     fn is_too_close(&self, arrival_us: i64, fetch_us: i64) -> bool {
         let delay_us = (fetch_us - arrival_us).rem_euclid(self.interval_us);
         delay_us < (100 * MS_US).min(self.interval_us / 8)
@@ -116,7 +130,21 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    fn no_level_ticks_with_its_source_and_the_first_replaced_offset_would_have(chain in chains()) {
+        let mut has_moved = false;
+        for (index, level) in chain.levels.iter().enumerate() {
+            let Level::Written(written_us) = *level else { continue };
+            let collides = |at_us| chain.arrivals_us(index).iter().any(|arrival_us| chain.is_simultaneous(*arrival_us, at_us));
+            let used_us = chain.offset_us(index);
+            prop_assert!(!collides(used_us), "level {index} gets {used_us}");
+            prop_assert!(used_us == written_us || has_moved || collides(written_us), "level {index} gets {used_us}");
+            has_moved |= used_us != written_us;
+        }
+    }
+
+    #[test]
     fn chosen_offset_avoids_written_ones_and_moves_for_nothing_else(chain in chains()) {
+        let chain = chain.without_replaced();
         for level in (0..chain.levels.len()).filter(|level| chain.levels[*level] == Level::Chosen) {
             let arrivals_us = chain.arrivals_us(level);
             let is_free = |offset_us: i64| {

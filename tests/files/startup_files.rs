@@ -40,12 +40,7 @@ impl Line {
                 None => (key.to_owned(), value.to_owned()),
             }
         });
-        let mut attributes: BTreeMap<String, String> = attributes.collect();
-        // An offset of zero is equivalent to no offset.
-        if attributes.get("offset").is_some_and(|offset| offset == "0") {
-            attributes.remove("offset");
-        }
-        Line { verb, attributes }
+        Line { verb, attributes: attributes.collect() }
     }
 
     fn is(&self, verb: &str) -> bool {
@@ -62,9 +57,25 @@ impl Line {
 struct Files {
     ours: BTreeSet<Line>,
     python: BTreeSet<Line>,
+    our_comments: Vec<String>,
 }
 
 impl Files {
+    fn new(ours: &str, python: BTreeSet<Line>) -> Files {
+        let our_comments = ours.lines().filter(|line| line.starts_with('#')).map(str::to_owned).collect();
+        Files { ours: commands(ours).map(Line::parse).collect(), python, our_comments }
+    }
+
+    /// Applies `edit` to each of our commands with one of `verbs`, and passes it the Python program's equivalent.
+    fn edit_ours(&mut self, verbs: &[&str], edit: impl Fn(&mut Line, &Line)) {
+        Files::edit(&mut self.ours, |line| {
+            let is_same = |other: &&Line| other.verb == line.verb && other.get("name") == line.get("name");
+            if let Some(python) = self.python.iter().find(is_same).filter(|python| verbs.contains(&&*python.verb)) {
+                edit(line, python);
+            }
+        });
+    }
+
     fn edit(lines: &mut BTreeSet<Line>, edit: impl FnMut(&mut Line)) {
         let mut all: Vec<Line> = std::mem::take(lines).into_iter().collect();
         all.iter_mut().for_each(edit);
@@ -82,7 +93,7 @@ type Undo = fn(&mut Files);
 
 /// The differences from the current Python program. Each begins with its row in the guide, or with `Spelling` if ldmsd
 /// reads both forms alike.
-const DIFFERENCES: [(&str, Undo); 8] = [
+const DIFFERENCES: [(&str, Undo); 11] = [
     ("Updater `mode`: updaters have the mode that the YAML gives them, not always auto_interval", |files| {
         Files::edit(&mut files.python, |line| {
             line.attributes.remove("auto_interval");
@@ -125,17 +136,39 @@ const DIFFERENCES: [(&str, Undo); 8] = [
         });
     }),
     ("Offsets: an updater without an offset fetches after the level below, not together with it", |files| {
-        let of_python = |name: &str, files: &Files| {
-            let added = files.python.iter().find(|line| line.is("updtr_add") && line.get("name") == name);
-            added.is_some_and(|line| !line.attributes.contains_key("offset"))
-        };
-        let mut ours = std::mem::take(&mut files.ours);
-        Files::edit(&mut ours, |line| {
-            if line.is("updtr_add") && of_python(line.get("name"), files) {
-                line.attributes.remove("offset");
+        files.edit_ours(&["updtr_add"], |ours, python| {
+            if !python.attributes.contains_key("offset") {
+                ours.attributes.remove("offset");
             }
         });
-        files.ours = ours;
+    }),
+    ("Offset: a written offset that would lose samples is replaced, and a comment names both", |files| {
+        let comments = files.our_comments.clone();
+        files.edit_ours(&["updtr_add"], |ours, python| {
+            let names_both = |comment: &String| {
+                let times = comment.split([' ', ',']).filter_map(|word| Some(Interval::parse(word).ok()?.to_string()));
+                comment.contains(&format!(" {} ", ours.get("name")))
+                    && times.eq([ours.get("offset"), python.get("offset")])
+            };
+            if comments.iter().any(names_both) {
+                ours.attributes.insert("offset".into(), python.get("offset").into());
+            }
+        });
+    }),
+    ("Reconnect: a value that could delay the other timers gives way to half of the shortest interval", |files| {
+        let us = |line: &Line| line.get("interval").parse::<u64>().unwrap();
+        let shortest_us = files.python.iter().filter(|line| line.is("updtr_add") || line.is("start")).map(us).min();
+        let default_us = shortest_us.map(|us| (us / 2).clamp(500_000, 2_000_000));
+        files.edit_ours(&["prdcr_add", "advertiser_add"], |ours, python| {
+            if Some(us(ours)) == default_us && us(python) > us(ours) {
+                ours.attributes.insert("interval".into(), python.get("interval").into());
+            }
+        });
+    }),
+    ("Spelling: an offset of zero is equivalent to no offset", |files| {
+        for lines in [&mut files.ours, &mut files.python] {
+            Files::edit(lines, |line| line.attributes.retain(|key, value| key != "offset" || value != "0"));
+        }
     }),
     ("Updater without `producers`: it is for its peers entry, not for all of the group", |files| {
         let all = files.python.clone();
@@ -216,8 +249,7 @@ fn compare(version: &str, differences: &[(&str, Undo)]) {
         let expected: &[&str] = if case == "streams-2024" { &["l1-agg-2"] } else { &[] };
         assert_eq!(missing, expected, "{case}");
         for (daemon, python) in python {
-            let ours = all.file(&daemon).unwrap().to_string();
-            let mut files = Files { ours: commands(&ours).map(Line::parse).collect(), python };
+            let mut files = Files::new(&all.file(&daemon).unwrap(), python);
             for (reason, undo) in differences {
                 let before = files.clone();
                 undo(&mut files);
@@ -252,8 +284,9 @@ fn guide_lists_every_difference_in_meaning() {
 #[test]
 fn files_match_2024_python_maestro_except_listed_differences() {
     // The 2024 version had no advertising and no separate handling of authentication domains.
-    let [mode, policy, component, ..] = DIFFERENCES;
-    let differences: Vec<(&str, Undo)> = [mode, policy, component].into_iter().chain(DIFFERENCES_OF_2024).collect();
+    let [mode, policy, component, .., offset, _, zero, _] = DIFFERENCES;
+    let differences: Vec<(&str, Undo)> =
+        [mode, policy, component, offset, zero].into_iter().chain(DIFFERENCES_OF_2024).collect();
     compare("2024", &differences);
 }
 
@@ -295,9 +328,8 @@ fn files_match_ldmsd_yaml_parser_except_listed_differences() {
         for daemon in cluster.daemons.keys() {
             let output = Command::new(&parser).arg("-y").arg(input.path()).args(["-n", daemon]).output().unwrap();
             assert!(output.status.success(), "{}\n{yaml}", String::from_utf8_lossy(&output.stderr));
-            let lines = |text: &str| commands(text).map(Line::parse).collect();
-            let python = lines(&String::from_utf8(output.stdout).unwrap());
-            let mut files = Files { ours: lines(&all.file(daemon).unwrap()), python };
+            let python = commands(&String::from_utf8(output.stdout).unwrap()).map(Line::parse).collect();
+            let mut files = Files::new(&all.file(daemon).unwrap(), python);
             // For a peer without `auth`, the Python parser adds a domain that nothing uses.
             files.python.retain(|line| !(line.is("auth_add") && line.get("name") == "None"));
             DIFFERENCES.iter().for_each(|(_, undo)| undo(&mut files));

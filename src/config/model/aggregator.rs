@@ -68,9 +68,12 @@ record! {
         endpoint: Name as External;
         /// Time that an aggregator waits before it retries a lost connection. The default is half of the shortest
         /// `interval` of the group's updaters, between 500 ms and 2 s. It is 2 s in a group with more than 300 host
-        /// names for each aggregator. A new value applies when the producer is next unconnected.
+        /// names for each aggregator. The default also replaces a longer value that could delay the updaters. A new value
+        /// applies when the producer is next unconnected.
         /// Type: duration. Default: Automatic.
         reconnect: Interval as Plain(Interval::from_us(MAX_DEFAULT_RECONNECT_US)) = "reconnect", "prdcr_add reconnect=";
+        /// Whether maestro has replaced the written `reconnect`. Always `false` in the YAML.
+        has_shortened_reconnect: bool as External;
         /// With `active`, the aggregator connects to the daemon. With `advertised`, the daemon advertises itself to the
         /// group's `prdcr_listen`. With `passive`, the aggregator waits for the daemon to connect. With `bridge`
         /// (requires LDMS 4.5), every aggregator of the group connects but collects nothing, so that the daemon can
@@ -114,6 +117,7 @@ impl Producer {
             endpoint: name.clone(),
             // Unused: the advertising daemon reconnects, not the aggregator.
             reconnect: Interval::from_us(0),
+            has_shortened_reconnect: false,
             kind: ProducerKind::Advertised,
             perm: None,
             rail: None,
@@ -179,10 +183,13 @@ record! {
         /// Delay of each fetch from the start of the interval, at most half of the interval. By default, a `pull`
         /// updater fetches a tenth of the interval after its producers have new samples, and at least 150 ms if that fits.
         /// An `auto` updater uses the offset only for metric sets without a hint, and by default fetches them with the others.
+        /// An offset that would lose samples counts as omitted.
         /// Type: duration. Default: Automatic.
         offset: Option<Interval> = "offset", "updtr_add offset=";
         /// Whether maestro has filled `offset` in. Always `false` in the YAML.
         has_default_offset: bool as External;
+        /// The written offset, if maestro has replaced it. Always `None` in the YAML.
+        displaced_offset: Option<Interval> as External;
         /// Access permissions of the updater in ldmsd.
         /// Type: permissions. Default: 0770 (ldmsd).
         perm: Option<Permission> = "perm", "updtr_add perm=";

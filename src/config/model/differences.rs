@@ -105,7 +105,8 @@ fn is_same_producer(one: &Producer, other: &Producer) -> bool {
 fn updaters<'c>(cluster: &'c Cluster) -> Objects<'c, impl PartialEq> {
     let all = cluster.groups.values().flat_map(|group| &group.updaters);
     let object = |updater: &'c Updater| {
-        let Updater { name, mode, interval, offset, has_default_offset: _, perm, producers, sets } = updater;
+        let Updater { name, mode, interval, offset, has_default_offset: _, displaced_offset: _, perm, producers, sets } =
+            updater;
         (name, (Some(interval), (mode, offset, perm, producers, sets)))
     };
     all.map(object).collect()

@@ -12,13 +12,12 @@ use std::collections::BTreeMap;
 
 use self::schemas::Schemas;
 use self::unmatched::{OfferedSet, Supply};
-use crate::config::model::Collision;
 use crate::controller::cluster::views::DaemonViews;
 use crate::controller::data_health::arrival_monitor::{ArrivedSets, surveyed_copies};
 use crate::controller::facts::finding::Finding;
 use crate::controller::group::GroupPlanner;
 use crate::controller::state::ClusterState;
-use crate::report::catalog::metric_sets::{BlindSpot, SelectedBySetGroup, UpdaterOffsetConflict};
+use crate::report::catalog::metric_sets::{BlindSpot, SelectedBySetGroup};
 use crate::report::catalog::plugins::SamplersNotListed;
 use crate::report::catalog::storage::RowsUnidentified;
 use crate::util::regex::matches_any;
@@ -30,8 +29,6 @@ const MIN_SETS_OF_LARGE_REPORT: usize = 1_000;
 /// What the configuration alone shows about each group.
 #[derive(Debug, Default)]
 pub(in crate::controller) struct GroupAudit {
-    /// The updaters whose configured offsets are too close to the upstream level's ticks.
-    collisions: Vec<Collision>,
     /// The samplers whose stored rows do not identify them, by storing group.
     unidentified: BTreeMap<Name, NameSet>,
     /// The samplers with plugins that no group is configured to collect.
@@ -39,8 +36,7 @@ pub(in crate::controller) struct GroupAudit {
 }
 
 impl GroupAudit {
-    pub(in crate::controller) fn on_configured(&mut self, state: &ClusterState, collisions: Vec<Collision>) {
-        self.collisions = collisions;
+    pub(in crate::controller) fn on_configured(&mut self, state: &ClusterState) {
         let site = &state.site;
         let unidentified = site.cluster.groups.iter().map(|(name, group)| {
             // A decomposition may add the producer name, and only the aggregator can read its file.
@@ -107,9 +103,6 @@ impl GroupAudit {
             may_advertise: &|pattern| may_advertise(state, name, pattern),
         }
         .findings();
-        if self.collisions.iter().any(|collision| collision.group == *name && collision.after_us == 0) {
-            findings.push(Finding::new(|all| UpdaterOffsetConflict { groups: all.places }));
-        }
         if let Some(samplers) = self.unidentified.get(name) {
             let finding = Finding::new(|all| RowsUnidentified { groups: all.places, samplers: all.objects });
             findings.push(finding.with_objects(samplers.clone()));

@@ -359,6 +359,7 @@ mod tests {
             interval: Interval::from_us(1_000_000),
             offset: Some(Interval::from_us(offset_us)),
             has_default_offset: false,
+            displaced_offset: None,
             perm: None,
             producers: vec![".*".into()],
             sets: Vec::new(),

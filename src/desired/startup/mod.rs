@@ -199,6 +199,11 @@ impl StartupFiles {
         }
         let updaters = commands(|all| updaters::changes(&config, &nothing, &nothing_sent, &none, all));
         file.section("Updaters", updaters)?;
+        for updater in self.site.group_of(name).into_iter().flat_map(|group| &group.updaters) {
+            if let Some(displacement) = updater.describe_displacement() {
+                file.comment(&format!("Updater {} {displacement}", updater.name));
+            }
+        }
         Ok(file.finish())
     }
 

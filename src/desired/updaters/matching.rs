@@ -123,7 +123,10 @@ pub(super) fn differences(config: &DaemonConfig, wanted: &UpdaterWanted, found: 
     let wanted_sets = normalize_matches(config, set_matches(wanted).iter().map(|set| (set.field.word(), &set.regex)));
     let found_sets = normalize_matches(config, found.matches.iter().map(|(field, regex)| (field.as_str(), regex)));
     // Releases up to 0.6.0 gave an `auto` updater no offset. Replacing it only for that could cost hinted sets a sample.
-    let keeps_zero = wanted.mode == UpdaterMode::Auto && wanted.has_default_offset && found.offset_us == Some(0);
+    let keeps_zero = wanted.mode == UpdaterMode::Auto
+        && wanted.has_default_offset
+        && wanted.displaced_offset.is_none()
+        && found.offset_us == Some(0);
     let offset = wanted.offset.as_ref().filter(|_| !keeps_zero);
     config
         .compare()

@@ -19,6 +19,7 @@ fn part(producers: &[&str], sets: Option<&[&str]>) -> UpdaterWanted {
             interval: Interval::from_us(1_000_000),
             offset: None,
             has_default_offset: false,
+            displaced_offset: None,
             perm: None,
             producers: vec!["^node-.*$".into()],
             sets: Vec::new(),

@@ -71,6 +71,8 @@ pub enum ChangeKind {
     ObjectRemoved,
     ObjectRenamed,
     ObjectChanged,
+    /// An updater gets another offset than the written one.
+    OffsetReplaced,
     /// Metric sets that arrive in a group now would no longer arrive there.
     SetsUncollected,
     /// Metric sets that a group stores now would no longer be stored there.

@@ -10,6 +10,7 @@ mod change;
 mod daemons;
 mod losses;
 mod objects;
+mod offsets;
 mod plugins;
 mod producers;
 mod stores;
@@ -54,6 +55,7 @@ pub fn predict_changes(
     comparison.compare_aggregators(running);
     comparison.compare_producers();
     comparison.compare_objects();
+    comparison.compare_displaced_offsets();
     let changes = std::mem::take(&mut comparison.changes).into_list();
     changes.into_iter().map(|change| comparison.with_values(change)).collect()
 }

@@ -146,9 +146,9 @@ fn no_part_of_a_quoted_secret_is_shown() {
 #[test]
 fn producers_and_updaters() {
     let mut seen = Transcript::default();
-    let reconnect = [("type: active                 #", "reconnect: 5s #")];
+    let reconnect = [("type: active                 #", "reconnect: 1s #")];
     let changed = seen.check(ORION, &reconnect, &[(ProducerChanged, "orion-[1-8]-10001", Loss::Nothing, &[])]);
-    assert_eq!(changed[0].options, [option("reconnect", "500ms", "5s")]);
+    assert_eq!(changed[0].options, [option("reconnect", "500ms", "1s")]);
     assert_eq!((changed[0].daemons.len(), changed[0].producers.len()), (0, 8));
 
     let names = [("orion-[1-8]-10001", "node-[1-8]")];
@@ -281,8 +281,14 @@ fn values_of_variables_addresses_and_offsets_are_shown() {
         &[("NETWORK.31", "NETWORK.32")],
         &[(AddressChanged, "top", Loss::Nothing, &[OldAddressInUse])],
     );
-    let at_zero = edited(PROGRAMS, &[("pull, interval: 200ms", "pull, interval: 200ms, offset: 0")]);
-    let changes = predict_changes(read(&at_zero), read(PROGRAMS), None);
+    let above_late_sampler = |updater: &str| {
+        read(&format!(
+            "daemons: [ {{ names: 'a,n', hosts: 'a,n', endpoints: [ {{ ports: 1, maestro_comm: true }} ] }} ]
+aggregators: [ {{ daemons: a, peers: [ {{ daemons: n, updaters: [ {{ interval: 1s, {updater} }} ] }} ] }} ]
+samplers: [ {{ daemons: n, plugins: [ {{ name: meminfo, interval: 1s, offset: 200ms }} ] }} ]"
+        ))
+    };
+    let changes = predict_changes(above_late_sampler("offset: 0"), above_late_sampler(""), None);
     assert_eq!(changes[0].options[0].values.as_ref().unwrap().old.as_deref(), Some("0s"));
     seen.compare("values");
 }

@@ -394,19 +394,6 @@ conditions! {
             .object(aggregator)
     }
 
-    /// An updater pulls at the same instant as its sources update.
-    UPDATER_OFFSET_CONFLICT = UpdaterOffsetConflict { groups: NameSet } => {
-        let places = list(groups);
-        let condition = Condition::warning(format!("an updater of {places} has the same offset as its sources"))
-            .advice(
-                "The updater often pulls before the new sample is ready, and misses about a quarter to a third of the \
-                 samples. Remove `offset` from the updater, so that maestro chooses one.",
-            )
-            .resolution("the updaters pull after their sources again")
-            .losing_samples();
-        with_sole_group(condition, groups)
-    }
-
     /// An updater matches no metric set.
     UPDATER_MATCHES_NOTHING = UpdaterMatchesNothing { groups: NameSet, updater: Name, mismatch: Mismatch } => {
         let places = list(groups);

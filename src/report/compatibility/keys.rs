@@ -155,10 +155,6 @@ fn of_sets(condition: &Condition) -> Option<String> {
         metric_sets::SetsStale { aggregator, sets } => format!(
             "found no new samples of {} arrive on {aggregator}, though they do on the level below", counted(sets)
         ),
-        metric_sets::UpdaterOffsetConflict { groups } => format!(
-            "found an updater of {} ticks at the same instant as the level below, and misses up to 29 % of the samples",
-            list(groups)
-        ),
         metric_sets::UpdaterMatchesNothing { groups, updater } =>
             format!("found updater {updater} of {} fetches nothing", list(groups)),
     }

@@ -61,12 +61,12 @@ pub(super) fn on_the_way<'s>(
 ) -> Vec<&'s Condition> {
     let (way, broken_in) = way_from(cluster, relations, status, aggregator);
     let is_obstacle = |condition: &&Condition| {
-        let Condition { code, group, object, policies, .. } = condition;
+        let Condition { code, object, policies, .. } = condition;
         let all =
             way.groups.iter().filter_map(|group| cluster.groups.get(group)).flat_map(|group| group.stores.values());
         let mut affected = all.filter(|policy| policies.contains(&policy.name));
         let daemons = if condition.names.is_empty() { &condition.daemons() } else { &condition.names };
-        way.is_obstructed_by(Problem { code, daemons, group: group.as_ref(), object })
+        way.is_obstructed_by(Problem { code, daemons, object })
             && condition.holds_up_samples(cluster, &broken_in)
             && (policies.is_empty() || affected.any(|policy| may_store(cluster, relations, policy, daemon)))
     };

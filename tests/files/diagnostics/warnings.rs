@@ -16,12 +16,13 @@ fn implausible_durations() {
 
 #[test]
 #[rustfmt::skip]
-fn levels_that_update_simultaneously() {
+fn level_that_pulls_soon_after_its_sources() {
     assert_each_reported_once("doubts/offsets", &[
-        ("- interval: 1s", "- interval: 1s\n            offset: 0ms", "21:21: warning", &["`offset`"]),
         ("- interval: 1s", "- interval: 1s\n            offset: 50ms", "21:21: warning", &["`offset`", "50 ms"]),
     ]);
-    assert_eq!(diagnostics("- interval: 1s", "- interval: 1s\n            offset: 150ms"), []);
+    for safe_or_replaced in ["150ms", "0ms"] {
+        assert_eq!(diagnostics("- interval: 1s", &format!("- interval: 1s\n            offset: {safe_or_replaced}")), []);
+    }
 }
 
 #[test]

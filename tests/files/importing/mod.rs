@@ -81,6 +81,19 @@ fn without_new_offsets(file: &str, before: &str) -> String {
     file.lines().map(line).collect::<Vec<_>>().join("\n")
 }
 
+/// Returns the words of each line. Omits the comment on a replaced offset, because an import sees only the offset in use.
+/// Sorts the options of a `config`, because an import turns them into a mapping.
+fn comparable(file: &str) -> Vec<Vec<&str>> {
+    let words = file.lines().filter(|line| !line.starts_with("# Updater updtr_")).map(|line| {
+        let mut words: Vec<&str> = line.split(' ').collect();
+        if words[0] == "config" {
+            words[1..].sort_unstable();
+        }
+        words
+    });
+    words.collect()
+}
+
 #[test]
 fn generated_files_round_trip_through_import() {
     let references = references().into_iter().map(|case| format!("tests/fixtures/python-maestro/{case}/input.yaml"));
@@ -96,7 +109,7 @@ fn generated_files_round_trip_through_import() {
         let again = startup_files(&read(&name, &yaml));
         for (file, text) in &files {
             let again = again.get(file).map(|again| without_new_offsets(again, text));
-            assert_eq!(again.as_ref(), Some(text), "{name}: {file}\n{yaml}");
+            assert_eq!(again.as_deref().map(comparable), Some(comparable(text)), "{name}: {file}\n{yaml}");
         }
         assert_eq!(again.len(), files.len(), "{name}");
     }

@@ -2,12 +2,12 @@
 
 mod keys;
 
-use maestro::config::model::{Collision, PluginConfig, ProducerKind};
+use maestro::config::model::{PluginConfig, ProducerKind};
 use maestro::config::parse::{Diagnostic, read_cluster_with};
 use maestro::util::Name;
 
 use crate::diagnostics::{assert_diagnostic, assert_wording};
-use crate::{text_of, users_example};
+use crate::{references, text_of, users_example};
 
 fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
     names.into_iter().map(Name::as_str).collect()
@@ -16,37 +16,19 @@ fn names<'n>(names: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
 #[test]
 fn reference_configurations_get_only_justified_warnings() {
     let warned = |path: &str| read_cluster_with(path, &text_of(&format!("tests/fixtures/{path}")), &|_| true).1;
-    // The expected count is the number of aggregator levels that use the same offset as the samplers.
-    let is_collision = |warning: &Diagnostic| warning.message.contains(Collision::SIMULTANEOUS);
-    for (case, levels) in [
-        ("advertise-current", 0),
-        ("auth-current", 2),
-        ("basic-2024", 2),
-        ("basic-current", 2),
-        ("multi-endpoint-current", 0),
-        ("readme", 2),
-        ("sampler-only-2024", 0),
-        ("sampler-only-current", 0),
-        ("sets-current", 2),
-        ("streams-2024", 1),
-        ("streams-current", 1),
-        // The third level collects only every second sample.
-        ("three-levels-current", 2),
-        ("two-groups-current", 2),
-    ] {
+    for case in references() {
         let mut warned = warned(&format!("python-maestro/{case}/input.yaml"));
         // Most configurations sample two schemas but store only one. Ignore that warning.
         warned.retain(|warning| !warning.help.as_ref().is_some_and(|help| help.contains("`schema: loadavg`")));
-        assert!(warned.len() == levels && warned.iter().all(is_collision), "{case}: {warned:#?}");
+        assert!(warned.is_empty(), "{case}: {warned:#?}");
     }
     let warned = warned("user-example/ldms.yaml");
     assert_wording("user-example", &warned);
-    assert_eq!(warned.iter().map(is_collision).collect::<Vec<_>>(), [true, true, false, false, false, false]);
+    assert_eq!(warned.len(), 3);
     // The example's `procstat` plugin names its schema `vmstat`.
-    assert_diagnostic(&warned[2], "133:17: warning", &["`component_id`"]);
-    assert_diagnostic(&warned[3], "133:17: warning", &["`procstat`", "`vmstat`"]);
-    assert_diagnostic(&warned[4], "133:17: warning", &["SOS container"]);
-    assert_diagnostic(&warned[5], "142:17: warning", &["`procstat`"]);
+    assert_diagnostic(&warned[0], "133:17: warning", &["`procstat`", "`vmstat`"]);
+    assert_diagnostic(&warned[1], "133:17: warning", &["SOS container"]);
+    assert_diagnostic(&warned[2], "142:17: warning", &["`procstat`"]);
 }
 
 #[test]

@@ -388,10 +388,6 @@ impl Examples {
             "found no new samples of 2 metric sets of n[1-2] arrive on agg-1, though they do on the level below",
         );
         self.add(
-            UpdaterOffsetConflict { groups: only("top") },
-            "found an updater of top ticks at the same instant as the level below, and misses up to 29 % of the samples",
-        );
-        self.add(
             UpdaterMatchesNothing { groups: only("top"), updater: "u".into(), mismatch: mismatch() },
             "found updater u of top fetches nothing",
         );

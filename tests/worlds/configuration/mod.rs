@@ -14,4 +14,5 @@ mod set_names;
 mod settings;
 mod subscriptions;
 mod takeover;
+mod users_example;
 mod variables;

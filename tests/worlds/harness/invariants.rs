@@ -31,7 +31,7 @@ const LOST_LATELY_US: u64 = 30 * SECOND_US;
 const AFTER_DEADLINE_US: u64 = 2 * SECOND_US;
 
 /// The conditions that report an error in the configuration or on a daemon. No injected fault may cause one.
-pub(crate) const FINDINGS: [Code; 27] = [
+pub(crate) const FINDINGS: [Code; 26] = [
     daemon_settings::ClustersMixed::CODE,
     daemon_settings::CommandIneffective::CODE,
     daemon_settings::ConflictingWriter::CODE,
@@ -49,7 +49,6 @@ pub(crate) const FINDINGS: [Code; 27] = [
     metric_sets::SamplesMissed::CODE,
     metric_sets::SetsNotPermitted::CODE,
     metric_sets::UpdaterMatchesNothing::CODE,
-    metric_sets::UpdaterOffsetConflict::CODE,
     plugins::PluginTooSlow::CODE,
     storage::DecompositionChanged::CODE,
     storage::SpareStoreMismatch::CODE,
@@ -62,11 +61,8 @@ pub(crate) const FINDINGS: [Code; 27] = [
 ];
 
 /// Those of the [`FINDINGS`] that a drawn configuration can deserve.
-pub(crate) const MISTAKES: [Code; 3] = [
-    metric_sets::UpdaterMatchesNothing::CODE,
-    metric_sets::UpdaterOffsetConflict::CODE,
-    storage::StoragePolicyMatchesNothing::CODE,
-];
+pub(crate) const MISTAKES: [Code; 2] =
+    [metric_sets::UpdaterMatchesNothing::CODE, storage::StoragePolicyMatchesNothing::CODE];
 
 /// Those of the [`FINDINGS`] that daemons deserve for what an earlier configuration has left on them.
 pub(crate) const LEFTOVERS: [Code; 5] = [

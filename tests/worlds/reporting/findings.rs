@@ -10,7 +10,7 @@ use maestro::report::catalog::daemon_settings::{
 };
 use maestro::report::catalog::events::balancing::GroupBalanced;
 use maestro::report::catalog::events::daemons::{LogRotationIneffective, SettingUnsupported, Unsupported};
-use maestro::report::catalog::metric_sets::{MatchedField, UpdaterOffsetConflict};
+use maestro::report::catalog::metric_sets::MatchedField;
 use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
@@ -144,27 +144,6 @@ fn thread_count_that_differs_from_the_running_daemon_needs_a_restart() {
         world.history.excuse_findings(&OptionNeedsRestart::CODE);
         world.skip_convergence_check();
     }
-}
-
-#[test]
-fn updater_offset_conflict_is_reported_while_it_lasts() {
-    use_variants(&[Variant::Aliased]);
-    let mut world = World::new(1, LdmsVersion::Main, read(&written("basic-current")));
-    world.start_maestro();
-    world.run_for(REPORTED_WITHIN_US);
-    assert_eq!(reported_codes(&mut world), [UpdaterOffsetConflict::CODE]);
-    assert_eq!(world.history.reported::<UpdaterOffsetConflict>()[0].groups.folded(), "l1-agg-[1-3],l2-agg");
-    world.kill(&name("sampler-3"));
-    world.run_for(300 * SECOND_US);
-    assert_eq!(
-        (reported_codes(&mut world).len(), active_findings(&world)),
-        (1, 1),
-        "the finding stays active and is reported once"
-    );
-    world.configure(fixture("basic-current"));
-    world.run_for(REPORTED_WITHIN_US);
-    assert_eq!((reported_codes(&mut world).len(), active_findings(&world)), (1, 0));
-    world.assert_converges();
 }
 
 #[test]

@@ -1,10 +1,12 @@
-//! Warns about updaters that fetch at almost the same instant as their sources update.
+//! Warns about updaters that fetch close to an update of their sources, but not so close that maestro moves them.
 
 use crate::config::model::{Cluster, Relations};
 use crate::config::yaml::diagnostic::Report;
 use crate::config::yaml::places::ClusterPart;
 
 pub(super) fn check(cluster: &Cluster, relations: &Relations, report: &Report) {
+    let mut cluster = cluster.clone();
+    cluster.omit_displaced_offsets(relations);
     for found in cluster.collisions(relations) {
         let message = format!("this updater {}", found.describe());
         let position = report

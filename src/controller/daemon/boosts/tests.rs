@@ -20,6 +20,7 @@ fn updater(producers: &str, interval_us: u64, schemas: &[&str]) -> Updater {
         interval: Interval::from_us(interval_us.try_into().unwrap()),
         offset: None,
         has_default_offset: false,
+        displaced_offset: None,
         perm: None,
         producers: vec![producers.into()],
         sets: schemas.iter().map(by_schema).collect(),

@@ -100,6 +100,7 @@ mod tests {
             interval: Interval::from_us(1_000_000),
             offset: Some(Interval::from_us(300_000)),
             has_default_offset: false,
+            displaced_offset: None,
             perm: None,
             producers: vec![".*".into()],
             sets: Vec::new(),

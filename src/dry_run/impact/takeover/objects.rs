@@ -11,6 +11,7 @@ use crate::desired::{
     is_made_by_maestro,
 };
 use crate::dry_run::impact::objects::{advertiser_to, found_object_change, objects};
+use crate::dry_run::impact::offsets::displacement;
 use crate::dry_run::impact::producers::settings_change;
 use crate::dry_run::impact::{Change, ChangeKind, Changes, Consequence, Loss, Object, Options};
 use crate::util::Name;
@@ -39,6 +40,16 @@ pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, 
             object: Object::of(&object),
             ..Change::new(kind, loss, &format!("{object} {predicate}"))
         };
+        let sets_offset = match &edit {
+            Edit::Change(differences) => differences.iter().any(|difference| difference.option == "offset"),
+            other => *other == Edit::Add,
+        };
+        let displacement = match &object {
+            Subject::Updater(name) if sets_offset => {
+                config.updaters.iter().find(|wanted| wanted.name == *name).and_then(|wanted| displacement(wanted))
+            }
+            _ => None,
+        };
         let change = match edit {
             Edit::Add => found_object_change(site, daemon, &object, None, options, false),
             Edit::Change(differences) => {
@@ -53,7 +64,7 @@ pub(super) fn record(site: &IndexedCluster, daemon: &Name, intent: &Intent<'_>, 
             }
             Edit::Remove => Some(plain(ChangeKind::ObjectRemoved, Loss::Nothing, "is removed")),
         };
-        if let Some(mut change) = change {
+        for mut change in change.into_iter().chain(displacement) {
             if let Subject::Updater(configured) = &object
                 && let Some(found) = observed.updaters.keys().find(|found| {
                     implemented_by(found, config, last_applied) == Some(configured) && !is_made_by_maestro(found)
