@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::config::model::Daemon;
+use crate::desired::startup::shared_ports;
 use crate::report::ClusterEvent;
 use crate::report::catalog::events::service::HostLookupTimeout;
 use crate::util::address::host_name;
@@ -107,6 +108,21 @@ pub(crate) async fn local_daemons<'c>(daemons: Vec<&'c Daemon>, machine: &ThisHo
 /// Returns the `hosts` that are this machine, using the same method as [`local_daemons`].
 pub(crate) async fn local_hosts(hosts: BTreeSet<&str>, machine: &ThisHost) -> BTreeSet<String> {
     local_hosts_with_resolver(hosts, machine, LOOKUP_TIMEOUT, resolve_host).await
+}
+
+/// Returns the ports on which one of the `daemons` of this machine cannot also listen on `localhost`: another daemon has
+/// the port, or `/etc/hosts` gives the endpoint's host the address of `localhost`.
+pub(crate) async fn taken_localhost_ports(daemons: &[&Daemon]) -> BTreeSet<u16> {
+    let deadline = Instant::now() + LOOKUP_TIMEOUT;
+    let mut ports = shared_ports(daemons);
+    for daemon in daemons {
+        for endpoint in &daemon.endpoints {
+            let addresses = timeout_at(deadline, resolve_host(daemon.host_of(endpoint).to_owned())).await;
+            let is_localhost = |address: &IpAddr| *address == Ipv4Addr::LOCALHOST || *address == Ipv6Addr::LOCALHOST;
+            ports.extend(addresses.unwrap_or_default().iter().any(is_localhost).then_some(endpoint.port));
+        }
+    }
+    ports
 }
 
 /// Returns the addresses of a host, or an empty list if the lookup fails.

@@ -5,6 +5,8 @@
 //! - `yaml_keys`: the ldmsd command for each YAML key, as documented in the guide.
 //! - `startup_files`: generated ldmsd configuration files, compared with those of the Python maestro.
 //! - `offsets`: the updater offsets that maestro chooses where a file omits them.
+//! - `replaced_times`: the written times that maestro replaces.
+//! - `slurm_listener`: the additional listener for Slurm.
 //! - `importing`: conversion of ldmsd configuration files and startup scripts to YAML.
 //! - `yaml_round_trip` and `etcd_layout`: round trips of a cluster through YAML and through etcd keys.
 //! - `fuzzed`: robustness against corrupt files and messages.
@@ -19,6 +21,7 @@ mod importing;
 mod offsets;
 mod reading;
 mod replaced_times;
+mod slurm_listener;
 mod startup_files;
 mod yaml_keys;
 mod yaml_round_trip;

@@ -90,13 +90,15 @@ impl Reconciler {
     ) {
         let plugins = DaemonPlugins::new(config, &self.observed, &self.last_applied, self.numbering);
         let (mut to_reload, mut adopted) = (Vec::new(), NameSet::default());
-        for (name, digest) in plugins.option_digests().into_iter().filter(|(name, _)| self.found.plugins.contains(name))
-        {
+        let digests = plugins.option_digests().into_iter().filter(|(name, _)| self.found.plugins.contains(name));
+        for (name, [digest, legacy_digest]) in digests {
             match self.found.file_plugins.get_mut(&name) {
                 None => {
                     adopted.extend(new.contains(&name).then(|| name.clone()));
                     self.found.file_plugins.insert(name, digest);
                 }
+                // A new default is no edit of the file.
+                Some(first) if *first == legacy_digest => *first = digest,
                 Some(first) if *first != digest && new.contains(&name) => {
                     first.clear();
                     if let Some(entry) = plugins.entry_for_reload(&name) {

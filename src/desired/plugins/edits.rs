@@ -43,12 +43,15 @@ impl<'a> DaemonPlugins<'a> {
     }
 
     /// Returns a digest of each plugin's options and of the variables in them, by its name on the daemon.
-    pub(crate) fn option_digests(&self) -> BTreeMap<Name, String> {
-        let digests = self.instances().map(|plugin| {
-            let expand =
-                |text: String, (variable, value): (&String, &String)| text.replace(&format!("${{{variable}}}"), value);
-            (plugin.name, digest(&self.config.environment.iter().fold(plugin.wanted.configs.join("; "), expand)))
-        });
+    /// The second digest is that of the options which maestro 0.10.0 may have sent instead.
+    pub(crate) fn option_digests(&self) -> BTreeMap<Name, [String; 2]> {
+        let expand =
+            |text: String, (variable, value): (&String, &String)| text.replace(&format!("${{{variable}}}"), value);
+        let digest_of =
+            |configs: &Vec<String>| digest(&self.config.environment.iter().fold(configs.join("; "), expand));
+        let digests = self
+            .instances()
+            .map(|plugin| (plugin.name, [&plugin.wanted.configs, &plugin.wanted.legacy_configs].map(digest_of)));
         digests.collect()
     }
 

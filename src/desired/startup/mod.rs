@@ -13,6 +13,7 @@
 //! - Without maestro, nothing starts a waiting advertised producer. Each daemon therefore advertises itself to only
 //!   one aggregator of a group, and the aggregator's listener starts the producer.
 
+mod localhost;
 mod options;
 mod placement;
 mod settings;
@@ -25,6 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+pub(crate) use localhost::shared_ports;
 pub use options::OptionError;
 pub(super) use options::runtime_commands;
 pub(crate) use options::{applies_at_run_time, default_memory_variable, log_rotation_interval};
@@ -84,6 +86,10 @@ pub struct StartupFiles {
     sets_default_memory: bool,
     /// Computed on first use, because the file of a sampler that does not advertise itself is independent of it.
     placement: OnceLock<StaticPlacement>,
+    /// Computed on first use, by host.
+    shared_ports: OnceLock<BTreeMap<String, BTreeSet<u16>>>,
+    /// The ports on which `localhost` is known to be taken, although the configuration may not show it.
+    taken_ports: BTreeSet<u16>,
 }
 
 /// The configuration file of one daemon.
@@ -106,7 +112,14 @@ impl StartupFiles {
     /// Prepares the files of a cluster for LDMS 4.5, balanced as if all aggregators were up.
     pub fn of(cluster: &Arc<Cluster>) -> StartupFiles {
         let site = IndexedCluster::of(Arc::clone(cluster).resolved_for_daemons());
-        StartupFiles { version: Numbering::V45, site, sets_default_memory: false, placement: OnceLock::new() }
+        StartupFiles {
+            version: Numbering::V45,
+            site,
+            sets_default_memory: false,
+            placement: OnceLock::new(),
+            shared_ports: OnceLock::new(),
+            taken_ports: BTreeSet::new(),
+        }
     }
 
     /// Selects the LDMS version that the files are written for.
@@ -117,6 +130,11 @@ impl StartupFiles {
     /// Makes the files provide enough memory for metric sets, because whoever starts ldmsd may not know the size.
     pub(crate) fn with_default_memory(self) -> StartupFiles {
         StartupFiles { sets_default_memory: true, ..self }
+    }
+
+    /// Keeps the daemons from adding a listener on `localhost` for these ports.
+    pub(crate) fn with_taken_ports(self, taken_ports: BTreeSet<u16>) -> StartupFiles {
+        StartupFiles { taken_ports, ..self }
     }
 
     /// Returns the text of one daemon's file.
@@ -141,6 +159,12 @@ impl StartupFiles {
     pub(crate) fn longest_interval(&self, name: &Name) -> Duration {
         let config = self.site.daemon_config(name, &Roles::default(), &Observation::default());
         config.intervals().filter_map(Interval::duration).max().unwrap_or_default()
+    }
+
+    /// Returns whether a daemon needs a listener on `localhost`.
+    pub(crate) fn listens_for_slurm(&self, name: &Name) -> bool {
+        let mut plugins = self.site.relations.plugins_of(&self.site.cluster, name);
+        plugins.any(|plugin| localhost::SLURM_SAMPLERS.contains(&plugin.plugin.as_str()))
     }
 
     /// Returns whether a daemon is an aggregator from which another collects.
@@ -274,6 +298,11 @@ impl StartupFiles {
         let mut taken = BTreeSet::new();
         listens
             .retain(|listen| taken.insert((listen.endpoint.xprt.clone(), listen.endpoint.port, listen.host.clone())));
+        if self.listens_for_slurm(&daemon.name) {
+            let shared = self.shared_ports.get_or_init(|| localhost::shared_ports_by_host(&self.site.cluster));
+            let is_shared = |port| shared.get(&daemon.host).is_some_and(|ports| ports.contains(&port));
+            localhost::add_listeners(&mut listens, |port| is_shared(port) || self.taken_ports.contains(&port));
+        }
         config.listens = listens;
         config
     }
