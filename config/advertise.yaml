@@ -4,6 +4,7 @@
 daemons:
   - names: &samplers "node-[1-4]"
     hosts: "127.11.0.[1-4]"
+    default_auth: none                # Any user can control these daemons. At a site, give each endpoint `auth: munge`.
     endpoints:
       # An advertising sampler is identified by its host name and port. These samplers share one machine, so each needs
       # its own port. Samplers on separate hosts can all use the same port.
@@ -11,6 +12,7 @@ daemons:
     environment: { LDMS_COMPONENT_ID: "[1-4]" }
   - names: &aggregators "agg-[1-2]"
     hosts: "127.11.1.[1-2]"
+    default_auth: none
     endpoints:
       - { names: &aggregator-endpoints "agg-[1-2]-10101", ports: 10101, xprt: sock, maestro_comm: true }
     environment: { STORE: "nodes-[1-2]" }

@@ -4,7 +4,8 @@
 #   orion-[1-8]  ──▶  orion-agg-[1-3]  ──▶  orion-top  ──▶  CSV files
 #
 # All hosts are loopback addresses, so you can try the whole cluster on one machine. For your own cluster, replace
-# them with host names.
+# them with host names. The daemons have no authentication, so any user can control them. At a site, replace each
+# `default_auth: none` with an `auth` on the endpoints, such as `auth: munge`.
 #
 # Names are hostlists: `orion-[1-8]` is orion-1, orion-2, … orion-8. Names, hosts, ports and endpoints are paired in the
 # order in which you write them. Quote a hostlist that appears inside `{ }` or `[ ]`.
@@ -15,12 +16,13 @@
 daemons:
   - names: &samplers "orion-[1-8]"
     hosts: "127.10.0.[1-8]"
+    default_auth: none
     endpoints:
       - names: &sampler-endpoints "orion-[1-8]-10001"   # The producer names. Must be unique in the cluster.
         ports: 10001                                    # One port for all, or a range such as "[10001-10008]".
         xprt: sock
         maestro_comm: true                              # maestro connects to this endpoint. Requires `sock`.
-        # auth:                                         # Default: no authentication
+        # auth:                                         # `auth: munge`, or a mapping:
         #   name: orion                                 # A name of your choice for the authentication domain
         #   plugin: ovis                                # ovis (a shared secret), munge or naive
         #   conf: /etc/ldms/secret                      # For ovis: the file that contains the secret
@@ -31,6 +33,7 @@ daemons:
 
   - names: &first-level "orion-agg-[1-3]"
     hosts: "127.10.1.[1-3]"
+    default_auth: none
     endpoints:
       - names: &first-level-endpoints "orion-agg-[1-3]-10101"
         ports: 10101
@@ -39,6 +42,7 @@ daemons:
 
   - names: &second-level orion-top
     hosts: 127.10.2.1
+    default_auth: none
     endpoints:
       - names: orion-top-10201
         ports: 10201

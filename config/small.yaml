@@ -2,13 +2,16 @@ daemons:
   - names: &nodes node-[1-4]
     hosts: 127.12.0.[1-4]
     endpoints: [ { ports: 10001, maestro_comm: true } ]
+    default_auth: none  # any user can control these daemons. At a site, give each endpoint `auth: munge`
     environment: { LDMS_COMPONENT_ID: "[1-4]" }
   - names: &first agg-[1-2]
     hosts: 127.12.1.[1-2]
     endpoints: [ { ports: 10101, maestro_comm: true } ]
+    default_auth: none
   - names: top
     hosts: 127.12.2.1
     endpoints: [ { ports: 10201, maestro_comm: true } ]
+    default_auth: none
 
 aggregators:
   - daemons: *first

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::files::DaemonPaths;
+use super::open_daemons::would_reopen;
 use super::private_file::{self, replace_private_file};
 use crate::config::model::{AuthDomain, Daemon};
 use crate::desired::startup::{StartupError, StartupFiles};
@@ -59,7 +60,7 @@ impl Fallback {
 
     /// Returns the text of the file for the start after `exit`; `None` if there is none that differs from the `full` one.
     pub(super) fn conf(&self, paths: &DaemonPaths, full: &str, exit: &Exit) -> Option<String> {
-        let other = |path: &Path| read(path).filter(|conf| conf != full);
+        let other = |path: &Path| read(path).filter(|conf| conf != full && !would_reopen(conf, full));
         match (&self.source, exit) {
             (Source::WithoutPlugins { conf, .. }, _) => (conf != full).then(|| conf.clone()),
             // If ldmsd rejects a line that it has accepted before, the cause is outside the file, such as a late device.

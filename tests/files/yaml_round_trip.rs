@@ -149,6 +149,7 @@ fn output_is_idiomatic_yaml() {
     maestro_comm: true
   environment:
     LDMS_COMPONENT_ID: '[1-8]'
+  default_auth: none
 - names: &orion-agg orion-agg-[1-3]
 ";
     assert!(written.starts_with(expected), "{written}");

@@ -110,6 +110,12 @@ impl Daemon {
         }
     }
 
+    /// Returns whether the daemon's generated file leaves a port without authentication, although nothing asks for that.
+    pub(crate) fn is_open_by_omission(&self) -> bool {
+        self.default_auth_plugin().is_none()
+            && self.endpoints.iter().any(|endpoint| self.listener_for(endpoint).auth.is_omitted)
+    }
+
     /// Returns whether the configuration shows that a port of the daemon requires no authentication.
     pub(crate) fn is_open_on(&self, port: u16) -> bool {
         let Some(Endpoint { auth, .. }) = self.endpoints.iter().find(|endpoint| endpoint.port == port) else {

@@ -221,7 +221,7 @@ conditions! {
     /// writable or another maestro supervises it.
     AGGREGATORS_NOT_STARTED = AggregatorsNotStarted { error: String } => {
         Condition::advisory("maestro cannot start every aggregator of its host")
-            .advice(format!("{}. Fix the cause. maestro retries with backoff.", capitalize(error)))
+            .advice(format!("{}. maestro starts the aggregators once the cause is fixed.", capitalize(error)))
             .resolution("maestro is starting the aggregators of its host again")
     }
 }

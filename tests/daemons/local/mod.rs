@@ -1,6 +1,7 @@
 //! Tests the supervision of local daemons, with a script standing in for ldmsd.
 
 mod fallback;
+mod open_daemons;
 mod shipped_unit;
 mod supervisor;
 
