@@ -58,9 +58,10 @@ put 644 LICENSE usr/share/licenses/maestro/LICENSE
 RUST_LOG=error cargo bundle-licenses --format yaml --output target/crates.yaml
 put 644 target/crates.yaml usr/share/licenses/maestro/crates.yaml
 config/book.sh $root/usr/share/doc/maestro/html
-for file in options etcd.yaml small.yaml orion.yaml advertise.yaml; do
+for file in options small.yaml orion.yaml advertise.yaml; do
     put 644 config/$file etc/maestro/$file
 done
+put 640 config/etcd.yaml etc/maestro/etcd.yaml
 put 600 config/secrets etc/maestro/secrets
 
 # Writes the changelog that Debian requires, for the maintainer $1. The date is that of the last commit.

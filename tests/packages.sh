@@ -45,12 +45,14 @@ check_upgrade() {
     eventually is_collecting
     eventually grep --quiet --no-messages '^[0-9]' /tmp/ldms/small/meminfo
     sleep 5
-    local rows daemons maestro
+    local rows daemons maestro permissions
+    permissions=$(stat --format '%a %U:%G' /etc/maestro/etcd.yaml)
     rows=$(wc -l </tmp/ldms/small/meminfo) daemons=$(ldmsds) maestro=$(main_pid maestro)
     install_second
     sleep 15
     [ "$(main_pid maestro)" != "$maestro" ] || fail "the upgrade did not restart maestro"
     expect "ldmsds after the upgrade" "$(ldmsds)" "$daemons"
+    expect "etcd.yaml after the upgrade" "$(stat --format '%a %U:%G' /etc/maestro/etcd.yaml)" "$permissions"
     expect "units after the upgrade" "$(states is-enabled)" "enabled enabled"
     # Each producer has one sample per second. The store's buffer can end in the middle of the last row.
     tail -n "+$rows" /tmp/ldms/small/meminfo | head -n -1 | awk -F, '
@@ -143,6 +145,9 @@ check_start_aggregators() {
 check_removal() {
     echo "--- removal"
     expect "mode of the secrets" "$(stat --format %a /etc/maestro/secrets)" 600
+    if [ ! -e /trial/from-previous ]; then
+        expect "etcd.yaml" "$(stat --format '%a %U:%G' /etc/maestro/etcd.yaml)" "640 root:maestro"
+    fi
     expect "mode of chat.sh" "$(stat --format %a /usr/share/maestro/chat.sh)" 755
     expect "files that a group can write" "$(find /etc /usr -xdev -path '*maestro*' -type f -perm -g+w)" ""
     touch /usr/share/maestro/leftover
@@ -233,6 +238,7 @@ for kind in ${1:-deb rpm}; do
     cp "${previous:-target/packages}"/*."$kind" "$trial/first"
     cp target/trial-upgrade/*."$kind" "$trial/second"
     cp config/README.md tests/packages.sh "$trial"
+    [ -z "$previous" ] || touch "$trial/from-previous"
     cat >"$trial/trial.service" <<UNIT
 [Unit]
 SuccessAction=exit
