@@ -124,8 +124,10 @@ fn updaters_with_one_schedule_permit_a_split() {
     assert_ne!(split_producers(&world), BTreeSet::new());
     world.assert_converges();
 
-    let producers = &mut cluster.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap().producers;
-    producers.values_mut().for_each(|producer| producer.reconnect = Interval::from_us(2_500_000));
+    // maestro shortens no `reconnect` below 500 ms.
+    let group = cluster.groups.get_mut(&Name::from("l1-agg-[1-3]")).unwrap();
+    group.updaters.iter_mut().for_each(|updater| updater.interval = Interval::from_us(800_000));
+    group.producers.values_mut().for_each(|producer| producer.reconnect = Interval::from_us(500_000));
     let mut world = converged_by_sets(1, cluster);
     assert_eq!(split_producers(&world), BTreeSet::new(), "this `reconnect` is a second schedule");
     world.skip_convergence_check();

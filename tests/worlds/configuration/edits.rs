@@ -23,7 +23,7 @@ fn quota_change_re_creates_only_that_producer() {
     let group = cluster.groups.get_mut(&name("l1-agg-[1-3]")).unwrap();
     let changed = name("node-4-10002");
     let producer = group.producers.get_mut(&changed).unwrap();
-    producer.reconnect = Interval::from_us(3_000_000);
+    producer.reconnect = Interval::from_us(300_000);
     producer.quota = Some("1M".into());
     let begin_us = world.now_us();
     world.configure(cluster);
@@ -31,7 +31,7 @@ fn quota_change_re_creates_only_that_producer() {
     assert_eq!(world.faults_of_state(), [""; 0]);
     for aggregator in ["l1-agg-1", "l1-agg-2", "l1-agg-3"] {
         let found = world.producers_on(&name(aggregator)).remove(&changed).unwrap();
-        assert_eq!((found.reconnect_us, found.quota.as_deref()), (Some(3_000_000), Some("1MB")), "{aggregator}");
+        assert_eq!((found.reconnect_us, found.quota.as_deref()), (Some(300_000), Some("1MB")), "{aggregator}");
     }
     let touched = |verb: Verb| -> BTreeSet<String> {
         let sent = world.history.commands_since(begin_us).filter(|sent| sent.command.verb == verb);

@@ -16,6 +16,9 @@ const EXAMPLE: &str = include_str!("../../fixtures/user-example/ldms.yaml");
 fn example(version: LdmsVersion) -> World {
     // The example also gives `procstat` the schema of `vmstat`, which maestro rightly reports.
     let yaml = EXAMPLE.replace("[ \"schema=vmstat", "[ \"schema=procstat");
+    // The ldmsds of the example have these variables in their own environment.
+    let variables = "    environment : { HOSTNAME : *node-hosts, LDMS_COMPONENT_ID : '[1-10]' }\n    endpoints :\n";
+    let yaml = yaml.replacen("    endpoints :\n", variables, 1);
     let mut world = World::in_variant(1, version, Variant::Peers, read(&yaml));
     world.skip_convergence_check();
     world

@@ -333,7 +333,9 @@ fn check_advertising(
             ("port", target.port.to_string()),
             ("transport", target.xprt.clone()),
         ];
-        let reconnect = wanted.reconnect.as_ref().map(|written| ("reconnect_us", us(written)));
+        // The written value is an upper limit for an advertiser that exists.
+        let is_exceeded = |written: &&Interval| text_of(entry, "reconnect_us").parse().ok() > written.us();
+        let reconnect = wanted.reconnect.as_ref().filter(is_exceeded).map(|written| ("reconnect_us", us(written)));
         for (key, value) in expected.into_iter().chain(reconnect) {
             if text_of(entry, key) != value {
                 wrong(format!("{key} is {} instead of {value}", entry[key]));

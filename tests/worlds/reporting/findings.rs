@@ -15,7 +15,7 @@ use maestro::report::catalog::storage::StoragePolicyMatchesNothing;
 use maestro::report::status::Verdict;
 use maestro::simulation::daemon::LdmsVersion;
 
-use crate::harness::clusters::{TREE, fixture, generated, read, written};
+use crate::harness::clusters::{TREE, fixture, generated, read};
 use crate::harness::invariants::FINDINGS;
 use crate::harness::problems::{problem, problems};
 use crate::harness::scenarios::{converged_world, name};
